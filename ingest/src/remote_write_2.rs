@@ -25,7 +25,7 @@ use crate::extras::{ExemplarEntry, MetadataEntry, MetadataRef, family_of};
 use crate::refused::refuse;
 use crate::remote_write::plain_sample;
 use crate::starts::Start;
-use crate::symbols::{Flaw, Request2, Symbols, Trouble, check_room, read_references};
+use crate::symbols::{ErrorScope, Request2, Symbols, SymbolsError, check_room, read_references};
 use crate::wire::{self, end_of_field, fixed64_key, len_key, varint_key};
 use crate::{DecodeError, DecodeLimits, METRIC_NAME_LABEL, decompress_snappy};
 
@@ -97,7 +97,7 @@ impl Request2 {
         while pos < raw.len() {
             let key = wire::key(raw, &mut pos)?;
             if key != TIMESERIES {
-                // Judged when the symbols were looked for.
+                // Already validated by `find_symbols`.
                 wire::skip_unknown(raw, &mut pos, key, &[])?;
                 continue;
             }
@@ -114,7 +114,7 @@ impl Request2 {
     }
 }
 
-/// Finds the symbols, which may stand behind the series that refer to them, and judges all other fields.
+/// Finds the symbols, which may follow the series that refer to them, and validates all other top-level fields.
 fn find_symbols(raw: &[u8], symbols: &mut Symbols) -> Result<(), DecodeError> {
     symbols.clear();
     let mut pos = 0;
@@ -142,9 +142,9 @@ struct Walk<'a> {
     batch: &'a mut Batch,
 }
 
-/// Where in the batch begins what a series has.
+/// Where a series' items begin in the batch.
 #[derive(Clone, Copy)]
-struct Firsts {
+struct FirstIndexes {
     sample: usize,
     exemplar: usize,
     histogram: usize,
@@ -154,7 +154,7 @@ struct Firsts {
 impl Walk<'_> {
     /// Reads the `TimeSeries` at `at`.
     fn series(&mut self, at: Range<usize>) -> Result<(), DecodeError> {
-        let firsts = Firsts {
+        let firsts = FirstIndexes {
             sample: self.batch.timestamps.len(),
             exemplar: self.batch.exemplars.len(),
             histogram: self.batch.histograms.len(),
@@ -168,22 +168,22 @@ impl Walk<'_> {
                 firsts.exemplar..self.batch.exemplars.len(),
                 firsts.histogram..self.batch.histograms.len(),
             )),
-            Err(Trouble::Request(error)) => return Err(error),
-            Err(Trouble::One(flaw)) => {
+            Err(ErrorScope::Request(error)) => return Err(error),
+            Err(ErrorScope::One(error)) => {
                 let samples = self.batch.samples() - firsts.sample - firsts.histogram;
                 self.batch.timestamps.truncate(firsts.sample);
                 self.batch.values.truncate(firsts.sample);
                 self.batch.exemplars.truncate(firsts.exemplar);
                 self.batch.histograms.truncate(firsts.histogram);
                 self.batch.starts.truncate(firsts.start);
-                self.refuse(flaw, samples as u64);
+                self.refuse(error, samples as u64);
             }
         }
         Ok(())
     }
 
     /// Reads the fields of a series: references to labels into `self`, samples and the like into the batch.
-    fn fields(&mut self, at: Range<usize>, firsts: Firsts) -> Result<Description, DecodeError> {
+    fn fields(&mut self, at: Range<usize>, firsts: FirstIndexes) -> Result<Description, DecodeError> {
         let (msg, mut pos) = (&self.raw[..at.end], at.start);
         let (mut description, mut created_ms) = (Description::default(), 0);
         self.labels.clear();
@@ -236,7 +236,7 @@ impl Walk<'_> {
     }
 
     /// Notes the start timestamp of a whole series, as 2.0 had it at first: samples have none then.
-    fn created(&mut self, created_ms: i64, firsts: Firsts) {
+    fn created(&mut self, created_ms: i64, firsts: FirstIndexes) {
         if created_ms == 0 || self.batch.starts.len() > firsts.start {
             return;
         }
@@ -282,14 +282,14 @@ impl Walk<'_> {
                 let exemplar = ExemplarEntry::new(labels, timestamp_ms, value);
                 self.batch.exemplars.push(exemplar);
             }
-            Err(Trouble::Request(error)) => return Err(error),
-            Err(Trouble::One(flaw)) => self.refuse(flaw, 0),
+            Err(ErrorScope::Request(error)) => return Err(error),
+            Err(ErrorScope::One(error)) => self.refuse(error, 0),
         }
         Ok(())
     }
 
-    /// Writes out the labels of the series that was read, and what its metric is.
-    fn name(&mut self, description: &Description, firsts: Firsts) -> Result<Range<usize>, Trouble> {
+    /// Writes out the labels of the series that was read, and its metadata.
+    fn name(&mut self, description: &Description, firsts: FirstIndexes) -> Result<Range<usize>, ErrorScope> {
         let batch = &mut *self.batch;
         let labels = self
             .symbols
@@ -298,17 +298,17 @@ impl Walk<'_> {
         let has_histograms = batch.histograms.len() > firsts.histogram;
         let has_others = batch.timestamps.len() > firsts.sample || batch.exemplars.len() > firsts.exemplar;
         if !has_histograms && !has_others {
-            return Err(Flaw::NoSamples.into());
+            return Err(SymbolsError::NoSamples.into());
         }
         self.describe(description, has_histograms)?;
         Ok(labels)
     }
 
-    /// Adds what the metric of a series is, unless a series of the same name has brought that.
-    fn describe(&mut self, description: &Description, has_histograms: bool) -> Result<(), Trouble> {
+    /// Adds the metadata of a series, unless a series of the same name has added it.
+    fn describe(&mut self, description: &Description, has_histograms: bool) -> Result<(), ErrorScope> {
         let (raw, symbols) = (self.raw, self.symbols);
         let text = |reference: u32| symbols.get(raw, reference).map(|symbol| &raw[symbol.text]);
-        // What is left out is 0, be there a symbol or not.
+        // An absent reference is 0, whether or not there is such a symbol.
         let text_or_none = |reference: u32| match reference {
             0 => Ok(&[][..]),
             _ => text(reference),
@@ -345,10 +345,10 @@ impl Walk<'_> {
     }
 
     #[cold]
-    fn refuse(&mut self, flaw: Flaw, samples: u64) {
-        let reason = flaw.reason();
+    fn refuse(&mut self, error: SymbolsError, samples: u64) {
+        let reason = error.reason();
         refuse(&mut self.batch.refused, reason, samples, || {
-            self.symbols.explain(flaw, self.raw, self.labels, self.limits)
+            self.symbols.explain(error, self.raw, self.labels, self.limits)
         });
     }
 }

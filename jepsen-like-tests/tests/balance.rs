@@ -13,7 +13,7 @@ use quorate_jepsen_like_tests::{readback, turn};
 
 const HEAL: Duration = Duration::from_secs(90);
 const REQUESTS: u64 = 3_000;
-/// Asking at the same time.
+/// The number of concurrent clients.
 const CLIENTS: u64 = 4;
 
 fn http(server: &Server) -> Http {
@@ -115,6 +115,7 @@ async fn round_robin_gives_every_replica_the_same() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn weighted_gives_every_replica_its_share() -> Result<()> {
     let _turn = turn::take()?;
     let answered = spread("weighted", [2, 1, 1]).await?;
@@ -123,6 +124,7 @@ async fn weighted_gives_every_replica_its_share() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn local_first_asks_nobody_else() -> Result<()> {
     let _turn = turn::take()?;
     let answered = spread("local_first", [1, 1, 1]).await?;

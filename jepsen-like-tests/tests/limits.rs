@@ -73,6 +73,7 @@ async fn fill(servers: &[Server], tenant: &str, from: u64, at_ms: i64) -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_tenants_series_never_exceed_its_limit_and_others_are_free() -> Result<()> {
     let _turn = turn::take()?;
     let directory = tempfile::tempdir()?;
@@ -82,7 +83,7 @@ async fn a_tenants_series_never_exceed_its_limit_and_others_are_free() -> Result
         anyhow::bail!("{} servers", servers.len())
     };
     let at_ms = now_ms();
-    // Some are there before anybody thinks of a limit.
+    // Some series exist before a limit is set.
     let early = write(&client(first, "acme")?, 0..500, at_ms).await?;
     ensure!(early.samples_stored == 500, "{early:?}");
     set(second, Some("acme"), "max_series", MAX_SERIES).await?;
@@ -208,6 +209,7 @@ fn remote_write(at_ms: i64) -> Result<Vec<u8>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_node_over_its_memory_budget_refuses_writes_and_answers_reads() -> Result<()> {
     let _turn = turn::take()?;
     let directory = tempfile::tempdir()?;

@@ -1,7 +1,5 @@
 //! The comparison with other servers sees a loss where there is one, and none where there is none.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use quorate_jepsen_like_tests::bed::{Bed, Medium};
 use quorate_jepsen_like_tests::peers::load::LoadOptions;
 use quorate_jepsen_like_tests::peers::server::Subject;
@@ -34,6 +32,7 @@ fn skips(test: &str, subject: Subject) -> bool {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn prometheus_loses_to_a_power_cut_and_nothing_to_a_kill() {
     if skips(
         "prometheus_loses_to_a_power_cut_and_nothing_to_a_kill",
@@ -52,6 +51,7 @@ fn prometheus_loses_to_a_power_cut_and_nothing_to_a_kill() {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn quorate_loses_nothing_to_either() {
     if skips("quorate_loses_nothing_to_either", Subject::Quorate) {
         return;

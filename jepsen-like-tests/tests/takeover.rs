@@ -31,6 +31,7 @@ type History = BTreeMap<i64, BTreeMap<String, Option<u64>>>;
 type Span = (i64, i64);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn every_slot_is_stored_once_while_nodes_die() -> Result<()> {
     let targets = number_from_env("QUORATE_TEST_TARGETS", 60);
     let kills = number_from_env("QUORATE_TEST_KILLS", 2);
@@ -94,7 +95,7 @@ async fn every_slot_is_stored_once_while_nodes_die() -> Result<()> {
         "by rule, target and time: {broken:?}\n{}",
         cluster.logs()
     );
-    // Who names a number of targets measures, and has given the test its machine.
+    // A run with a given number of targets is a measurement on an idle machine, so no stall is excused.
     ensure!(
         excused == 0 || std::env::var_os("QUORATE_TEST_TARGETS").is_none(),
         "the cluster didn't keep up"

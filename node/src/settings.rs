@@ -3,18 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_clean::CleaningOptions;
-use quorate_cli::seed::seed;
+use quorate_cluster::NodeInfo;
 use quorate_cluster::memory::MemoryBudget;
-use quorate_cluster::{ClusterLimits, NodeInfo};
-use quorate_config::{Balance, Config, LimitsConfig, ReadBalance, WriteConfig};
+use quorate_config::{Balance, Config, ReadBalance, WriteConfig};
 use quorate_ingest::DecodeLimits;
 use quorate_query::source::CURSOR_BYTES;
 use quorate_raft_log::{GroupConfig, LogOptions};
 use quorate_read::{QueryLimits, QueryMemory, ReaderOptions, ReplicaPolicy};
 use quorate_ring::balance::Policy;
+use quorate_ruler::RulerOptions;
+use quorate_ruler_files::seed;
 use quorate_storage::SelectLimits;
-use quorate_watch::WatchOptions;
 use quorate_write::{BatchLimits, WriteOptions};
 
 /// Entries in flight for each shard: one being synced, one being gathered by the followers, and room
@@ -55,13 +54,13 @@ pub(crate) fn nodes(config: &Config) -> Vec<NodeInfo> {
 }
 
 /// Rules, alerts and notifications.
-pub(crate) fn watch_options(config: &Config, http_scheme: &str) -> WatchOptions {
+pub(crate) fn ruler_options(config: &Config, http_scheme: &str) -> RulerOptions {
     let alerting = &config.alerting;
     let external_url = match alerting.external_url.as_str() {
         "" => format!("{http_scheme}://{}", config.advertised_http()),
         given => given.trim_end_matches('/').to_owned(),
     };
-    WatchOptions {
+    RulerOptions {
         external_url: external_url.into(),
         evaluation_interval_ms: signed_millis(alerting.evaluation_interval),
         query_offset_ms: signed_millis(alerting.query_offset),
@@ -85,7 +84,7 @@ pub(crate) fn watch_options(config: &Config, http_scheme: &str) -> WatchOptions 
     }
 }
 
-/// Raft's times.
+/// Raft's intervals and timeouts.
 pub(crate) fn group_config(config: &Config) -> GroupConfig {
     GroupConfig {
         heartbeat_interval_ms: millis(config.raft.heartbeat_interval),
@@ -116,28 +115,11 @@ pub(crate) fn replica_policy(config: &Config) -> ReplicaPolicy {
     }
 }
 
-/// How the peer to ask is chosen for a write to a shard whose leader is not known.
+/// How a write is forwarded if the leader of its shard is unknown.
 pub(crate) fn forward_policy(config: &Config) -> Policy {
     match config.write.balance {
         Balance::RoundRobin => Policy::RoundRobin,
         Balance::Weighted => Policy::Weighted,
-    }
-}
-
-/// The limits that a new cluster starts with.
-pub(crate) fn cluster_limits(limits: &LimitsConfig) -> ClusterLimits {
-    ClusterLimits {
-        ooo_window_ms: millis(limits.ooo_window),
-        retention_ms: millis(limits.retention),
-        max_ahead_ms: millis(limits.max_ahead),
-        max_series_per_shard: limits.max_series_per_shard,
-        max_exemplars_per_shard: limits.max_exemplars_per_shard,
-        max_metadata_per_shard: limits.max_metadata_per_shard,
-        max_labels: limits.max_labels,
-        max_label_name_bytes: limits.max_label_name_bytes,
-        max_label_value_bytes: limits.max_label_value_bytes,
-        max_series: limits.max_series,
-        max_samples_per_second: limits.max_samples_per_second,
     }
 }
 
@@ -166,16 +148,6 @@ pub(crate) fn query_limits(config: &Config, memory_budget_bytes: u64) -> QueryLi
         lookback_ms: signed_millis(config.lookback),
         features,
         cache_bytes: config.cache_bytes.0,
-    }
-}
-
-/// The bounds of cleaning.
-pub(crate) fn cleaning_options(config: &Config) -> CleaningOptions {
-    CleaningOptions {
-        cache_bytes: config.write.cleaning_cache_bytes.bytes(),
-        max_window_bytes: config.write.max_aggregation_bytes.bytes(),
-        // The requests that they wait for need room too.
-        max_held_bytes: config.write.max_bytes_in_flight.0 / 4,
     }
 }
 

@@ -1,13 +1,13 @@
 //! What stands in `deploy` must work as it stands there, as far as that shows without deploying it.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use quorate_config::{Config, Loaded, Sources, load};
 use serde_json::Value;
+
+use crate::support::not_run;
 
 fn deploy(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -33,7 +33,10 @@ fn tool(name: &str, args: &[&str]) -> Option<Output> {
     match Command::new(name).args(args).output() {
         Ok(output) => Some(output),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            eprintln!("{name} is not installed: not checked");
+            not_run(
+                "a check of deploy",
+                &format!("{name} not found; run scripts/setup.sh"),
+            );
             None
         }
         Err(error) => panic!("{name}: {error}"),
@@ -89,7 +92,7 @@ fn the_example_passes_the_check() {
 }
 
 #[test]
-fn the_samples_that_the_readme_names_are_right() {
+fn the_samples_that_the_manual_names_are_right() {
     for (command, file) in [
         (&["config", "check", "--syntax-only"][..], "quorate.yaml"),
         (&["scrape", "check"], "prometheus.yml"),
@@ -100,7 +103,7 @@ fn the_samples_that_the_readme_names_are_right() {
     }
     let sample = text("quorate.yaml");
     let keys = &sample[sample.find("node_id:").unwrap()..];
-    assert!(text("../README.md").contains(keys));
+    assert!(text("../docs/operate/deploy.md").contains(keys));
 }
 
 #[test]
@@ -263,6 +266,43 @@ fn prometheus_takes_the_example() {
     );
 }
 
+/// The name and the `runbook_url` of each standard alert.
+fn runbook_urls() -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    for file in ["quorate.yml", "hosts.yml", "watchdog.yml"] {
+        let file: Value = serde_saphyr::from_str(&text(&format!("rules/{file}"))).unwrap();
+        let groups = file["groups"].as_array().unwrap();
+        for rule in groups.iter().flat_map(|group| group["rules"].as_array().unwrap()) {
+            let alert = rule["alert"].as_str().unwrap();
+            let url = rule["annotations"]["runbook_url"].as_str();
+            let url = url.unwrap_or_else(|| panic!("{alert} has no runbook_url"));
+            found.push((alert.to_owned(), url.to_owned()));
+        }
+    }
+    assert!(found.len() > 30, "{found:?}");
+    found
+}
+
+#[test]
+fn every_alert_links_to_its_runbook() {
+    let index = text("../docs/operate/runbooks/README.md");
+    for (alert, url) in runbook_urls() {
+        let path = format!("docs/operate/runbooks/{alert}.md");
+        assert_eq!(url, format!("file:///usr/share/doc/quorate/{path}"));
+        let runbook = std::fs::read_to_string(deploy("..").join(&path));
+        let runbook = runbook.unwrap_or_else(|error| panic!("{path}: {error}"));
+        let sections: Vec<&str> = runbook
+            .lines()
+            .filter_map(|line| line.strip_prefix("## "))
+            .collect();
+        assert_eq!(sections, ["Meaning", "Impact", "Diagnosis", "Remedy"], "{path}");
+        assert!(
+            index.contains(&format!("({alert}.md)")),
+            "the index lacks {alert}"
+        );
+    }
+}
+
 #[test]
 fn the_rules_pass_their_tests() {
     let path = |name: &str| deploy(&format!("rules/{name}")).display().to_string();
@@ -322,6 +362,10 @@ fn the_package_holds_a_node_that_starts() {
     let installed = |path: &str| std::fs::read_to_string(root.join(path)).unwrap();
     assert!(installed("DEBIAN/control").contains(&format!("\nVersion: {}\n", env!("CARGO_PKG_VERSION"))));
     assert!(installed("usr/share/bash-completion/completions/quorate").contains("transfer-leader"));
+    for (alert, url) in runbook_urls() {
+        let runbook = installed(url.strip_prefix("file:///").unwrap());
+        assert!(runbook.starts_with(&format!("# {alert}\n")), "{url}");
+    }
     let unit = installed("usr/lib/systemd/system/quorate.service");
     let started = unit
         .lines()

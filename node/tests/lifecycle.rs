@@ -1,8 +1,6 @@
 //! A node's life from outside: it listens before it is ready and stops in order on SIGTERM. One test
 //! only, because signals and the panic hook are the process's.
 
-#![expect(clippy::unwrap_used, reason = "helpers of a test fail it")]
-
 #[path = "../api/tests/support/fake.rs"]
 mod fake;
 
@@ -10,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use quorate_api::{ApiError, Apis};
+use quorate_api::ApiError;
+use quorate_backend::Apis;
 use quorate_config::{Config, Loaded};
 use quorate_node::server::{Core, Kind, Start, run};
 use quorate_proto::ErrorCode;

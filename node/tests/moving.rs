@@ -1,17 +1,13 @@
 //! History moves in from a Prometheus that goes on writing, and out to another: `import`, backfills and `export`.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use crate::support::{Cluster, Prometheus, agent, alike, data, is_missing, now_ms, quorate, wait_for};
 use serde_json::Value;
-use support::{Cluster, Prometheus, agent, alike, data, is_missing, now_ms, quorate, wait_for};
 
 const HOUR: i64 = 3_600;
 const DAY: i64 = 24 * HOUR;
@@ -164,6 +160,7 @@ fn make_history(desk: &Desk, target: &str, until: i64, data: &Path) {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
     if is_missing("sixty days", &["prometheus", "promtool"]) {
         return;
@@ -255,6 +252,7 @@ fn pass_on(proxy: &TcpListener, to: &str) -> Option<(TcpStream, u16, String)> {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
     if is_missing("interrupted remote write", &["prometheus"]) {
         return;
@@ -306,7 +304,7 @@ fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
     let last = said(&runs[2]);
     assert!(runs[2].status.success(), "{last}");
     has(&said(&runs[0]), "502 Bad Gateway");
-    has(&last, "an interrupted export goes on");
+    has(&last, "resuming an interrupted export");
     assert_eq!(refused, 9, "three requests are sent twice, and probed");
     assert_eq!(
         number(&prometheus.address, "sum(count_over_time(litres[1d]))"),

@@ -1,13 +1,11 @@
 //! The program that people run contains no planted bug: not one of their names is in it.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The names of all planted bugs and crash points.
 fn names() -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fault/src/switched.rs");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../lib/fault/src/switched.rs");
     let text = std::fs::read_to_string(path).unwrap();
     let lists = ["MUTANTS: &[&str] = &[", "CRASH_POINTS: &[&str] = &["].map(|list| {
         let (_, rest) = text.split_once(list).unwrap();

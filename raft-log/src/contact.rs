@@ -6,6 +6,7 @@ use std::time::Duration;
 use openraft::{AsyncRuntime, Instant};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
 
 /// The newest sign of a quorum: on a leader, an acknowledgement by a majority; on a follower, a
 /// heartbeat of its leader.
@@ -14,20 +15,23 @@ pub(crate) struct Contact<R: AsyncRuntime> {
     /// This replica is the only voter, so it is its own quorum.
     alone: AtomicBool,
     leads: AtomicBool,
-    /// Told when this replica begins to lead, or ceases to.
+    /// Notified when this replica gains or loses leadership.
     role: Notify,
+    /// Notified after every update that may have lowered [`Contact::age`].
+    renewed: Notify,
     /// Whether a leader was ever heard of.
     heard: AtomicBool,
 }
 
 impl<R: AsyncRuntime> Contact<R> {
-    /// Opening a replica counts as one: it has not had the time to hear from anybody.
+    /// Opening counts as contact with a quorum, because the replica has had no time to hear from its peers.
     pub(crate) fn new() -> Self {
         Self {
             last: Mutex::new(R::Instant::now()),
             alone: AtomicBool::new(false),
             leads: AtomicBool::new(false),
             role: Notify::new(),
+            renewed: Notify::new(),
             heard: AtomicBool::new(false),
         }
     }
@@ -36,9 +40,15 @@ impl<R: AsyncRuntime> Contact<R> {
     pub(crate) fn heard_now(&self) {
         *self.last.lock() = R::Instant::now();
         self.heard.store(true, Relaxed);
+        self.renewed.notify_waiters();
     }
 
-    /// For how much longer the last message of a leader will be younger than `limit`; `None` if it is not.
+    /// Completes at the first update after this call, even if it is polled later.
+    pub(crate) fn renewed(&self) -> Notified<'_> {
+        self.renewed.notified()
+    }
+
+    /// How long until the leader's last message is `limit` old; `None` if it is that old already.
     pub(crate) fn heard_within(&self, limit: Duration) -> Option<Duration> {
         let left = limit.saturating_sub(self.last.lock().elapsed());
         (self.heard.load(Relaxed) && !left.is_zero()).then_some(left)
@@ -54,7 +64,7 @@ impl<R: AsyncRuntime> Contact<R> {
         self.role.notified().await;
     }
 
-    /// Takes over what the status says, and how long ago a quorum acknowledged this replica as leader.
+    /// Updates the contact from the group's status and the time since a quorum acknowledged this replica as leader.
     pub(crate) fn follow(&self, leads: bool, is_only_voter: bool, acked_ago: Option<Duration>) {
         self.alone.store(leads && is_only_voter, Relaxed);
         if self.leads.swap(leads, Relaxed) != leads {
@@ -64,16 +74,14 @@ impl<R: AsyncRuntime> Contact<R> {
             }
             self.role.notify_one();
         }
-        if !leads {
-            return;
-        }
-        if let Some(age) = acked_ago {
+        if let Some(age) = acked_ago.filter(|_| leads) {
             let now = R::Instant::now();
             let mut last = self.last.lock();
             if now.saturating_duration_since(*last) > age {
                 *last = now - age;
             }
         }
+        self.renewed.notify_waiters();
     }
 
     pub(crate) fn age(&self) -> Duration {

@@ -54,6 +54,7 @@ pub struct RaftLog<R: AsyncRuntime = TokioRuntime> {
     options: LogOptions,
     hooks: Hooks,
     groups: RwLock<Groups<R>>,
+    groups_changed: watch::Sender<()>,
     started: R::Instant,
 }
 
@@ -102,6 +103,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             options,
             hooks,
             groups,
+            groups_changed: watch::Sender::default(),
             started: <R::Instant as openraft::Instant>::now(),
         })
     }
@@ -145,6 +147,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             groups.open.insert(log, Some(opened.clone()));
             groups.shut_down
         };
+        self.groups_changed.send_replace(());
         if shut_down {
             opened.shutdown().await;
             return Err(OpenError::ShutDown);
@@ -159,11 +162,12 @@ impl<R: AsyncRuntime> RaftLog<R> {
         if let Some(open) = open {
             open.shutdown().await;
             self.groups.write().open.remove(&log);
+            self.groups_changed.send_replace(());
         }
     }
 
-    /// Whether a replica has left its group for good, by the word of the leader. `members` are those that the group
-    /// should have; the leader is looked for among them. `false` also means that nobody could tell within `timeout`.
+    /// Asks the leader whether a replica has left its group for good. The leader is looked for among `members`, the
+    /// replicas that the group should have. `false` also means that there was no answer within `timeout`.
     pub async fn has_left(
         &self,
         group: GroupId,
@@ -244,6 +248,11 @@ impl<R: AsyncRuntime> RaftLog<R> {
         self.groups.read().open.values().flatten().cloned().collect()
     }
 
+    /// Changes whenever a replica is added to [`groups`](Self::groups) or removed from it.
+    pub fn watch_groups(&self) -> watch::Receiver<()> {
+        self.groups_changed.subscribe()
+    }
+
     /// Writes rows of other parts of the node with the next synced batch. They are durable when this
     /// returns, and so is everything the log wrote before them.
     pub async fn write_rider(&self, rows: Vec<RiderRow>) -> io::Result<()> {
@@ -279,7 +288,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             Control::Vote | Control::PreVote => server.vote(kind, payload).await,
             Control::TransferLeader => server.transfer_leader(payload).await,
             Control::ReadIndex => open.answer_read_index(payload).await,
-            Control::Allegiance => open.tell_allegiance(),
+            Control::LastVote => open.answer_last_vote(),
             Control::Left => open.answer_left(payload).await,
             Control::Hurry => {
                 open.inner.peers.spares.hurry();
@@ -316,7 +325,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
         let device = self.device.clone();
         let reclaimed = crate::offload::run_blocking(move || device.reclaim()).await?;
         reclaimed.inspect_err(|error| {
-            // Nothing behind the damage could ever be removed, so the disk would fill.
+            // Nothing after the damage could ever be removed, so the disk would fill.
             if error.kind() == io::ErrorKind::InvalidData {
                 (self.hooks.on_fatal)(&format!("the log is damaged: {error}"));
             }
@@ -330,6 +339,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             groups.shut_down = true;
             groups.open.drain().filter_map(|(_, group)| group).collect()
         };
+        self.groups_changed.send_replace(());
         for group in open {
             group.shutdown().await;
         }

@@ -1,19 +1,15 @@
 //! A selection over a window looks at the series that were active in the spans it touches, and at no
 //! others; what it answers is what it would answer if it looked at all.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::support::{BASE_MS, Replica, labels};
 use proptest::prelude::*;
 use quorate_series::{Labels, MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
     ACTIVITY_SPAN_MS, Deletion, Limits, PartBuilder, SelectLimits, encode_deletion_entry,
     encode_limits_entry, encode_write_entry,
 };
-use support::{BASE_MS, Replica, labels};
 
 const SPAN: i64 = ACTIVITY_SPAN_MS;
 const TENANT: &str = "acme";
@@ -27,7 +23,7 @@ enum Op {
     Flush,
     /// Begins a flush and loses the process; the flag says whether the meta row was durable.
     Crash(bool),
-    Merge,
+    Compact,
     Move,
 }
 
@@ -39,7 +35,7 @@ fn op() -> impl Strategy<Value = Op> {
         1 => (0usize..12).prop_map(Op::Delete),
         3 => Just(Op::Flush),
         1 => any::<bool>().prop_map(Op::Crash),
-        1 => Just(Op::Merge),
+        1 => Just(Op::Compact),
         1 => Just(Op::Move),
     ]
 }
@@ -140,8 +136,8 @@ impl World {
             Op::Delete(series) => self.delete(*series),
             Op::Flush => self.replica.node.flush(),
             Op::Crash(durable) => self.crash(*durable),
-            Op::Merge => {
-                self.replica.node.merge_and_swap();
+            Op::Compact => {
+                self.replica.node.compact_and_swap();
             }
             Op::Move => self.replica.move_to_another_disk(),
         }

@@ -1,12 +1,9 @@
 //! Random histories of short-lived series at format level 6, against a map. One replica never flushes; another flushes,
 //! merges, crashes and moves to other disks at random. Both decide alike, and hold what the map holds.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::support::{BASE_MS, Replica, labels};
 use bytes::Bytes;
 use proptest::prelude::*;
 use quorate_series::{Histogram, Labels, MatchOp, Matcher, Needs, SampleColumns};
@@ -15,7 +12,6 @@ use quorate_storage::{
     RejectReason, SelectLimits, Shard, encode_deletion_entry, encode_limits_entry, encode_retentions_entry,
     encode_write_entry, inspect,
 };
-use support::{BASE_MS, Replica, labels};
 
 const TENANTS: [&str; 2] = ["acme", "zoo"];
 const SERIES: usize = 5;
@@ -46,7 +42,7 @@ enum Op {
     FlushStep,
     Flush,
     AbortFlush,
-    Merge,
+    Compact,
     Crash,
     Move,
 }
@@ -74,7 +70,7 @@ fn op() -> impl Strategy<Value = Op> {
         4 => Just(Op::FlushStep),
         4 => Just(Op::Flush),
         1 => Just(Op::AbortFlush),
-        2 => Just(Op::Merge),
+        2 => Just(Op::Compact),
         1 => Just(Op::Crash),
         1 => Just(Op::Move),
     ]
@@ -268,7 +264,7 @@ impl World {
                 self.busy.node.flush();
             }
             Op::AbortFlush => self.abort(),
-            Op::Merge => _ = self.busy.node.merge_and_swap(),
+            Op::Compact => _ = self.busy.node.compact_and_swap(),
             Op::Crash => {
                 self.pending = None;
                 self.busy.crash();

@@ -1,15 +1,11 @@
 //! Native histograms as samples: beside floats in one series, flushed, merged, moved, deleted, damaged.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
+use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{CounterResetHint, Histogram, MatchOp, Matcher, SampleColumns, histogram::Span};
 use quorate_storage::{
     CF_CHUNKS, Deletion, LogPosition, MAX_HISTOGRAM_CELLS, PartBuilder, PartOutcome, RejectReason,
     SelectLimits, check_part, encode_deletion_entry, encode_write_entry, inspect,
 };
-use support::{BASE_MS, Disk, Node, labels};
 
 /// What a scrape gives at a step: counts grow, and once there is a new bucket.
 fn histogram(step: i64) -> Histogram {
@@ -166,7 +162,7 @@ fn a_series_may_hold_floats_and_histograms_in_turn() {
     );
     node.flush();
     let content = node.shard.checksum().unwrap();
-    assert!(node.merge_and_swap());
+    assert!(node.compact_and_swap());
     assert_eq!(node.shard.checksum().unwrap(), content);
     assert_eq!(read(&node, 0, time(140), time(170)), expected(140..171), "merged");
     drop(node);
@@ -240,7 +236,7 @@ fn histograms_are_deleted_wherever_they_lie() {
     let left = [expected(50..70), expected(91..99)].concat();
     assert_eq!(read(&node, 0, i64::MIN, i64::MAX), left);
     node.flush();
-    assert!(node.merge_and_swap());
+    assert!(node.compact_and_swap());
     assert_eq!(read(&node, 0, i64::MIN, i64::MAX), left);
     assert_eq!(node.shard.stats().flushed_histograms, left.len() as u64);
     assert_eq!(problems(&disk, node), Vec::<String>::new());

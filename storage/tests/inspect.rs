@@ -1,15 +1,11 @@
 //! Looking at a database from outside finds what is wrong with it, and nothing when nothing is.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::ops::ControlFlow;
 
+use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{MatchOp, Matcher};
 use quorate_storage::inspect::{self, ReplicaReport};
 use quorate_storage::{CF_CHUNKS, CF_SERIES, CF_SHARD_META, LogPosition, PartBuilder, encode_write_entry};
-use support::{BASE_MS, Disk, Node, labels};
 
 /// Three flushes of 20 series, whose timestamps differ in every second one.
 fn fill(node: &Node) {
@@ -54,7 +50,7 @@ fn a_sound_database_has_no_problems() {
     assert_eq!(report.problems, Vec::<String>::new());
     assert_eq!((report.series, report.generations, report.samples), (20, 3, 1800));
     assert!(report.leftovers.is_empty());
-    let merged = node.merge().unwrap();
+    let merged = node.compact().unwrap();
     // The result of a merge that has not taken effect is left over.
     assert_eq!(verify(&node).leftovers, [CF_CHUNKS]);
     node.commit(node.shard.begin_swap(merged).unwrap().unwrap());

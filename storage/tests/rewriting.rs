@@ -1,17 +1,13 @@
 //! Days that are over are rewritten without deleted and expired samples, and no more often than that takes.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::ops::{ControlFlow, Range};
 
+use crate::support::{BASE_MS, Replica, labels};
 use quorate_series::{MatchOp, Matcher};
 use quorate_storage::{
-    Deletion, Merge, MergedGeneration, PartBuilder, Urgency, encode_deletion_entry, encode_retentions_entry,
-    encode_write_entry,
+    CompactedGeneration, Compaction, Deletion, PartBuilder, Urgency, encode_deletion_entry,
+    encode_retentions_entry, encode_write_entry,
 };
-use support::{BASE_MS, Replica, labels};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
@@ -53,9 +49,13 @@ fn delete(replica: &mut Replica, series: usize, start_ms: i64, end_ms: i64) {
     replica.append(encode_deletion_entry(NOW_MS, &deletion));
 }
 
-fn merge(replica: &Replica, day: i64) -> Option<MergedGeneration> {
+fn merge(replica: &Replica, day: i64) -> Option<CompactedGeneration> {
     let mut pace = |_| ControlFlow::Continue(());
-    replica.node.shard.merge(Merge::Hidden(day), &mut pace).unwrap()
+    replica
+        .node
+        .shard
+        .compact(Compaction::Hidden(day), &mut pace)
+        .unwrap()
 }
 
 /// Flushes, and goes over the days that wait. Those that were rewritten, counted from the first.

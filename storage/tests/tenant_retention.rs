@@ -1,19 +1,15 @@
 //! A tenant that keeps samples for a shorter time than others sees no older ones, on every replica alike,
 //! and merges drop them.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::collections::BTreeMap;
 
+use crate::support::{BASE_MS, Disk, Replica, labels};
 use proptest::prelude::*;
 use quorate_series::{MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
     ACTIVITY_SPAN_MS, Limits, PartBuilder, RejectReason, SelectLimits, TenantRetentions, encode_limits_entry,
     encode_retentions_entry, encode_write_entry, inspect,
 };
-use support::{BASE_MS, Disk, Replica, labels};
 
 const MINUTE_MS: i64 = 60_000;
 const TENANTS: [&str; 3] = ["long", "other", "short"];
@@ -26,7 +22,7 @@ enum Op {
     /// Minutes, by tenant.
     Retentions(BTreeMap<usize, i64>),
     Flush,
-    Merge,
+    Compact,
     Crash,
     Move,
 }
@@ -38,7 +34,7 @@ fn op() -> impl Strategy<Value = Op> {
         10 => write.prop_map(|(pause, series, age)| Op::Write(pause, series, age)),
         2 => proptest::collection::btree_map(0usize..3, 60i64..3600, 0..3).prop_map(Op::Retentions),
         3 => Just(Op::Flush),
-        2 => Just(Op::Merge),
+        2 => Just(Op::Compact),
         1 => Just(Op::Crash),
         1 => Just(Op::Move),
     ]
@@ -105,8 +101,8 @@ impl World {
                 self.pass(0);
             }
             Op::Flush => self.replica.node.flush(),
-            Op::Merge => {
-                self.replica.node.merge_and_swap();
+            Op::Compact => {
+                self.replica.node.compact_and_swap();
             }
             Op::Crash => self.replica.crash(),
             Op::Move => self.replica.move_to_another_disk(),
@@ -217,8 +213,8 @@ fn merges_drop_what_a_tenant_does_not_keep() {
     );
     world.check();
     // The bucket may end in between.
-    world.step(&Op::Merge);
-    world.step(&Op::Merge);
+    world.step(&Op::Compact);
+    world.step(&Op::Compact);
     assert_eq!(world.replica.node.shard.stats().flushed_samples, 11);
     world.check();
 }

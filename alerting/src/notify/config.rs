@@ -2,38 +2,39 @@
 
 use std::collections::BTreeMap;
 
-use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
+use quorate_go_template::{TemplateError, Templates};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
 use super::Notification;
+use super::exchange::{Outcome, Transport};
 use super::inhibit::InhibitRule;
 use super::intervals::Interval;
-use super::receivers::{Findings, Globals, Integration};
-use super::render::{Failure, Renderer, RouteFunctions, Text};
+use super::receivers::{Globals, Integration, Report};
+use super::render::{RenderError, Renderer, RouteFunctions, RouteTemplates, Text};
 use super::route::{Names, Routes};
-use crate::template::{TemplateError, Templates};
 
 /// The templates that every configuration has.
 const DEFAULT_TEMPLATES: &str = include_str!("default.tmpl");
 
-/// Who is told of what, when, and in which words.
+/// A parsed Alertmanager configuration.
 #[derive(Clone, Debug)]
 pub struct NotifyConfig {
     /// The tree of routes.
     pub routes: Routes,
-    /// The ways to tell each receiver.
+    /// The integrations of each receiver.
     pub receivers: BTreeMap<String, Vec<Integration>>,
-    /// Which alerts keep others quiet.
+    /// The inhibition rules.
     pub inhibit_rules: Vec<InhibitRule>,
-    /// Named parts of the time.
+    /// The time intervals, by name.
     pub intervals: BTreeMap<String, Vec<Interval>>,
     /// Templates by name.
     pub templates: Templates,
     /// Patterns of template files, as written.
     pub template_patterns: Vec<String>,
-    /// After how long an alert counts as resolved that nobody repeats, milliseconds.
+    /// `resolve_timeout`: after how long an alert without updates counts as resolved, in milliseconds.
     pub resolve_timeout_ms: i64,
     /// Keys that are accepted and have no effect, in the order of the file.
-    pub warnings: Vec<Mistake>,
+    pub warnings: Vec<Diagnostic>,
 }
 
 /// A template file that comes with a configuration.
@@ -46,59 +47,58 @@ pub struct TemplateFile {
 }
 
 impl NotifyConfig {
-    /// Reads a configuration that is checked or applied, and the template files that it names. The mistakes are all
-    /// that are in them.
-    pub fn read(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Mistake>> {
-        let (config, mistakes) = NotifyConfig::read_with_mistakes(text, files)?;
-        if mistakes.is_empty() {
+    /// Parses a new configuration and the template files that it names, and reports all of their errors.
+    pub fn read(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Diagnostic>> {
+        let (config, diagnostics) = NotifyConfig::read_with_diagnostics(text, files)?;
+        if diagnostics.is_empty() {
             Ok(config)
         } else {
-            Err(mistakes)
+            Err(diagnostics)
         }
     }
 
     /// Reads a configuration that was accepted once, perhaps by an older version. What [`NotifyConfig::read`] would
     /// refuse is among the warnings. An integration that can't work fails at each attempt, and the others work.
-    pub fn read_stored(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Mistake>> {
-        let (mut config, mistakes) = NotifyConfig::read_with_mistakes(text, files)?;
+    pub fn read_stored(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Diagnostic>> {
+        let (mut config, diagnostics) = NotifyConfig::read_with_diagnostics(text, files)?;
         let root = config.routes.get(0);
         if !root.is_some_and(|root| config.receivers.contains_key(&root.receiver)) {
-            return Err(mistakes);
+            return Err(diagnostics);
         }
-        config.warnings.extend(mistakes);
+        config.warnings.extend(diagnostics);
         config.warnings.sort();
         Ok(config)
     }
 
-    /// Fails only if the text is no YAML.
-    fn read_with_mistakes(
+    /// Fails only if the text is not valid YAML.
+    fn read_with_diagnostics(
         text: &str,
         files: &[TemplateFile],
-    ) -> Result<(NotifyConfig, Vec<Mistake>), Vec<Mistake>> {
-        let findings = Findings::default();
-        let mut config = Mistakes::gather(text, |root, _| NotifyConfig::read_root(root, files, &findings))?;
-        config.warnings = findings.warnings.into_sorted();
-        findings.mistakes.extend(findings.objections.into_sorted());
-        Ok((config, findings.mistakes.into_sorted()))
+    ) -> Result<(NotifyConfig, Vec<Diagnostic>), Vec<Diagnostic>> {
+        let report = Report::default();
+        let mut config = Diagnostics::gather(text, |root, _| NotifyConfig::read_root(root, files, &report))?;
+        config.warnings = report.warnings.into_sorted();
+        report.diagnostics.extend(report.rejections.into_sorted());
+        Ok((config, report.diagnostics.into_sorted()))
     }
 
-    fn read_root(root: &Node, files: &[TemplateFile], findings: &Findings) -> NotifyConfig {
-        let mistakes = &findings.mistakes;
-        let mut fields = Fields::of(root, mistakes);
+    fn read_root(root: &Node, files: &[TemplateFile], report: &Report) -> NotifyConfig {
+        let diagnostics = &report.diagnostics;
+        let mut fields = Fields::of(root, diagnostics);
         let mut absent = root.clone();
         absent.value = Value::Null;
-        let globals = Globals::read(fields.take("global").unwrap_or(&absent), findings);
-        let receivers = read_receivers(&mut fields, &globals, findings);
+        let globals = Globals::read(fields.take("global").unwrap_or(&absent), report);
+        let receivers = read_receivers(&mut fields, &globals, report);
         let intervals = read_intervals(&mut fields);
         let names = Names {
             receivers: receivers.keys().map(String::as_str).collect(),
             intervals: intervals.keys().map(String::as_str).collect(),
         };
         let routes = match fields.take("route") {
-            Some(route) => Routes::read(route, &names, mistakes),
+            Some(route) => Routes::read(route, &names, diagnostics),
             None => {
-                mistakes.at(root, "no route provided in config");
-                Routes::read(&absent, &names, &Mistakes::default())
+                diagnostics.at(root, "no route provided in config");
+                Routes::read(&absent, &names, &Diagnostics::default())
             }
         };
         for (name, why) in [
@@ -106,16 +106,14 @@ impl NotifyConfig {
             ("event_recorder", "`quorate alerts history` shows the events"),
         ] {
             if let Some(node) = fields.take(name) {
-                findings
-                    .warnings
-                    .at(node, format!("`{name}` has no effect: {why}"));
+                report.warnings.at(node, format!("`{name}` has no effect: {why}"));
             }
         }
         let rules = fields.list("inhibit_rules").iter();
         let config = NotifyConfig {
-            inhibit_rules: rules.map(|rule| InhibitRule::read(rule, mistakes)).collect(),
+            inhibit_rules: rules.map(|rule| InhibitRule::read(rule, diagnostics)).collect(),
             template_patterns: fields.strings("templates"),
-            templates: read_templates(root, files, mistakes),
+            templates: read_templates(root, files, diagnostics),
             resolve_timeout_ms: globals.resolve_timeout_ms,
             warnings: Vec::new(),
             routes,
@@ -126,6 +124,27 @@ impl NotifyConfig {
         config
     }
 
+    /// Renders a notification and makes one attempt to deliver it through one of this configuration's integrations.
+    /// `now_ms` is Unix milliseconds, for signatures.
+    pub async fn send(
+        &self,
+        integration: &Integration,
+        notification: &Notification,
+        now_ms: i64,
+        transport: &dyn Transport,
+    ) -> Outcome {
+        integration
+            .send(self.templates_of(notification), notification, now_ms, transport)
+            .await
+    }
+
+    fn templates_of(&self, notification: &Notification) -> RouteTemplates<'_> {
+        RouteTemplates {
+            defined: &self.templates,
+            labels: self.routes.get(notification.route).map(|route| &*route.labels),
+        }
+    }
+
     /// Renders a template for a notification, as plain text or as HTML, the way a receiver's key is rendered.
     pub fn render(
         &self,
@@ -134,9 +153,10 @@ impl NotifyConfig {
         notification: &Notification,
     ) -> Result<String, TemplateError> {
         let text = Text::parse("text", text)?;
-        let rendered = Renderer::new(self, notification, None).whole(&text, is_html);
-        rendered.map_err(|failure| match failure {
-            Failure::Template(error) => error,
+        let rendered =
+            Renderer::new(self.templates_of(notification), notification, None).whole(&text, is_html);
+        rendered.map_err(|error| match error {
+            RenderError::Template(error) => error,
             other => TemplateError::at("text", 1, other),
         })
     }
@@ -145,54 +165,54 @@ impl NotifyConfig {
 fn read_receivers(
     fields: &mut Fields<'_>,
     globals: &Globals,
-    findings: &Findings,
+    report: &Report,
 ) -> BTreeMap<String, Vec<Integration>> {
-    let mistakes = fields.mistakes();
+    let diagnostics = fields.diagnostics();
     let mut receivers = BTreeMap::new();
     for node in fields.list("receivers") {
-        let mut receiver = Fields::of(node, mistakes);
+        let mut receiver = Fields::of(node, diagnostics);
         let name = receiver.text("name");
         let labels = receiver.map("labels");
         if labels.get("name").is_some_and(|label| *label != name) {
-            findings.objections.at(
+            report.rejections.at(
                 node,
                 format!("the label `name` of receiver {name:?} has to be its name"),
             );
         }
-        let integrations = Integration::read_all(&mut receiver, globals, findings);
+        let integrations = Integration::read_all(&mut receiver, globals, report);
         receiver.finish();
         if name.is_empty() {
-            mistakes.at(node, "missing name in receiver");
+            diagnostics.at(node, "missing name in receiver");
         }
         if receivers.insert(name.clone(), integrations).is_some() {
-            mistakes.at(node, format!("notification config name {name:?} is not unique"));
+            diagnostics.at(node, format!("notification config name {name:?} is not unique"));
         }
     }
     receivers
 }
 
 fn read_intervals(fields: &mut Fields<'_>) -> BTreeMap<String, Vec<Interval>> {
-    let mistakes = fields.mistakes();
+    let diagnostics = fields.diagnostics();
     let mut named = BTreeMap::new();
     for key in ["mute_time_intervals", "time_intervals"] {
         for node in fields.list(key) {
-            let mut interval = Fields::of(node, mistakes);
+            let mut interval = Fields::of(node, diagnostics);
             let name = interval.text("name");
             let parts = interval.list("time_intervals").iter();
-            let parts = parts.map(|part| Interval::read(part, mistakes)).collect();
+            let parts = parts.map(|part| Interval::read(part, diagnostics)).collect();
             interval.finish();
             if name.is_empty() {
-                mistakes.at(node, "missing name in time interval");
+                diagnostics.at(node, "missing name in time interval");
             }
             if named.insert(name.clone(), parts).is_some() {
-                mistakes.at(node, format!("time interval {name:?} is not unique"));
+                diagnostics.at(node, format!("time interval {name:?} is not unique"));
             }
         }
     }
     named
 }
 
-fn read_templates(root: &Node, files: &[TemplateFile], mistakes: &Mistakes) -> Templates {
+fn read_templates(root: &Node, files: &[TemplateFile], diagnostics: &Diagnostics) -> Templates {
     let mut templates = Templates::default();
     let no_labels = BTreeMap::new();
     let functions = RouteFunctions::new(0, &no_labels);
@@ -200,7 +220,7 @@ fn read_templates(root: &Node, files: &[TemplateFile], mistakes: &Mistakes) -> T
     let all = own.chain(files.iter().map(|file| (file.name.as_str(), file.text.as_str())));
     for (name, text) in all {
         if let Err(error) = templates.define(name, text, &functions) {
-            mistakes.at(root, error.to_string());
+            diagnostics.at(root, error.to_string());
         }
     }
     templates

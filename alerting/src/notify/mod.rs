@@ -1,14 +1,16 @@
-//! Who is told of which alert: Alertmanager's configuration and what it decides.
+//! Alertmanager's configuration, and its decisions: routing, grouping, inhibition, silences and notifications.
 
 mod alert;
 mod config;
 mod delivery;
 mod event;
+mod exchange;
 mod functions;
 mod group;
 mod inhibit;
 mod intent;
 mod intervals;
+mod mail;
 mod mask;
 mod matchers;
 mod message;
@@ -26,18 +28,17 @@ pub use alert::{Alert, fingerprint, show_time};
 pub use config::{NotifyConfig, TemplateFile};
 pub use delivery::{Delivery, DeliveryState};
 pub use event::{Event, EventKind};
+pub use exchange::{Answer, Method, Outcome, Pending, Request, Transport, Verdict};
 pub use functions::NotifyFunctions;
-pub use group::{ByPlace, Group, GroupId, Remarks, Told};
-pub use intent::{Fate, Intent};
+pub use group::{ByIntegration, DeliveryDetails, Group, GroupId, LogEntry};
+pub use intent::{Intent, IntentState};
+pub use mail::{Mail, MailEncryption, MailLogin};
 pub use mask::{file_key, mask_secrets};
-pub use matchers::{all_match, parse_matchers, show_matcher};
+pub use matchers::{ParseMatcherError, all_match, parse_matchers, show_matcher};
 pub use newer::newer_feature;
 pub use notification::{Notification, Reason};
-pub use receivers::{
-    AddressError, Answer, Integration, Mail, MailEncryption, MailLogin, Mailbox, Method, Outcome, Pending,
-    Request, Transport, Verdict,
-};
-pub use silence::{MAX_SILENCE_BYTES, Silence, SilenceMatcher, SilenceState};
+pub use receivers::{AddressError, Integration, Mailbox};
+pub use silence::{MAX_SILENCE_BYTES, Silence, SilenceError, SilenceMatcher, SilenceState};
 pub use silences::Silences;
 pub use state::{AlertStatus, Context, Limits, Notifications};
 

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_go_template::Template;
 use quorate_query::parse::parse_duration;
 use quorate_query::{Features, parse_with};
-use quorate_yaml::{Fields, Mistake, Mistakes, Node};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 use serde::{Deserialize, Serialize};
 
 use super::functions::RuleFunctions;
-use crate::template::Template;
 
 /// Variables that templates of rules may use.
 pub(super) const VARIABLES: [&str; 4] = ["$labels", "$externalLabels", "$externalURL", "$value"];
@@ -35,9 +35,9 @@ const KEYS_OF_OTHER_RULERS: [(&str, &str); 4] = [
 pub struct RuleGroup {
     /// Its name.
     pub name: String,
-    /// How often it is evaluated, milliseconds; 0: as often as others.
+    /// The evaluation interval in milliseconds, or 0 for the default.
     pub interval_ms: i64,
-    /// How far queries look back in time, milliseconds; absent: as those of others.
+    /// The query offset in milliseconds, or `None` for the default.
     pub query_offset_ms: Option<i64>,
     /// The most series or alerts of one rule; 0 is no limit.
     pub limit: u64,
@@ -50,7 +50,7 @@ pub struct RuleGroup {
 /// A rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
-    /// What it makes.
+    /// Whether it records series or raises alerts.
     pub kind: RuleKind,
     /// The metric that it records, or the alert.
     pub name: String,
@@ -58,21 +58,21 @@ pub struct Rule {
     pub expr: String,
     /// How long the expression has to hold before the alert fires, milliseconds.
     pub for_ms: i64,
-    /// How long the alert goes on when the expression holds no more, milliseconds.
+    /// How long the alert keeps firing after the expression has stopped holding, in milliseconds.
     pub keep_firing_for_ms: i64,
-    /// Labels of what it makes. Those of alerts are templates.
+    /// The labels to add. Those of an alerting rule are templates.
     pub labels: BTreeMap<String, String>,
-    /// Texts of the alert: templates.
+    /// The annotations, which are templates.
     pub annotations: BTreeMap<String, String>,
 }
 
-/// What a rule makes.
+/// The kinds of rules.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RuleKind {
-    /// Series.
+    /// A recording rule.
     #[default]
     Recording,
-    /// Alerts.
+    /// An alerting rule.
     Alerting,
 }
 
@@ -81,74 +81,77 @@ pub enum RuleKind {
 pub struct Reading {
     /// Which experimental parts of PromQL are known.
     pub features: Features,
-    /// Unknown keys are no mistakes.
+    /// Whether unknown keys are accepted.
     pub ignores_unknown_keys: bool,
 }
 
-/// Reads a rule file of Prometheus. The mistakes are all that are in it.
-pub fn read_rules(text: &str, reading: Reading) -> Result<Vec<RuleGroup>, Vec<Mistake>> {
-    gather(text, |roots, mistakes| {
+/// Parses a Prometheus rule file, and reports all of its errors.
+pub fn read_rules(text: &str, reading: Reading) -> Result<Vec<RuleGroup>, Vec<Diagnostic>> {
+    gather(text, |roots, diagnostics| {
         if let Some(second) = roots.get(1) {
-            mistakes.at(
+            diagnostics.at(
                 second,
                 "a second YAML document begins here; `quorate rules apply` takes such files",
             );
         }
-        let mut reader = Reader::strict(mistakes, reading);
+        let mut reader = Reader::strict(diagnostics, reading);
         let groups = roots
             .first()
-            .map(|root| reader.groups(Fields::of(root, mistakes)));
+            .map(|root| reader.groups(Fields::of(root, diagnostics)));
         groups.unwrap_or_default()
     })
 }
 
 /// Reads one group that stands alone, as in the ruler's HTTP API.
-pub fn read_rule_group(text: &str, reading: Reading) -> Result<RuleGroup, Vec<Mistake>> {
-    Mistakes::gather(text, |root, mistakes| {
-        Reader::strict(mistakes, reading).group(root)
+pub fn read_rule_group(text: &str, reading: Reading) -> Result<RuleGroup, Vec<Diagnostic>> {
+    Diagnostics::gather(text, |root, diagnostics| {
+        Reader::strict(diagnostics, reading).group(root)
     })
 }
 
-/// Has the documents of a rule file read. Fails with all mistakes, in order of their places.
-pub(super) fn gather<T>(text: &str, read: impl FnOnce(&[Node], &Mistakes) -> T) -> Result<T, Vec<Mistake>> {
+/// Parses a rule file and passes its documents to `read`. Fails with all diagnostics, sorted by position.
+pub(super) fn gather<T>(
+    text: &str,
+    read: impl FnOnce(&[Node], &Diagnostics) -> T,
+) -> Result<T, Vec<Diagnostic>> {
     let roots = Node::parse_all_within(text, MAX_RULE_BYTES).map_err(|error| {
-        vec![Mistake {
+        vec![Diagnostic {
             line: error.line,
             column: error.column,
             what: error.message,
         }]
     })?;
-    // The documents are parsed already, so only the collecting of mistakes is wanted here.
-    Mistakes::gather("", |_, mistakes| read(&roots, mistakes))
+    // The documents are parsed already, so this only collects the diagnostics.
+    Diagnostics::gather("", |_, diagnostics| read(&roots, diagnostics))
 }
 
 /// Reads groups, and notes what is wrong in them.
 pub(super) struct Reader<'a> {
-    pub(super) mistakes: &'a Mistakes,
+    pub(super) diagnostics: &'a Diagnostics,
     reading: Reading,
-    /// `None` where nobody would see a warning: keys that have no effect are mistakes then.
-    warnings: Option<Vec<Mistake>>,
+    /// `None` if the caller can't show warnings. Keys without effect are errors then.
+    warnings: Option<Vec<Diagnostic>>,
 }
 
 impl<'a> Reader<'a> {
-    fn strict(mistakes: &'a Mistakes, reading: Reading) -> Reader<'a> {
+    fn strict(diagnostics: &'a Diagnostics, reading: Reading) -> Reader<'a> {
         Reader {
-            mistakes,
+            diagnostics,
             reading,
             warnings: None,
         }
     }
 
     /// A reader that warns of the keys of other rulers.
-    pub(super) fn lenient(mistakes: &'a Mistakes, reading: Reading) -> Reader<'a> {
+    pub(super) fn lenient(diagnostics: &'a Diagnostics, reading: Reading) -> Reader<'a> {
         Reader {
-            mistakes,
+            diagnostics,
             reading,
             warnings: Some(Vec::new()),
         }
     }
 
-    pub(super) fn into_warnings(self) -> Vec<Mistake> {
+    pub(super) fn into_warnings(self) -> Vec<Diagnostic> {
         let mut warnings = self.warnings.unwrap_or_default();
         warnings.sort();
         warnings
@@ -168,7 +171,7 @@ impl<'a> Reader<'a> {
             let group = self.group(node);
             if !names.insert(group.name.clone()) {
                 let what = format!("groupname: {:?} is repeated in the same file", group.name);
-                self.mistakes.at(node, what);
+                self.diagnostics.at(node, what);
             }
             groups.push(group);
         }
@@ -177,8 +180,8 @@ impl<'a> Reader<'a> {
     }
 
     fn group(&mut self, node: &Node) -> RuleGroup {
-        let mistakes = self.mistakes;
-        let mut fields = Fields::of(node, mistakes);
+        let diagnostics = self.diagnostics;
+        let mut fields = Fields::of(node, diagnostics);
         let query_offset_ms = fields.read("query_offset", parse_duration);
         // Mimir had this name for it first.
         let delay_ms = fields.read("evaluation_delay", parse_duration);
@@ -186,7 +189,7 @@ impl<'a> Reader<'a> {
             .zip(delay_ms)
             .is_some_and(|(offset_ms, delay_ms)| offset_ms != delay_ms)
         {
-            mistakes.at(
+            diagnostics.at(
                 node,
                 "`evaluation_delay` is an older name of `query_offset`; keep one of them",
             );
@@ -203,16 +206,16 @@ impl<'a> Reader<'a> {
             },
         };
         if group.name.is_empty() {
-            mistakes.at(node, "Groupname must not be empty");
+            diagnostics.at(node, "Groupname must not be empty");
         }
         for name in group.labels.keys() {
             if !is_label_name(name) {
-                mistakes.at(node, format!("invalid label name: {name}"));
+                diagnostics.at(node, format!("invalid label name: {name}"));
             }
         }
         if let Some(warnings) = &mut self.warnings {
             for (key, instead) in KEYS_OF_OTHER_RULERS {
-                warnings.extend(fields.section(key).map(|value| Mistake {
+                warnings.extend(fields.section(key).map(|value| Diagnostic {
                     line: value.line,
                     column: value.column,
                     what: format!("`{key}` has no effect: {instead}"),
@@ -225,8 +228,8 @@ impl<'a> Reader<'a> {
 }
 
 fn read_rule(node: &Node, number: usize, reader: &Reader<'_>) -> Rule {
-    let mistakes = reader.mistakes;
-    let mut fields = Fields::of(node, mistakes);
+    let diagnostics = reader.diagnostics;
+    let mut fields = Fields::of(node, diagnostics);
     let record = fields.scalar("record").filter(|(_, name)| !name.is_empty());
     let alert = fields.scalar("alert").filter(|(_, name)| !name.is_empty());
     let expr = fields.scalar("expr").filter(|(_, expr)| !expr.is_empty());
@@ -244,7 +247,7 @@ fn read_rule(node: &Node, number: usize, reader: &Reader<'_>) -> Rule {
         annotations: fields.map("annotations"),
     };
     reader.end(fields);
-    let wrong = |at: &Node, what: String| mistakes.at(at, format!("rule {number}, {name:?}: {what}"));
+    let wrong = |at: &Node, what: String| diagnostics.at(at, format!("rule {number}, {name:?}: {what}"));
     match (record, alert) {
         (Some(_), Some(_)) => wrong(place, "only one of 'record' and 'alert' must be set".to_owned()),
         (None, None) => wrong(place, "one of 'record' or 'alert' must be set".to_owned()),
@@ -258,14 +261,14 @@ fn read_rule(node: &Node, number: usize, reader: &Reader<'_>) -> Rule {
             }
         }
     }
-    for what in mistakes_of(&rule) {
+    for what in errors_of(&rule) {
         wrong(place, what);
     }
     rule
 }
 
-/// What is wrong with the parts of a rule together.
-fn mistakes_of(rule: &Rule) -> Vec<String> {
+/// Checks the fields of a rule against each other.
+fn errors_of(rule: &Rule) -> Vec<String> {
     let mut wrong = Vec::new();
     if rule.kind == RuleKind::Recording && !rule.name.is_empty() {
         for (field, is_set) in [
@@ -303,7 +306,7 @@ fn mistakes_of(rule: &Rule) -> Vec<String> {
 }
 
 /// Reads a label or an annotation of an alert.
-pub(super) fn template(alert: &str, text: &str) -> Result<Template, crate::template::TemplateError> {
+pub(super) fn template(alert: &str, text: &str) -> Result<Template, quorate_go_template::TemplateError> {
     Template::parse(
         &format!("__alert_{alert}"),
         text,
@@ -316,7 +319,7 @@ fn is_label_name(name: &str) -> bool {
     !name.is_empty() && name != "__name__"
 }
 
-/// Rules that make the same: those of one name and the same labels, as `promtool` warns of them.
+/// Finds rules with the same name and the same labels, as `promtool` does.
 pub fn duplicates(groups: &[RuleGroup]) -> Vec<(&str, &BTreeMap<String, String>)> {
     let (mut seen, mut named) = (BTreeSet::new(), BTreeSet::new());
     let mut found = Vec::new();

@@ -10,11 +10,11 @@ use std::time::Duration;
 use quorate_alerting::notify::show_time;
 use serde_json::{Value, json};
 
-use crate::scenario::{SECONDS, Scenario};
-use crate::{CONFIG, line};
+use super::scenario::{SECONDS, Scenario};
+use super::{CONFIG, line};
 
 /// What it tells, sorted.
-pub(crate) fn told(seed: u64) -> String {
+pub(crate) fn notified(seed: u64) -> String {
     let listen = || TcpListener::bind("127.0.0.1:0").unwrap();
     let (folder, hook) = (tempfile::tempdir().unwrap(), listen());
     let address = listen().local_addr().unwrap();

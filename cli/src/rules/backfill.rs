@@ -36,7 +36,7 @@ pub(super) async fn run(BackfillArgs { past }: BackfillArgs) -> anyhow::Result<(
     let (rules, circular) = by_dependency(&rules.collect::<Vec<_>>());
     for name in circular {
         print::note(format_args!(
-            "warning: {name} may read series that come from itself; a backfill doesn't see those in time"
+            "warning: {name} may depend on its own results, which a backfill can't take into account"
         ));
     }
     let client = past.connect.client().await?;
@@ -81,7 +81,7 @@ async fn backfill(
     while let Some(piece) = pieces.next().await? {
         let mut series: HashMap<Labels, Vec<(i64, RuleResult)>> = HashMap::new();
         for (time_ms, result) in piece {
-            let ask = |_: &str| Err("a recording rule has no templates".to_owned());
+            let ask = |_: &str| Err("a recording rule has no templates".into());
             let samples =
                 match compiled.evaluate(time_ms, Value::Vector(result), &[], &ask, GroupContext::default()) {
                     Ok(evaluation) => evaluation.samples,
@@ -91,7 +91,7 @@ async fn backfill(
                     }
                 };
             let present: HashSet<Labels> = samples.iter().map(|sample| sample.labels.clone()).collect();
-            // Without its stale marker, queries would see an ended series for five more minutes.
+            // Without a stale marker, queries would see an ended series for five more minutes.
             let ended = written.difference(&present).map(|labels| RuleResult {
                 labels: labels.clone(),
                 value: STALE,

@@ -5,9 +5,9 @@ use std::hint::black_box;
 use quorate_ingest::push::otlp::Translation;
 use quorate_ingest::push::{Context, Format, Naming, statsd};
 use quorate_ingest::{
-    Batch, DecodeLimits, PageError, PageFormat, PageReader, PageSample, PageValue, TextDescription,
-    decode_snappy_write_request, decode_snappy_write_request_2, decode_write_request, parse_openmetrics_line,
-    parse_text, read_page,
+    Batch, DecodeLimits, ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample,
+    ExpositionValue, TextDescription, decode_snappy_write_request, decode_snappy_write_request_2,
+    decode_write_request, parse_openmetrics_line, parse_text, read_exposition,
 };
 
 use self::Decoder::*;
@@ -33,7 +33,7 @@ pub(crate) enum Decoder {
     Snappy,
     RemoteWrite,
     RemoteWrite2,
-    Page(PageFormat),
+    Exposition(ExpositionFormat),
 }
 
 /// By the folder of their seeds.
@@ -59,11 +59,14 @@ pub(crate) const DECODERS: &[(&str, Decoder)] = &[
     ("snappy", Snappy),
     ("remote_write", RemoteWrite),
     ("remote_write_2", RemoteWrite2),
-    ("page_text", Page(PageFormat::Text)),
-    ("page_openmetrics", Page(PageFormat::OpenMetrics)),
+    ("exposition_text", Exposition(ExpositionFormat::Text)),
     (
-        "page_protobuf",
-        Page(PageFormat::Protobuf {
+        "exposition_openmetrics",
+        Exposition(ExpositionFormat::OpenMetrics),
+    ),
+    (
+        "exposition_protobuf",
+        Exposition(ExpositionFormat::Protobuf {
             native_histograms: true,
             classic_too: true,
         }),
@@ -117,8 +120,8 @@ impl Decoder {
             Push(format @ (Format::Graphite | Format::OpenTsdb | Format::Text)) => {
                 lines_stand_alone(format, body, &context)
             }
-            Page(PageFormat::Text) => a_page_reads_as_a_file(body),
-            Page(PageFormat::OpenMetrics) => String::from_utf8_lossy(body)
+            Exposition(ExpositionFormat::Text) => a_scrape_reads_as_a_file(body),
+            Exposition(ExpositionFormat::OpenMetrics) => String::from_utf8_lossy(body)
                 .lines()
                 .for_each(|line| _ = black_box(parse_openmetrics_line(line, 1))),
             _ => {}
@@ -141,7 +144,7 @@ impl Decoder {
                 let packed = snap::raw::Encoder::new().compress_vec(body).unwrap();
                 decode_snappy_write_request_2(&packed, &LIMITS, &mut batch)
             }
-            Page(format) => return page(body, format).map_or(0, |samples| samples.len()),
+            Exposition(format) => return exposition(body, format).map_or(0, |samples| samples.len()),
         };
         assert!(outcome.is_ok() || (batch.is_empty() && batch.samples() == 0));
         assert!(batch.len() <= LIMITS.max_series_per_request);
@@ -188,8 +191,8 @@ fn lines_stand_alone(format: Format, body: &[u8], context: &Context<'_>) {
 }
 
 /// A scraper finds the end of a series by a shortcut. An import takes none.
-fn a_page_reads_as_a_file(body: &[u8]) {
-    if let Ok(scraped) = page(body, PageFormat::Text) {
+fn a_scrape_reads_as_a_file(body: &[u8]) {
+    if let Ok(scraped) = exposition(body, ExpositionFormat::Text) {
         let text = std::str::from_utf8(body).unwrap().trim_start_matches('\u{feff}');
         let imported = parse_text(text, NOW_MS).unwrap().into_iter();
         assert!(
@@ -203,21 +206,21 @@ fn a_page_reads_as_a_file(body: &[u8]) {
 /// Of each sample: the number of labels, the time, and the bits of the value.
 type Samples = Vec<(usize, i64, u64)>;
 
-fn page(body: &[u8], format: PageFormat) -> Result<Samples, PageError> {
+fn exposition(body: &[u8], format: ExpositionFormat) -> Result<Samples, ExpositionError> {
     let mut scraper = Scraper(Vec::new());
-    read_page(body, format, &mut scraper).map(|()| scraper.0)
+    read_exposition(body, format, &mut scraper).map(|()| scraper.0)
 }
 
 struct Scraper(Samples);
 
-impl PageReader for Scraper {
-    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
+impl ExpositionReader for Scraper {
+    fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError> {
         if self.0.len() == LIMITS.max_samples_per_request {
-            return Err(PageError::Refused("too many samples".into()));
+            return Err(ExpositionError::Refused("too many samples".into()));
         }
         let value = match sample.value {
-            PageValue::Float(value) => value,
-            PageValue::Histogram(histogram) => histogram.sum,
+            ExpositionValue::Float(value) => value,
+            ExpositionValue::Histogram(histogram) => histogram.sum,
         };
         self.0.push((
             sample.labels()?.len(),

@@ -1,4 +1,4 @@
-//! The formats that agents push beside remote write. `docs/PROTOCOLS.md` says which series each one gives.
+//! The formats that agents push beside remote write. `docs/reference/protocols.md` says which series each one gives.
 //!
 //! A line or data point that can't be read never costs the others: it goes to [`Batch::refused`].
 
@@ -68,9 +68,9 @@ pub enum Format {
 /// How series are named: the same for all requests of a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Naming {
-    /// Of OpenTelemetry.
+    /// The settings for OpenTelemetry.
     pub otlp: otlp::Translation,
-    /// Of all others: whether `_` replaces what PromQL takes only in quotes.
+    /// For all other formats: whether `_` replaces characters that PromQL accepts only in quotes.
     pub escape_names: bool,
     /// The keys of the items that Zabbix's agents are asked for. Newer agents answer with ids.
     pub zabbix_items: Vec<String>,
@@ -116,7 +116,7 @@ impl<'a> Context<'a> {
 /// What a body held beside that which is in the batch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Decoded {
-    /// Values that the format allows and that are no numbers, such as texts. They are no mistake of the sender.
+    /// Values that the format allows and that are no numbers, such as texts. They are no error of the sender.
     pub skipped: u64,
     /// Data points of OpenTelemetry. One may give many samples.
     pub points: u64,

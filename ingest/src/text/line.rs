@@ -58,7 +58,7 @@ impl<'a> Line<'a> {
         let name = self.name(is_metric_name_byte);
         self.skip_blanks();
         if !name.is_empty() && self.peek() != Some(b'{') {
-            // Or `disk-1 5` would be -1 at the time 5.
+            // Otherwise `disk-1 5` would be read as -1 at the time 5.
             return match self.pos > start + name.len() {
                 true => Ok(name),
                 false => Err(self.error("expected a blank or '{' after the metric name")),
@@ -200,7 +200,7 @@ impl<'a> Line<'a> {
         if value.is_nan() {
             return Ok(f64::from_bits(NORMAL_NAN_BITS));
         }
-        // An infinity must be spelled out; 1e999 is a mistake.
+        // An infinity must be spelled out; 1e999 is an error.
         if value.is_infinite() && text.bytes().any(|byte| byte.is_ascii_digit()) {
             return Err(self.error_at(start, "the value is out of range"));
         }

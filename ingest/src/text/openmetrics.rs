@@ -3,7 +3,7 @@
 use super::line::{Line, TextLabel};
 use super::{TextDescription, TextError, TextSample, description};
 
-/// An observation that stands behind a sample, and says where it was made.
+/// An exemplar that follows a sample.
 #[derive(Debug, Clone, PartialEq)]
 pub struct TextExemplar<'a> {
     /// (name, value) in the order written, such as a `trace_id`.
@@ -19,9 +19,9 @@ pub struct TextExemplar<'a> {
 pub enum OpenMetricsLine<'a> {
     /// A sample with its time, and an exemplar if it has one.
     Sample(TextSample<'a>, Option<TextExemplar<'a>>),
-    /// What a metric is.
+    /// A metric's metadata.
     Description(TextDescription<'a>),
-    /// `# EOF`: all that there was to say is said.
+    /// `# EOF`, the end of the exposition.
     End,
     /// Blank, or a comment, which only other formats have.
     Nothing,
@@ -112,7 +112,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::Says;
+    use crate::MetadataField;
 
     fn sample(text: &str) -> (TextSample<'_>, Option<TextExemplar<'_>>) {
         match parse_openmetrics_line(text, 1) {
@@ -163,7 +163,7 @@ mod tests {
         }
         let said = TextDescription {
             family: "a_seconds".into(),
-            says: Says::Unit("seconds".into()),
+            says: MetadataField::Unit("seconds".into()),
         };
         assert_eq!(
             read("# UNIT a_seconds seconds"),

@@ -1,10 +1,8 @@
-//! One call to the disk fails, each in turn, while a node flushes, merges, purges and takes a snapshot in. After
-//! that it starts again, with everything that it had acknowledged.
+//! Fails each disk call in turn while a node flushes, compacts, purges and installs a snapshot. The node must then
+//! restart with everything that it had acknowledged.
 //!
 //! The node is a process of its own, without groups and frontends: the log's device, the store, and the steps of
 //! `node/replica/src`. `jepsen-like-tests/shim/faults.c` is preloaded into it and makes the call fail.
-
-#![expect(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -25,12 +23,12 @@ use quorate_raft_log::{
 };
 use quorate_series::Labels;
 use quorate_storage::{
-    LogicalChecksum, Merge, PartBuilder, PendingFlush, Shard, Store, StoreOptions, encode_write_entry,
+    Compaction, LogicalChecksum, PartBuilder, PendingFlush, Shard, Store, StoreOptions, encode_write_entry,
 };
 use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
 
-const CHILD: &str = "a_node_at_work";
-/// The replica that flushes and merges, and the one that takes its snapshot in.
+const CHILD: &str = "disk_errors::child_node_at_work";
+/// The replica that flushes and compacts, and the one that installs its snapshot.
 const FROM: u64 = 1;
 const TO: u64 = 2;
 const ENTRIES: u64 = 9;
@@ -91,14 +89,14 @@ impl Node {
     }
 
     fn write(&self, ops: &[DeviceOp]) {
-        // As the log's writer: after a failed write nothing can be trusted.
+        // The log's writer does the same: after a failed write nothing can be trusted.
         if let Err(error) = self.device.write(ops, true) {
             println!("a write failed: {error}");
             std::process::abort();
         }
     }
 
-    /// Stores entries, says so, and applies them.
+    /// Stores entries, prints their acknowledgement, and applies them.
     fn append(&self, shard: &Shard, entries: std::ops::RangeInclusive<u64>) {
         let record = |index| Record {
             position: LogPosition::new(1, index),
@@ -117,7 +115,7 @@ impl Node {
         let flushed = shard
             .begin_flush()
             .and_then(|pending| pending.map_or(Ok(()), |pending| self.commit(shard, pending)));
-        // As `node/replica/src/flush.rs`.
+        // These are the steps of `node/replica/src/flush.rs`.
         if let Err(error) = flushed {
             println!("a flush failed: {error}");
             std::process::abort();
@@ -134,9 +132,9 @@ impl Node {
         shard.commit_flush(pending)
     }
 
-    /// As `node/replica/src/merge.rs`: a merge that fails leaves everything as it is.
+    /// Compacts as a replica does: a failed compaction changes nothing.
     fn merge(&self, shard: &Arc<Shard>) -> Result<(), quorate_storage::StorageError> {
-        let merged = shard.merge(Merge::All, &mut |_| ControlFlow::Continue(()))?;
+        let merged = shard.compact(Compaction::All, &mut |_| ControlFlow::Continue(()))?;
         match merged
             .map(|merged| shard.begin_swap(merged))
             .transpose()?
@@ -172,7 +170,7 @@ fn install(from: &Shard, to: &Arc<Shard>) -> Result<(), quorate_storage::Storage
 /// Run as a child with the shim. `QUORATE_TEST_DIR` is where the node's data is.
 #[test]
 #[ignore = "a child of the other test"]
-fn a_node_at_work() {
+fn child_node_at_work() {
     let dir = PathBuf::from(std::env::var_os("QUORATE_TEST_DIR").unwrap());
     let node = match Node::open(&dir) {
         Ok(node) => node,
@@ -193,7 +191,7 @@ fn a_node_at_work() {
     node.purge(6);
     match install(&from, &to) {
         Ok(()) => println!("installed"),
-        // As a group that fails: the process ends in order.
+        // The process exits cleanly, as it does when a group fails.
         Err(error) => return println!("a snapshot was not taken in: {error}"),
     }
     // What RocksDB does in the background when its buffers are full.
@@ -239,7 +237,7 @@ impl Bench {
         }
     }
 
-    /// Lets a node work, and one of its calls fail. Gives what it said and how many calls there were.
+    /// Runs a node with one failing call. Returns its output and the number of calls.
     fn run(&self, name: &str, fail_at: u64, error: u64) -> (PathBuf, Output, u64) {
         let dir = self.dir.path().join(name);
         copy(&self.dir.path().join("before"), &dir).unwrap();

@@ -1,4 +1,4 @@
-//! The library that is preloaded into nodes (`shim/faults.c`), and the file by which it is told what to fake.
+//! The library that is preloaded into nodes (`shim/faults.c`), and the file that controls what it fakes.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -208,13 +208,13 @@ mod tests {
 
     use super::*;
 
-    const CHILD: &str = "bed::shim::tests::what_a_child_sees";
+    const CHILD: &str = "bed::shim::tests::child_prints_what_it_sees";
 
     /// Run as a child with the shim: prints what its clocks say, and for how long it waits, over a true second.
     #[test]
     #[ignore = "a child of the other tests"]
-    fn what_a_child_sees() {
-        // The kernel's own word, past the shim.
+    fn child_prints_what_it_sees() {
+        // Read the kernel's clock, bypassing the shim.
         let uptime_s = || -> f64 {
             let text = std::fs::read_to_string("/proc/uptime").unwrap();
             text.split_once(' ').unwrap().0.parse().unwrap()

@@ -6,16 +6,16 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use quorate_jepsen_like_tests::mutants::{
-    self, MUTANTS, Mutant, OPERATED, Operated, SCENARIOS, SIMULATED, Simulated, TESTED, Tested, Trial,
-    WATCHED,
+    self, MUTANTS, Mutant, OPERATED, Operated, RULER_BUGS, SCENARIOS, SIMULATED, Simulated, TESTED, Tested,
+    Trial,
 };
 
 const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N] [--list]
   --only NAME   only this mutant, in the simulation too; with --clean, only the scenario of this mutant
   --repeat N    run each N times (1)
   --clean N     instead, play every scenario without a mutant, N times
-  --seed N      what moments and damage follow from (1)
-  --list        print the table and end";
+  --seed N      the seed of times and damage (1)
+  --list        print the table and exit";
 
 struct Arguments {
     only: Vec<&'static Mutant>,
@@ -51,9 +51,9 @@ async fn main() -> Result<ExitCode> {
     println!(
         "{}",
         if wrong == 0 {
-            "all as it should be".into()
+            "all runs passed".into()
         } else {
-            format!("{wrong} WRONG")
+            format!("{wrong} runs FAILED")
         }
     );
     Ok(ExitCode::from(u8::from(wrong > 0)))
@@ -98,7 +98,7 @@ fn arguments() -> Result<Option<Arguments>> {
                 for mutant in &MUTANTS {
                     println!("{:28} {:22} {:?}", mutant.name, mutant.expected, mutant.scenario);
                 }
-                for bug in SIMULATED.iter().chain(&WATCHED) {
+                for bug in SIMULATED.iter().chain(&RULER_BUGS) {
                     println!("{:28} {:22} simulation", bug.name, bug.expected.join("|"));
                 }
                 for (name, scene, expected) in OPERATED {
@@ -125,7 +125,7 @@ fn arguments() -> Result<Option<Arguments>> {
         parsed.operated = OPERATED.iter().collect();
         parsed.tested = TESTED.iter().collect();
         parsed.only = MUTANTS.iter().collect();
-        parsed.simulated = SIMULATED.iter().chain(&WATCHED).collect();
+        parsed.simulated = SIMULATED.iter().chain(&RULER_BUGS).collect();
     }
     ensure!(
         parsed.clean == 0 || !parsed.only.is_empty(),
@@ -241,7 +241,7 @@ fn judge_clean(name: &str, trial: &Result<Trial>) -> u64 {
     u64::from(alarm.is_some())
 }
 
-/// A line: the second of `words` if there is a reason why something is wrong.
+/// Prints a line with the first of `words`, or with the second if `why` names a failure.
 fn print(name: &str, place: &str, trial: &Result<Trial>, words: (&str, &str), why: Option<&str>) {
     let word = why.map_or(words.0, |_| words.1);
     match trial {

@@ -47,7 +47,7 @@ pub const SIMULATED: [Simulated; 25] = [
     bug("ids_from_hash_order", &["wrong_outcome", "diverged"]),
     bug("index_misses_two_matchers", &["lost"]),
     bug("last_sample_of_chunk", &["lost", "diverged", "wrong_outcome"]),
-    // STO-13: a merge deletes its inputs before the row that replaces them is synced.
+    // STO-13: a compaction deletes its inputs before the row that replaces them is synced.
     bug(
         "merge_drops_inputs_early",
         &["crashed", "lost", "diverged", "wrong_outcome"],
@@ -61,7 +61,7 @@ pub const SIMULATED: [Simulated; 25] = [
     bug("read_without_read_index", &["stale_linearizable"]),
     // STO-1: the node's clock decides what is too old, not the log's time.
     bug("retention_by_local_clock", &["wrong_outcome", "lost", "diverged"]),
-    // STO-3: a merge leaves out the newest sample of each series.
+    // STO-3: a compaction leaves out the newest sample of each series.
     bug("sample_dropped_at_merge", &["lost", "diverged", "wrong_outcome"]),
     // RFT-13: a segment of the journal is removed before its entries are in the database.
     bug(
@@ -70,7 +70,7 @@ pub const SIMULATED: [Simulated; 25] = [
     ),
     bug("slab_lost", &["lost", "wrong_outcome", "diverged"]),
     bug("snapshot_drops_range", &["lost"]),
-    // STO-12: deleted samples come back when generations are merged.
+    // STO-12: deleted samples come back when generations are compacted.
     bug(
         "tombstone_forgotten_at_merge",
         &["undeleted", "diverged", "wrong_outcome"],
@@ -79,8 +79,8 @@ pub const SIMULATED: [Simulated; 25] = [
     bug("vote_not_fsynced", &["vote_lost", "voted_twice", "two_leaders"]),
 ];
 
-/// The planted bugs of the watch group, which has a simulation of its own among the tests of its crate.
-pub const WATCHED: [Simulated; 6] = [
+/// The planted bugs of the rules group, which has a simulation of its own among the tests of its crate.
+pub const RULER_BUGS: [Simulated; 6] = [
     // A new leader doesn't know which alerts fire, so it never says that they are over.
     bug("ends_forgotten_at_restart", &["untold"]),
     // A new leader sends what the old one is still sending.
@@ -91,13 +91,13 @@ pub const WATCHED: [Simulated; 6] = [
     bug("tick_waits_for_alerts", &["untold"]),
     // A notification is sent before it is in the log.
     bug("told_before_commit", &["told_twice", "untold"]),
-    // A leader that was deposed meanwhile gets its change in.
-    bug("watch_takes_old_changes", &["told_twice", "untold"]),
+    // A leader that was deposed meanwhile still commits its change.
+    bug("table_takes_old_changes", &["told_twice", "untold"]),
 ];
 
 /// The mutant of this name.
 pub fn find_simulated(name: &str) -> Option<&'static Simulated> {
-    SIMULATED.iter().chain(&WATCHED).find(|bug| bug.name == name)
+    SIMULATED.iter().chain(&RULER_BUGS).find(|bug| bug.name == name)
 }
 
 /// How many seeds may pass before a mutant is caught. Not a time: a seed runs alike on a slow machine and on a fast one.
@@ -105,8 +105,8 @@ const SEEDS: u64 = 200;
 
 /// Runs seeds from the first on until a rule is broken. `program` is `sim-mutant`.
 pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
-    if WATCHED.iter().any(|watched| watched.name == bug.name) {
-        return simulate_watch(bug).await;
+    if RULER_BUGS.iter().any(|watched| watched.name == bug.name) {
+        return simulate_ruler(bug).await;
     }
     let began = Instant::now();
     let output = Command::new(program)
@@ -132,10 +132,10 @@ pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
     })
 }
 
-/// `watch-mutant` is the test program of `node/watch`, with planted bugs.
-async fn simulate_watch(bug: &Simulated) -> Result<Trial> {
+/// `ruler-mutant` is the test program of `node/ruler`, with planted bugs.
+async fn simulate_ruler(bug: &Simulated) -> Result<Trial> {
     let began = Instant::now();
-    let output = Command::new(super::program("watch-mutant")?)
+    let output = Command::new(super::program("ruler-mutant")?)
         .arg("everybody_is_told_once")
         .envs([("QUORATE_MUTANT", bug.name), ("QUORATE_TEST_ROUNDS", "1000000")])
         .stdin(Stdio::null())

@@ -17,6 +17,8 @@ use crate::workload::{Load, LoadOptions};
 
 /// How long a cluster may take to form, and to come back.
 pub(super) const READY: Duration = Duration::from_secs(90);
+/// How long the nodes may take to come back and to elect leaders.
+pub(super) const SETTLE: Duration = Duration::from_secs(25);
 /// Enough for a batch every few milliseconds, so that something is always under way.
 const LOAD: LoadOptions = LoadOptions {
     samples_per_second: 7_500,
@@ -113,7 +115,7 @@ impl Stage {
         Ok(client.status().await?)
     }
 
-    /// The node that leads a shard, as it says itself: what others say may be over.
+    /// The node that leads a shard, by its own status. The view of other nodes may be stale.
     pub(super) async fn leader_of(&self, shard: u32) -> Result<u64> {
         let leader_at = |status: StatusResponse| {
             let group = status.groups.into_iter().find(|group| group.group == shard);
@@ -126,7 +128,7 @@ impl Stage {
                     return Ok(id);
                 }
             }
-            anyhow::bail!("nobody leads")
+            anyhow::bail!("there is no leader")
         })
         .await
     }

@@ -1,14 +1,14 @@
-//! Planted bugs, in which scenario each shows and which checker has to catch it. `docs/MUTANTS.md` says how to run
+//! Planted bugs, in which scenario each shows and which checker has to catch it. `docs/internals/planted-bugs.md` says how to run
 //! them.
 
 use std::time::Duration;
 
 use crate::workload::MONTHS_SETTINGS;
 
-/// How long followers of [`Scenario::ForgottenLease`] believe in a leader: its longest election timeout.
+/// How long followers in [`Scenario::ForgottenLease`] wait for their leader: the longest election timeout.
 pub(super) const LEASE: Duration = Duration::from_secs(5);
 
-/// A planted bug and who has to catch it.
+/// A planted bug, and the checker that has to catch it.
 #[derive(Debug, Clone, Copy)]
 pub struct Mutant {
     /// The value of `QUORATE_MUTANT`.
@@ -19,7 +19,7 @@ pub struct Mutant {
     pub expected: &'static str,
 }
 
-/// What happens to a cluster of real nodes. Each is short and sharp: it goes straight to where a bug shows.
+/// What happens to a cluster of real nodes. Each scenario is short, and goes straight to where a bug shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scenario {
     /// Nothing but load.
@@ -155,7 +155,7 @@ pub const MUTANTS: [Mutant; 32] = [
     mutant("reply_before_apply", Scenario::Overwrites, "altered"),
     // STO-15: the meta group forgets what it gave a shard of a tenant's limit, and gives it to another one.
     mutant("quota_given_twice", Scenario::ManySeries, "over_limit"),
-    // RDS-5: a shard doesn't note that a late sample has changed its minute, so kept answers lack it.
+    // RDS-5: a shard doesn't note that a late sample has changed its minute, so the query cache lacks it.
     mutant("late_sample_unmarked", Scenario::LateSamples, "outdated"),
     // STO-22: a flush drops ended series without writing their index block.
     mutant("ended_series_not_flushed", Scenario::Months, "vanished"),
@@ -230,7 +230,7 @@ impl Scenario {
         )
     }
 
-    /// Whether probes look how fresh reads are.
+    /// Whether probes check how fresh reads are.
     pub(super) fn has_probes(self) -> bool {
         self == Scenario::DeafLeader
     }
@@ -273,12 +273,12 @@ pub const TESTED: &[Tested] = &[
     ),
     (
         "stale_markers_at_handover",
-        "node/scrape/src/tests/slots.rs",
+        "node/sources/scrape/src/tests/slots.rs",
         "only_a_target_that_is_gone_gets_markers_also_from_a_new_owner",
     ),
     (
         "two_scrapers_of_one_slot",
-        "node/scrape/src/tests/slots.rs",
+        "node/sources/scrape/src/tests/slots.rs",
         "two_owners_store_each_slot_once",
     ),
     (
@@ -288,17 +288,17 @@ pub const TESTED: &[Tested] = &[
     ),
     (
         "pair_overlap_unchecked",
-        "node/clean/src/tests/pairs.rs",
+        "node/clean/src/tests/deduplication.rs",
         "a_takeover_leaves_no_gap_and_no_reset",
     ),
     (
         "pair_standby_not_held",
-        "node/clean/src/tests/pairs.rs",
+        "node/clean/src/tests/deduplication.rs",
         "a_takeover_leaves_no_gap_and_no_reset",
     ),
     (
         "pair_takeover_unfenced",
-        "node/clean/src/tests/pairs.rs",
+        "node/clean/src/tests/deduplication.rs",
         "a_node_that_missed_a_takeover_stores_nothing_new_of_the_old_server",
     ),
     (
@@ -328,7 +328,7 @@ mod tests {
         let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
         let read = |path: &str| std::fs::read_to_string(format!("{root}/{path}")).unwrap();
         let mut planted = 0;
-        let source = read("fault/src/switched.rs");
+        let source = read("lib/fault/src/switched.rs");
         let (_, list) = source.split_once("const MUTANTS: &[&str] = &[").unwrap();
         for name in list.split(']').next().unwrap().split('"').skip(1).step_by(2) {
             let simulated = find_simulated(name).is_some();

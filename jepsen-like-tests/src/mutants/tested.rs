@@ -31,7 +31,7 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
                 .filter(|_| !file.starts_with("node/tests/")),
         )
         .args(target_of(file).with_context(|| format!("{file} is in no test program"))?)
-        .arg(test)
+        .args(["--", "--include-ignored", test])
         .current_dir(ROOT)
         .env("QUORATE_BIN", node)
         .env("QUORATE_TEST_REQUIRE", "1")
@@ -57,14 +57,11 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
     })
 }
 
-/// How Cargo is told the test program that a file is a part of. Crates are named after their folders.
+/// Cargo's arguments for the test program that a file is part of. Crates are named after their folders.
 fn target_of(file: &str) -> Option<[String; 2]> {
     let (folder, target) = match file.split_once("/src/") {
         Some((folder, _)) => (folder, "--lib".into()),
-        None => {
-            let (folder, rest) = file.split_once("/tests/")?;
-            (folder, format!("--test={}", rest.split(['/', '.']).next()?))
-        }
+        None => (file.split_once("/tests/")?.0, "--test=main".into()),
     };
     Some([
         format!("--package=quorate-{}", folder.rsplit('/').next()?),
@@ -77,12 +74,12 @@ mod tests {
     #[test]
     fn a_file_names_its_test_program() {
         for (file, arguments) in [
-            ("node/scrape/src/tests/slots.rs", "--package=quorate-scrape --lib"),
-            ("node/tests/push/main.rs", "--package=quorate-node --test=push"),
             (
-                "storage/tests/deltas.rs",
-                "--package=quorate-storage --test=deltas",
+                "node/sources/scrape/src/tests/slots.rs",
+                "--package=quorate-scrape --lib",
             ),
+            ("node/tests/push/mod.rs", "--package=quorate-node --test=main"),
+            ("storage/tests/deltas.rs", "--package=quorate-storage --test=main"),
         ] {
             assert_eq!(super::target_of(file).unwrap().join(" "), arguments);
         }

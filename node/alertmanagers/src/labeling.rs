@@ -1,9 +1,9 @@
-//! The labels with which an alert leaves its rule.
+//! External labels and `alert_relabel_configs`.
 
 use std::collections::BTreeMap;
 
-use quorate_api::AlertLabeling;
 use quorate_relabel::Relabelling;
+use quorate_ruler_api::AlertLabeling;
 use quorate_scrape::AlertingConfig;
 use quorate_series::{Labels, LabelsBuilder};
 

@@ -22,7 +22,9 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
-use quorate_api::{AlertLabeling, AlertmanagerList, Clock, ExternalAlerting, RuleAlerts};
+use quorate_api::AlertmanagerList;
+use quorate_ruler_api::{AlertLabeling, ExternalAlerting, RuleAlerts};
+use quorate_runtime::Clock;
 use quorate_scrape::{AlertingConfig, ScrapeOptions};
 
 use crate::tenant::Tenant;
@@ -46,7 +48,8 @@ pub struct Alertmanagers {
 }
 
 impl Alertmanagers {
-    /// Without settings. A tenant's rules have at most `max_alerts` alerts. Its tasks run on the current runtime.
+    /// Creates an instance without any tenant. A tenant's rules have at most `max_alerts` alerts. The tasks run on the
+    /// current runtime.
     pub fn new(clock: Arc<dyn Clock>, discovery: ScrapeOptions, max_alerts: usize) -> Alertmanagers {
         let shared = Shared {
             clock,

@@ -7,7 +7,9 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
-use quorate_api::{AlertLabeling, AlertmanagerList, RuleAlerts, off_worker};
+use quorate_api::AlertmanagerList;
+use quorate_ruler_api::{AlertLabeling, RuleAlerts};
+use quorate_runtime::off_worker;
 use quorate_scrape::{AlertingConfig, AlertmanagerDiscovery, AlertmanagerSet, FoundAlertmanagers};
 use quorate_series::Labels;
 use tokio::sync::{Notify, watch};
@@ -32,7 +34,7 @@ pub(crate) struct Tenant {
     _task: AbortOnDropHandle<()>,
 }
 
-/// What the task and its callers both use.
+/// The state that the task shares with its callers.
 #[derive(Default)]
 struct Exchange {
     inbox: Mutex<Inbox>,
@@ -196,7 +198,7 @@ impl Task {
 
     fn read_inbox(&mut self) {
         let inbox = std::mem::take(&mut *self.exchange.inbox.lock());
-        if inbox.has_lead_ended {
+        if inbox.has_leadership_ended {
             off_worker(true, || {
                 self.rules = Rules::default();
                 self.sets
@@ -254,7 +256,7 @@ impl RunningSet {
     }
 }
 
-/// The index of a set whose discovery has news. `None` without sets.
+/// Waits for a set whose discovery has changed, and returns its index. `None` if there is no set.
 async fn changed_set(sets: &mut [RunningSet]) -> Option<usize> {
     let changes = sets.iter_mut().enumerate().map(|(at, set)| async move {
         set.discovery.changed().await;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::BoxFuture;
-use quorate_ingest::PageFormat;
+use quorate_ingest::ExpositionFormat;
 
 use crate::{ApiError, Caller, WriteReport};
 
@@ -13,10 +13,10 @@ pub type GroupingKey = BTreeMap<String, String>;
 /// Metrics for a group.
 #[derive(Debug, Clone, Copy)]
 pub struct GroupPush<'a> {
-    /// As a target would show them.
-    pub page: &'a [u8],
-    /// How they are written.
-    pub format: PageFormat,
+    /// The metrics in an exposition format.
+    pub body: &'a [u8],
+    /// Their format.
+    pub format: ExpositionFormat,
     /// Whether the group keeps its metrics of other names.
     pub keeps_others: bool,
     /// How long the group stays without another push; 0 is for ever. `None`: as the configuration says.
@@ -26,7 +26,7 @@ pub struct GroupPush<'a> {
 /// A group in a list. Times are ms since the Unix epoch, 0 for never.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PushedGroup {
-    /// Which one.
+    /// The labels that identify the group.
     pub key: GroupingKey,
     /// The last push that was taken.
     pub pushed_ms: i64,

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use quorate_api::next_round;
 use quorate_proto::v1::query_server::SERVICE_NAME as QUERY;
 use quorate_proto::v1::write_server::SERVICE_NAME as WRITE;
+use quorate_runtime::next_round;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
 use super::Frontend;
 
-/// How often a node that is not ready is looked at.
+/// How often the readiness of a node that is not ready is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// How often one that is ready. That it stops is told at once.
+/// How often the readiness of a ready node is checked. A shutdown is reported at once.
 const READY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Frontend {

@@ -8,8 +8,9 @@ use http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode};
 use quorate_api::{ApiError, LimitValue, Need};
 use quorate_proto::ErrorCode;
 
+use super::app::{App, grant};
 use super::formats::{Format, Wanted};
-use super::{App, admission, body, grant, query};
+use super::{admission, body, query};
 
 /// The Prometheus whose API this is. Grafana switches features by it.
 const BUILD_INFO: &str = concat!(
@@ -59,19 +60,12 @@ pub(super) async fn metrics(State(app): State<App>, headers: HeaderMap) -> Respo
     response
 }
 
-/// For clients that ask whether anybody is there. Browsers get the page.
+/// The response at `/` for clients that only check for a server. Browsers get the web UI.
 pub(super) const FRONT_PAGE: &str = "This is a node of Quorate. It answers Prometheus's API at /api/v1.\n";
 
 pub(super) async fn build_info() -> Response {
     query::constant(BUILD_INFO)
 }
-
-/// What Prometheus answers where it has nothing to tell, by path.
-pub(super) const EMPTY: [(&str, &str); 3] = [
-    ("/api/v1/targets/metadata", "[]"),
-    ("/api/v1/notifications", "[]"),
-    ("/api/v1/status/walreplay", "{\"min\":0,\"max\":0,\"current\":0}"),
-];
 
 /// Every key of the configuration and its value. Limits are those in force for the tenant, or for all, as soon as the
 /// node knows them: the configuration only gives a new cluster its first ones.
@@ -87,7 +81,7 @@ fn settings(app: &App, tenant: Option<&str>) -> Vec<(String, String)> {
     settings
 }
 
-/// The process, as far as Prometheus's shape has room for it.
+/// Describes the process in the fields that Prometheus has.
 pub(super) async fn runtime_info(State(app): State<App>, extensions: Extensions) -> Response {
     let now = jiff::Timestamp::from_millisecond(app.clock.now_ms()).unwrap_or_default();
     let started = jiff::Timestamp::from_millisecond(app.started_ms).unwrap_or_default();
@@ -132,7 +126,7 @@ pub(super) async fn config(State(app): State<App>) -> Response {
     query::constant(serde_json::json!({"yaml": yaml}).to_string())
 }
 
-/// The same as flags.
+/// The configuration in force, as flags.
 pub(super) async fn flags(State(app): State<App>) -> Response {
     let flags: serde_json::Map<String, serde_json::Value> = settings(&app, None)
         .iter()
@@ -151,8 +145,8 @@ fn preflight() -> Response {
     response
 }
 
-/// Nothing lives at this path. In Prometheus's words, and as text: clients take errors as JSON for other statuses.
-pub(super) async fn nothing_here(State(app): State<App>, mut request: Request) -> Response {
+/// The 404 of an unknown path. It is plain text and begins as in Prometheus, because clients look for that.
+pub(super) async fn not_found(State(app): State<App>, mut request: Request) -> Response {
     if request.method() == Method::OPTIONS && request.uri().path().starts_with("/api/v1/") {
         return preflight();
     }

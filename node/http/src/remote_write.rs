@@ -5,10 +5,11 @@ use axum::response::Response;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use quorate_api::{ApiError, Charge, WriteReport};
+use quorate_ingest::push::Decoded;
 use quorate_ingest::{Batch, DecodeLimits, decode_snappy_write_request, decode_snappy_write_request_2};
 use quorate_proto::ErrorCode;
 
-use super::App;
+use super::app::App;
 use super::write::{self, Decoder, plain, refused};
 
 /// The message that a request holds.
@@ -34,11 +35,12 @@ impl Decoder for Message {
         limits: &DecodeLimits,
         batch: &mut Batch,
         _: &mut Charge,
-    ) -> Result<(), ApiError> {
+    ) -> Result<Option<Decoded>, ApiError> {
         match self {
-            Message::V1 => Ok(decode_snappy_write_request(body, limits, batch)?),
-            Message::V2 => Ok(decode_snappy_write_request_2(body, limits, batch)?),
+            Message::V1 => decode_snappy_write_request(body, limits, batch)?,
+            Message::V2 => decode_snappy_write_request_2(body, limits, batch)?,
         }
+        Ok(None)
     }
 }
 
@@ -58,7 +60,7 @@ pub(super) async fn remote_write(State(app): State<App>, request: Request) -> Re
     response
 }
 
-/// Says how much is stored. Remote write 2.0 wants that with every answer; 1.0 doesn't have it.
+/// Says how much is stored. Remote write 2.0 wants that with every response; 1.0 doesn't have it.
 fn say_written(headers: &mut HeaderMap, report: &WriteReport) {
     let samples = report.stored.saturating_add(report.duplicates);
     for (name, count) in [

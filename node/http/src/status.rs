@@ -8,14 +8,15 @@ use quorate_api::{ApiError, Cardinality, Counts, HeadStats};
 use quorate_proto::ErrorCode;
 use serde_json::{Value, json};
 
+use super::app::{App, grant};
 use super::params::Params;
-use super::{App, grant, heads, query};
+use super::{long_uri, query};
 
 const DEFAULT_LIMIT: usize = 10;
 /// Prometheus's bound.
 const MAX_LIMIT: usize = 10_000;
 
-/// Of the replicas on this node, in Prometheus's shape.
+/// The statistics of the replicas on this node, in Prometheus's shape.
 pub(super) async fn tsdb(State(app): State<App>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     match counted(&app, &head).await {
@@ -25,7 +26,7 @@ pub(super) async fn tsdb(State(app): State<App>, request: Request) -> Response {
 }
 
 async fn counted(app: &App, head: &Parts) -> Result<String, ApiError> {
-    let limit = limit(heads::query(head))?;
+    let limit = limit(long_uri::query(head))?;
     let grant = grant(&head.extensions)?;
     let mut counted = app
         .backend
@@ -40,11 +41,11 @@ async fn counted(app: &App, head: &Parts) -> Result<String, ApiError> {
     Ok(head_stats(counted).to_string())
 }
 
-/// The same and more, of the replicas on this node. Reads flushed chunks, so it takes seconds.
+/// Extended statistics of the replicas on this node. It reads flushed chunks, so it takes seconds.
 pub(super) async fn cardinality(State(app): State<App>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     let found = async {
-        let limit = limit(heads::query(&head))?;
+        let limit = limit(long_uri::query(&head))?;
         let grant = grant(&head.extensions)?;
         let mut found = app
             .backend

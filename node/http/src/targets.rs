@@ -2,14 +2,16 @@
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_api::{ApiError, off_worker};
+use quorate_api::ApiError;
 use quorate_proto::v1::{ScrapeJob, ScrapeTarget};
 use quorate_query::parse::format_duration;
+use quorate_runtime::off_worker;
 use quorate_series::show_time_ms;
 use serde_json::{Map, Value, json};
 
+use super::app::{App, tenant};
 use super::params::Params;
-use super::{App, heads, query, tenant};
+use super::{long_uri, query};
 
 /// Go's time for "never".
 const NEVER: &str = "0001-01-01T00:00:00Z";
@@ -22,11 +24,11 @@ pub(super) async fn pools(State(app): State<App>, request: Request) -> Response 
     }
 }
 
-/// Problems of discovery and of nodes are its warnings.
+/// Lists the targets. Problems of discovery and of nodes become warnings.
 pub(super) async fn targets(State(app): State<App>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     let answer = async {
-        let params = Params::new(&[], heads::query(&head))?;
+        let params = Params::new(&[], long_uri::query(&head))?;
         let state = params.get("state").unwrap_or_default().to_ascii_lowercase();
         let mut all = app
             .backend
@@ -44,7 +46,7 @@ pub(super) async fn targets(State(app): State<App>, request: Request) -> Respons
         .unwrap_or_else(|error: ApiError| query::failure(&error))
 }
 
-/// Failed requests and dropped alerts are its warnings.
+/// Lists the external Alertmanagers. Failed requests and dropped alerts become warnings.
 pub(super) async fn alertmanagers(State(app): State<App>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     let answer = async {

@@ -6,21 +6,25 @@ mod connections;
 mod endpoints;
 #[path = "../../api/tests/support/fake.rs"]
 mod fake;
-mod page;
 mod prefix;
 mod pushes;
 mod queries;
 mod raw;
+mod reference;
+mod ui;
 mod writes;
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_access::Tls;
+use quorate_access::{AccessControl, Tls};
 use quorate_api::*;
-use quorate_config::ByteSize;
+use quorate_config::{ByteSize, Config};
+use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
+use quorate_runtime::Clock;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
@@ -91,7 +95,7 @@ fn server_with(change: impl FnOnce(&mut Config)) -> Server {
     server
 }
 
-/// With nothing behind it yet.
+/// A server whose backend has no core yet.
 fn server_behind(backend: Arc<Backend>, change: impl FnOnce(&mut Config)) -> Server {
     let mut config = Config::default();
     change(&mut config);

@@ -11,7 +11,7 @@ use quorate_outgoing::{Client, Error, HttpConfig};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::time::Instant;
 
-use crate::{Notifier, mail};
+use crate::{NetworkNotifier, mail};
 
 /// Only so much of an answer is read. A longer one is judged by its status.
 const MAX_ANSWER_BYTES: usize = 1 << 20;
@@ -29,7 +29,7 @@ const MAX_TOKENS: usize = 1_024;
 const MAX_TOKEN_BYTES: usize = 8 << 10;
 
 pub(crate) struct NodeTransport<'a> {
-    notifier: &'a Notifier,
+    notifier: &'a NetworkNotifier,
     /// When the attempt ends.
     deadline: Instant,
     /// After this no more templates run, so that a plain text can still be sent.
@@ -37,7 +37,7 @@ pub(crate) struct NodeTransport<'a> {
 }
 
 impl<'a> NodeTransport<'a> {
-    pub(crate) fn new(notifier: &'a Notifier, timeout: Duration) -> NodeTransport<'a> {
+    pub(crate) fn new(notifier: &'a NetworkNotifier, timeout: Duration) -> NodeTransport<'a> {
         NodeTransport {
             notifier,
             deadline: Instant::now() + timeout,
@@ -65,11 +65,10 @@ impl<'a> NodeTransport<'a> {
         if let Some(client) = self.notifier.clients.lock().get(config) {
             return Ok(client.clone());
         }
-        // Certificates are read from the disk, and can be mended there.
+        // Certificates are read from disk, where an operator can repair them.
         let (own, folder) = (config.clone(), self.notifier.folder.clone());
         let client =
-            aside(move || Client::new(&own, &folder).map_err(|error| format!("http_config: {error}")))
-                .await?;
+            spawn_blocking(move || Client::new(&own, &folder).map_err(LoadError::HttpConfig)).await?;
         let mut clients = self.notifier.clients.lock();
         if clients.len() >= MAX_CLIENTS {
             clients.clear();
@@ -89,7 +88,7 @@ impl<'a> NodeTransport<'a> {
             headers: headers(request.headers)?,
             body: request.body.into(),
             timeout: self.time_left(),
-            max_answer_bytes: MAX_ANSWER_BYTES,
+            max_response_bytes: MAX_ANSWER_BYTES,
         };
         let answer = client.send_for_status(request, BODY_TIMEOUT).await;
         let (answer, is_whole) = answer.map_err(|error| match error {
@@ -121,8 +120,8 @@ impl Transport for NodeTransport<'_> {
 
     fn read_file<'a>(&'a self, path: &'a str) -> Pending<'a, Result<String, Verdict>> {
         let path = self.notifier.folder.join(path);
-        self.waiting(aside(move || {
-            read_text(&path).map_err(|error| format!("can't read {}: {error}", path.display()))
+        self.waiting(spawn_blocking(move || {
+            read_text(&path).map_err(|source| LoadError::File { path, source })
         }))
     }
 
@@ -150,7 +149,7 @@ impl Transport for NodeTransport<'_> {
             .lock()
             .saturating_duration_since(std::time::Instant::now());
         if RENDER_TIME.saturating_sub(left) > MAX_INLINE_TIME {
-            step_aside(work)
+            block_in_place(work)
         } else {
             work()
         }
@@ -183,19 +182,32 @@ fn read_text(path: &Path) -> std::io::Result<String> {
     Ok(text)
 }
 
-/// Computes while the other tasks of this thread, such as heartbeats, move to another one.
-pub(crate) fn step_aside<T>(work: impl FnOnce() -> T) -> T {
+/// Runs CPU-bound work after moving this thread's other tasks, such as heartbeats, to another thread.
+pub(crate) fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
         _ => work(),
     }
 }
 
-/// Does what waits for a disk on another thread. A file can be mended, so another attempt follows a failure.
-async fn aside<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, String> + Send + 'static,
+/// Runs file I/O on a blocking thread. An operator can repair a file, so a failure is retried.
+async fn spawn_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, LoadError> + Send + 'static,
 ) -> Result<T, Verdict> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|error| Err(error.to_string()))
-        .map_err(Verdict::Later)
+    match tokio::task::spawn_blocking(work).await {
+        Ok(done) => done.map_err(|error| Verdict::Later(error.to_string())),
+        Err(error) => Err(Verdict::Later(error.to_string())),
+    }
+}
+
+/// Why something that the configuration names can't be loaded from disk.
+#[derive(Debug, thiserror::Error)]
+enum LoadError {
+    #[error("http_config: {0}")]
+    HttpConfig(quorate_outgoing::Error),
+    #[error("can't read {}: {source}", path.display())]
+    File {
+        path: std::path::PathBuf,
+        source: std::io::Error,
+    },
 }

@@ -1,12 +1,10 @@
 //! Attempts over real connections: timeouts, long answers and files.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_alerting::notify::{Alert, Notification, NotifyConfig, Reason, Verdict};
-use quorate_notifier::{Attempt, Notifier};
+use quorate_notifier::{Attempt, NetworkNotifier};
 use quorate_series::Labels;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -52,7 +50,7 @@ async fn attempt(keys: String, alerts: usize, timeout: Duration) -> Verdict {
         timeout,
         now_ms: 2,
     };
-    Notifier::new(env!("CARGO_MANIFEST_DIR").into())
+    NetworkNotifier::new(env!("CARGO_MANIFEST_DIR").into())
         .attempt(attempt)
         .await
         .verdict

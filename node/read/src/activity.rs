@@ -1,4 +1,4 @@
-//! What queries are at, for `/metrics`.
+//! Metrics of waiting and running queries.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,17 +31,17 @@ impl Activity {
     pub(super) fn register(&self, registry: &mut Registry) {
         registry.register(
             "quorate_queries_running",
-            "Queries that are evaluated now, of clients that went away too until they have stopped",
+            "Queries that are being evaluated, including canceled ones that have not stopped yet",
             self.running.clone(),
         );
         registry.register(
             "quorate_queries_waiting",
-            "Queries that wait for a turn, because read.max_concurrent run",
+            "Queries that are queued because of read.max_concurrent",
             self.waiting.clone(),
         );
         registry.register(
             "quorate_queries",
-            "Queries that had a turn, by outcome: success, canceled, timeout, limit, error",
+            "Evaluated queries, by outcome: success, canceled, timeout, limit or error",
             self.ended.clone(),
         );
     }
@@ -51,9 +51,9 @@ impl Activity {
         Counted::new(&self.waiting)
     }
 
-    /// Begins a query's turn.
-    pub(super) fn begin(&self, permit: OwnedSemaphorePermit) -> Turn {
-        Turn {
+    /// Counts a query as running while it holds `permit`.
+    pub(super) fn begin(&self, permit: OwnedSemaphorePermit) -> QuerySlot {
+        QuerySlot {
             _running: Counted::new(&self.running),
             ended: self.ended.clone(),
             outcome: "canceled",
@@ -61,7 +61,7 @@ impl Activity {
         }
     }
 
-    /// How many of some threads there are for each query that runs, at least one.
+    /// Each running query's share of `threads`, at least one.
     pub(super) fn share_of(&self, threads: usize) -> usize {
         let running = usize::try_from(self.running.get()).unwrap_or(1);
         (threads / running.max(1)).max(1)
@@ -84,8 +84,8 @@ impl Drop for Counted {
     }
 }
 
-/// One of the turns that there are at a time; given back when dropped, and its outcome counted.
-pub(super) struct Turn {
+/// A slot among the concurrent queries. Dropping it frees the slot and counts the outcome.
+pub(super) struct QuerySlot {
     // Stops counting as running before another query may begin.
     _running: Counted,
     ended: Family<OutcomeLabels, Counter>,
@@ -94,13 +94,13 @@ pub(super) struct Turn {
     _permit: OwnedSemaphorePermit,
 }
 
-impl Turn {
+impl QuerySlot {
     /// The query is answered.
     pub(super) fn succeeded(&mut self) {
         self.outcome = "success";
     }
 
-    /// The query fails, by this error, which is handed back.
+    /// Counts the query as failed with this error, and returns the error.
     pub(super) fn failed(&mut self, error: ApiError) -> ApiError {
         self.outcome = match error.code {
             ErrorCode::Canceled => "canceled",
@@ -112,14 +112,14 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for QuerySlot {
     fn drop(&mut self) {
         let outcome = self.outcome;
         self.ended.get_or_create(&OutcomeLabels { outcome }).inc();
     }
 }
 
-/// Why a query stopped early, as its caller is told.
+/// The error for a query that stopped early.
 pub(super) fn aborted(abort: Abort, doing: &str) -> ApiError {
     match abort {
         Abort::Canceled => ApiError::new(ErrorCode::Canceled, format!("query was canceled in {doing}")),
@@ -127,24 +127,24 @@ pub(super) fn aborted(abort: Abort, doing: &str) -> ApiError {
     }
 }
 
-/// Runs `work` where it may block, with its turn. What it is given says when to stop: at the deadline, or once this
-/// future was dropped, as frontends do when the client goes away.
-pub(super) async fn on_a_thread<T: Send + 'static>(
-    turn: Turn,
+/// Runs `work` on a blocking thread that holds its slot. `work` gets a signal to stop at the deadline or when this
+/// future is dropped, as frontends do when the client disconnects.
+pub(super) async fn run_blocking<T: Send + 'static>(
+    slot: QuerySlot,
     deadline: Instant,
     work: impl FnOnce(&(dyn Fn() -> Option<Abort> + Sync)) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
     until(deadline, move |abort| {
-        // All of it: the turn ends with the thread, not with this future.
-        let mut turn = turn;
-        let value = work(abort).map_err(|e| turn.failed(e))?;
-        turn.succeeded();
+        // Moves the whole slot in, so that it is freed when the thread ends, not when this future does.
+        let mut slot = slot;
+        let value = work(abort).map_err(|e| slot.failed(e))?;
+        slot.succeeded();
         Ok(value)
     })
     .await
 }
 
-/// As [`on_a_thread`], for work that is part of something that has its turn.
+/// Like [`run_blocking`], for work whose caller already holds a slot.
 pub(super) async fn until<T: Send + 'static>(
     deadline: Instant,
     work: impl FnOnce(&(dyn Fn() -> Option<Abort> + Sync)) -> Result<T, ApiError> + Send + 'static,
@@ -205,8 +205,8 @@ mod tests {
     #[tokio::test]
     async fn a_query_that_never_began_is_counted() {
         let activity = Activity::default();
-        let turns = Arc::new(Semaphore::new(2));
-        let begin = || activity.begin(turns.clone().try_acquire_owned().unwrap());
+        let slots = Arc::new(Semaphore::new(2));
+        let begin = || activity.begin(slots.clone().try_acquire_owned().unwrap());
         let outcomes = || {
             ["canceled", "limit", "success"]
                 .map(|o| activity.ended.get_or_create(&OutcomeLabels { outcome: o }).get())
@@ -222,11 +222,11 @@ mod tests {
     #[tokio::test]
     async fn an_abandoned_query_stops_and_is_counted() {
         let activity = Activity::default();
-        let turns = Arc::new(Semaphore::new(1));
-        let turn = activity.begin(turns.clone().acquire_owned().await.unwrap());
+        let slots = Arc::new(Semaphore::new(1));
+        let slot = activity.begin(slots.clone().acquire_owned().await.unwrap());
         let deadline = Instant::now() + Duration::from_secs(600);
         let (started, running) = tokio::sync::oneshot::channel();
-        let query = tokio::spawn(on_a_thread(turn, deadline, |abort| {
+        let query = tokio::spawn(run_blocking(slot, deadline, |abort| {
             started.send(()).unwrap();
             loop {
                 if let Some(abort) = abort() {
@@ -236,16 +236,16 @@ mod tests {
             }
         }));
         running.await.unwrap();
-        assert_eq!((activity.running.get(), turns.available_permits()), (1, 0));
+        assert_eq!((activity.running.get(), slots.available_permits()), (1, 0));
         query.abort();
         // Comes back when the thread has ended.
-        let permit = turns.clone().acquire_owned().await.unwrap();
+        let permit = slots.clone().acquire_owned().await.unwrap();
         assert_eq!(activity.running.get(), 0);
         let count = |outcome| activity.ended.get_or_create(&OutcomeLabels { outcome }).get();
         assert_eq!((count("canceled"), count("success")), (1, 0));
 
-        let turn = activity.begin(permit);
-        let late = on_a_thread(turn, Instant::now(), |abort| match abort() {
+        let slot = activity.begin(permit);
+        let late = run_blocking(slot, Instant::now(), |abort| match abort() {
             Some(abort) => Err(aborted(abort, "a test")),
             None => Ok(()),
         });

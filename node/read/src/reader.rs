@@ -7,19 +7,19 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use quorate_api::{ApiError, ShardRead};
+use quorate_cluster::groups::ReadIndexes;
 use quorate_cluster::{CurrentView, Peers, View};
 use quorate_proto::ErrorCode;
 use quorate_query::part::PartAnswer;
 use quorate_query::source::SeriesCursor;
 use quorate_replica::{ShardReplica, Shards};
 use quorate_ring::balance::{BackoffOptions, Balancer, Policy};
-use quorate_series::Labels;
+use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::{Changed, SelectLimits};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::extras::{ExtrasQuery, FoundExtras};
 use super::freshness::Freshness;
-use super::index::ReadIndexes;
 use super::local::{self, LocalCursor, Selection};
 use super::memory::{Purpose, QueryMemory};
 use super::parts::{self, Part, ReplicaSource};
@@ -52,7 +52,7 @@ pub struct ReaderOptions {
     pub max_samples: u64,
     /// Most parts of other nodes' queries that are evaluated at a time; more wait, within their timeout.
     pub max_concurrent: u32,
-    /// Have parts of queries evaluated at the replicas if not every shard is here.
+    /// Whether to push parts of queries down to the replicas when not every shard is local.
     pub push_down: bool,
 }
 
@@ -65,14 +65,15 @@ pub struct Reader {
     freshness: Arc<Freshness>,
     balancer: Mutex<Balancer<u64>>,
     options: ReaderOptions,
-    /// Not those of queries: nodes that wait for each other's would wait for ever.
-    part_turns: Arc<Semaphore>,
+    /// Slots for parts, separate from those of queries. With shared slots, nodes that wait for each other would
+    /// deadlock.
+    part_slots: Arc<Semaphore>,
     received_bytes: Counter,
     started: Instant,
 }
 
 impl Reader {
-    /// Over the local replicas and those of the peers.
+    /// Creates a reader over the local replicas and those of the peers.
     pub fn new(
         shards: Arc<Shards>,
         view: Arc<CurrentView>,
@@ -87,7 +88,7 @@ impl Reader {
         };
         let mut balancer = Balancer::new(balancing, BackoffOptions::default());
         balancer.set_targets(peers.nodes().iter().map(|n| (n.id, n.weight)));
-        let part_turns = Arc::new(Semaphore::new(options.max_concurrent as usize));
+        let part_slots = Arc::new(Semaphore::new(options.max_concurrent as usize));
         Arc::new(Reader {
             shards,
             view,
@@ -96,7 +97,7 @@ impl Reader {
             freshness,
             balancer: Mutex::new(balancer),
             options,
-            part_turns,
+            part_slots,
             received_bytes: Counter::default(),
             started: Instant::now(),
         })
@@ -218,11 +219,11 @@ impl Reader {
         })
     }
 
-    /// Waits for a turn to evaluate a part of another node's query.
-    pub(super) async fn turn_of_a_part(&self, deadline: Instant) -> Result<OwnedSemaphorePermit, ApiError> {
+    /// Waits for a slot to evaluate a part of another node's query.
+    pub(super) async fn part_slot(&self, deadline: Instant) -> Result<OwnedSemaphorePermit, ApiError> {
         let wait = deadline.saturating_duration_since(Instant::now());
-        match tokio::time::timeout(wait, self.part_turns.clone().acquire_owned()).await {
-            Ok(Ok(turn)) => Ok(turn),
+        match tokio::time::timeout(wait, self.part_slots.clone().acquire_owned()).await {
+            Ok(Ok(slot)) => Ok(slot),
             Ok(Err(_)) => Err(ApiError::new(ErrorCode::ShuttingDown, "the node is stopping")),
             Err(_) => Err(ApiError::new(
                 ErrorCode::Overloaded,
@@ -466,7 +467,10 @@ impl Reader {
                 return Ok(texts.into_iter().map(str::to_owned).collect());
             }
             let (replica, level) = self.own_replica(session, query.shard).await?;
-            let (tenant, sets) = (&session.tenant, [query.matchers.to_vec()]);
+            // Every stored series has a name. To prove it, the index would join the postings of all names.
+            let mut matchers = query.matchers.to_vec();
+            matchers.retain(|matcher| !selects_any_name(matcher));
+            let (tenant, sets) = (&session.tenant, [matchers]);
             let (texts, read) =
                 local::reported(&replica, &self.freshness, level, node, |shard| match name {
                     Some(name) => shard.label_values(tenant, name, &sets, query.start_ms, query.end_ms),
@@ -481,4 +485,9 @@ impl Reader {
     fn now_ms(&self) -> u64 {
         u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
+}
+
+/// Whether this is `__name__!=""`, which stands for all series in a request without selectors.
+fn selects_any_name(matcher: &Matcher) -> bool {
+    matcher.op() == MatchOp::Ne && matcher.name() == "__name__" && matcher.value().is_empty()
 }

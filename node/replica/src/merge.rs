@@ -1,4 +1,4 @@
-//! Merging of flushed generations, and rewriting them without deleted samples: one shard at a time, at a bounded rate,
+//! Compaction: merging of flushed generations, and rewriting them without deleted samples: one shard at a time, at a bounded rate,
 //! beside everything else.
 
 use std::io;
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use quorate_raft_log::ReplicaId;
-use quorate_storage::{Merge, MergedGeneration, Urgency};
+use quorate_storage::{CompactedGeneration, Compaction, Urgency};
 use tokio::task::JoinHandle;
 
 use super::cleanings::CleaningError;
@@ -16,7 +16,7 @@ use super::pace::Throttle;
 use super::rounds::{Backlog, Rounds, Step, is_pressing};
 use super::{RaftLog, ShardReplica, Shards};
 
-/// A flush takes the deleted ones of a quarter of a million series out of the index. A round has at most this many for a
+/// A flush removes up to a quarter of a million deleted series from the index. A round has at most this many flushes for a
 /// replica, so that it ends while deletions keep coming.
 const INDEX_FLUSHES_MAX: u32 = 1_000;
 
@@ -34,24 +34,20 @@ impl CompactionStats {
     pub fn counters(&self) -> [(&'static str, &'static str, u64); 4] {
         let of = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         [
-            (
-                "quorate_compactions",
-                "Merges of stored generations that took effect",
-                of(&self.merges),
-            ),
+            ("quorate_compactions", "Completed compactions", of(&self.merges)),
             (
                 "quorate_compaction_generations",
-                "Generations that they replaced",
+                "Generations (sets of flushed samples) that compactions replaced",
                 of(&self.generations),
             ),
             (
                 "quorate_compaction_samples",
-                "Samples that they wrote",
+                "Samples that compactions wrote",
                 of(&self.samples),
             ),
             (
                 "quorate_compaction_failures",
-                "Merges that failed; what they read stays",
+                "Failed compactions, which leave their input in place",
                 of(&self.failures),
             ),
         ]
@@ -67,12 +63,12 @@ pub trait LogSpace: Send + Sync {
 }
 
 /// What a job leaves to be put in place, or why it failed.
-type Outcome = Result<Option<(Arc<ShardReplica>, MergedGeneration)>, String>;
+type Outcome = Result<Option<(Arc<ShardReplica>, CompactedGeneration)>, String>;
 
 /// Work on a thread that may block.
 struct Job {
     handle: JoinHandle<Outcome>,
-    /// There once it has ended.
+    /// Set once the job has ended.
     outcome: Option<Outcome>,
     /// `None` for an ordinary merge.
     step: Option<Step>,
@@ -136,7 +132,7 @@ impl Merges {
         }
     }
 
-    /// Takes up the result of a job that is done, and begins the next. The caller does not flush
+    /// Applies the result of a job that is done, and begins the next. The caller does not flush
     /// meanwhile: a shard takes one change at a time.
     pub(crate) async fn step(&mut self, all: &[Arc<ShardReplica>]) {
         let request = self.shards.cleanings.waiting();
@@ -165,7 +161,7 @@ impl Merges {
 
     fn begin_round(&mut self, all: &[Arc<ShardReplica>]) {
         let request = self.shards.cleanings.waiting();
-        if request.is_some() && !self.rounds.is_asked_for() {
+        if request.is_some() && !self.rounds.is_requested() {
             let replicas = all.iter().map(|replica| replica.replica());
             self.rounds.begin(replicas, request, Instant::now());
         } else if self.rounds.current.is_none() {
@@ -183,16 +179,16 @@ impl Merges {
         }
     }
 
-    /// Whether one was due.
+    /// Returns whether one was due.
     fn begin_ordinary(&mut self, all: &[Arc<ShardReplica>]) -> bool {
         let (behind, ahead): (Vec<_>, Vec<_>) = all.iter().partition(|replica| replica.id() > self.last);
         let mut turns = behind.into_iter().chain(ahead);
-        let Some(replica) = turns.find(|replica| replica.storage().merge_due()) else {
+        let Some(replica) = turns.find(|replica| replica.storage().compaction_due()) else {
             return false;
         };
         self.last = replica.id();
         self.ordinary += 1;
-        self.begin_merge(replica.clone(), Merge::Due, None);
+        self.begin_compaction(replica.clone(), Compaction::Due, None);
         true
     }
 
@@ -207,7 +203,7 @@ impl Merges {
             }
             Step::Rewrite(id, day) => {
                 if let Some(replica) = find(id) {
-                    self.begin_merge(replica, Merge::Hidden(day), Some(step));
+                    self.begin_compaction(replica, Compaction::Hidden(day), Some(step));
                 }
             }
             Step::FlushIndex(id, left) => {
@@ -281,10 +277,12 @@ impl Merges {
         });
     }
 
-    fn begin_merge(&mut self, replica: Arc<ShardReplica>, merge: Merge, step: Option<Step>) {
+    fn begin_compaction(&mut self, replica: Arc<ShardReplica>, compaction: Compaction, step: Option<Step>) {
         let mut pace = self.throttle.pace();
         self.begin(step, move || {
-            let merged = replica.storage().merge(merge, &mut |bytes| pace.read(bytes));
+            let merged = replica
+                .storage()
+                .compact(compaction, &mut |bytes| pace.read(bytes));
             let merged = merged.map_err(|error| error.to_string())?;
             Ok(merged.map(|merged| (replica, merged)))
         });
@@ -298,7 +296,7 @@ impl Merges {
         });
     }
 
-    /// Whether the job went well.
+    /// Returns whether the job succeeded.
     async fn take_up(&mut self, job: Job) -> bool {
         match job.outcome {
             Some(Ok(Some((replica, merged)))) => {
@@ -321,8 +319,8 @@ impl Merges {
         }
     }
 
-    /// Whether it took effect.
-    async fn put_in_place(&self, replica: &ShardReplica, merged: MergedGeneration) -> bool {
+    /// Returns whether it took effect.
+    async fn put_in_place(&self, replica: &ShardReplica, merged: CompactedGeneration) -> bool {
         if merged.needs_flush() {
             flush_and_purge(replica, &self.log).await;
         }
@@ -341,7 +339,7 @@ impl Merges {
         took_effect
     }
 
-    /// Waits until nothing is merged any more. What was merged last and not taken up is given up.
+    /// Waits until nothing is merged any more. A result that is not applied yet is discarded.
     pub(crate) async fn finish(&mut self) {
         self.shards
             .cleanings

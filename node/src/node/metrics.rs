@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Weak};
 
+use quorate_api::limits::MAX_SERIES;
+use quorate_cluster::meta::SHARD_GROUPS;
 use quorate_metrics::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons, TenantMetrics};
 use quorate_raft_log::WriterStats;
 use quorate_replica::Group;
 use quorate_storage::{ExtraCounts, ShardStats, Urgency};
 use quorate_write::InvalidExtras;
 
-use super::Node;
+use super::running::Node;
 
 /// Tenants that get metrics of their limit: those that are closest to it.
 const MAX_TENANTS: usize = 100;
@@ -51,7 +53,7 @@ impl MetricSource for NodeMetrics {
             metrics.generations = stats.generations;
             metrics.stored_samples = stats.flushed_samples;
             metrics.stored_bytes = stats.flushed_bytes;
-            metrics.queue_depth = node.batchers.depth(replica.id()) as u64;
+            metrics.queue_depth = node.paths.batchers.depth(replica.id()) as u64;
             reads += replica.reads();
             retired_series += stats.retired_series;
             tombstones += stats.tombstones;
@@ -59,7 +61,9 @@ impl MetricSource for NodeMetrics {
             extras.add(&stats);
             groups.push(metrics);
         }
-        groups.extend(node.watch.group().map(|group| group_metrics(&node, group)));
+        let mut others = node.groups.replicas.all();
+        others.retain(|replica| replica.id() > *SHARD_GROUPS.end());
+        groups.extend(others.iter().map(|replica| group_metrics(&node, replica.group())));
         let log = node.groups.log.stats();
         let buckets = log.sync.buckets.iter().map(|&(bound_us, count)| {
             let bound = if bound_us == u64::MAX {
@@ -86,29 +90,29 @@ impl MetricSource for NodeMetrics {
                 .chain([
                     (
                         "quorate_replica_reads",
-                        "Selections that the replicas of this node answered, for any node",
+                        "Series selections that the replicas on this node served, for queries of any node",
                         reads,
                     ),
                     (
                         "quorate_erased_replicas",
                         "Replicas that left this node and were erased from its disk",
-                        node.groups.shards.erased(),
+                        node.groups.replicas.erased(),
                     ),
                     (
                         "quorate_retired_series",
-                        "Series of shards here that were forgotten because retention took their last sample",
+                        "Series that were removed from the replicas on this node because their last sample expired",
                         retired_series,
                     ),
                     (
                         "quorate_start_timestamps_dropped",
-                        "Start timestamps in requests to this node that were refused as samples are",
-                        node.write.dropped_starts(),
+                        "Start timestamps in requests to this node that were rejected, for the same reasons as samples",
+                        node.paths.write.dropped_starts(),
                     ),
                 ])
-                .chain(node.compaction.counters())
+                .chain(node.maintenance.compaction.counters())
                 .chain(extras.counters())
                 .collect(),
-            by_reason: extras.dropped(node.write.invalid_extras()).into(),
+            by_reason: extras.dropped(node.paths.write.invalid_extras()).into(),
         }
     }
 }
@@ -140,7 +144,7 @@ fn limited_tenants(node: &Node) -> Vec<TenantMetrics> {
         .chain(view.tenants.with_quotas())
         .collect();
     let of_tenant = |tenant: &str| {
-        let max_series = view.limits_of(tenant).max_series;
+        let max_series = view.limit(&MAX_SERIES, tenant);
         (max_series > 0).then(|| TenantMetrics {
             tenant: tenant.to_owned(),
             active_series: led
@@ -170,12 +174,12 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
         ),
         (
             "quorate_log_journal_bytes",
-            "Bytes of the logs in the journal, with those that are purged and not removed yet",
+            "Size of the journal, including entries that are purged but not yet removed",
             node.groups.journal.bytes() as f64,
         ),
         (
             "quorate_format_level",
-            "Formats that the cluster writes; differs from that of new clusters until an upgrade is finalized",
+            "Format level of the cluster, which rises when an upgrade is finalized",
             node.groups.view.get().map_or(0, |view| view.level).into(),
         ),
         (
@@ -200,17 +204,17 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
         ),
         (
             "quorate_cached_series",
-            "Series whose ids are remembered",
-            node.write.cached_series() as f64,
+            "Series whose ids this node has cached for writes",
+            node.paths.write.cached_series() as f64,
         ),
         (
             "quorate_clock_skew_seconds",
-            "How far this clock is ahead of the cluster's median",
+            "How far this node's clock is ahead of the cluster's median",
             node.groups.gate.skew_ms() as f64 / 1e3,
         ),
         (
             "quorate_disk_stalled",
-            "1 while the disk of the log does not answer",
+            "1 while a write or sync of the Raft log is stalled",
             f64::from(u8::from(log.stalled)),
         ),
         (
@@ -236,11 +240,19 @@ fn log_counters(log: &WriterStats) -> [(&'static str, &'static str, u64); 4] {
             "Batches that the log writer wrote",
             log.batches,
         ),
-        ("quorate_log_operations", "Operations in them", log.operations),
-        ("quorate_log_bytes", "Bytes of entries in them", log.bytes),
+        (
+            "quorate_log_operations",
+            "Operations that the log writer wrote",
+            log.operations,
+        ),
+        (
+            "quorate_log_bytes",
+            "Bytes of entries that the log writer wrote",
+            log.bytes,
+        ),
         (
             "quorate_disk_stalls",
-            "How often the disk of the log did not answer",
+            "Times that a write or sync of the Raft log stalled",
             log.stalls,
         ),
     ]
@@ -280,12 +292,12 @@ impl ExtraMetrics {
         [
             (
                 "quorate_exemplars_stored",
-                "Exemplars that the replicas of this node took",
+                "Exemplars that the replicas on this node stored",
                 self.counts.exemplars,
             ),
             (
                 "quorate_metadata_stored",
-                "Descriptions of metric families that the replicas of this node took",
+                "Metadata updates of metric families that the replicas on this node stored",
                 self.counts.metadata,
             ),
         ]
@@ -296,7 +308,7 @@ impl ExtraMetrics {
         [
             (
                 "quorate_exemplars_dropped",
-                "Exemplars that the replicas of this node did not take; invalid: that requests to this node held",
+                "Exemplars that were dropped, by reason; invalid ones count on the receiving node, others on each replica",
                 vec![
                     ("duplicate", counts.duplicate_exemplars),
                     ("out_of_order", counts.out_of_order_exemplars),
@@ -308,7 +320,7 @@ impl ExtraMetrics {
             ),
             (
                 "quorate_metadata_dropped",
-                "Descriptions of metric families that were not taken; limit: max_metadata_per_shard",
+                "Metadata updates that were dropped, by reason: invalid, or limit for max_metadata_per_shard",
                 vec![("limit", counts.dropped_metadata), ("invalid", invalid.metadata)],
             ),
         ]

@@ -15,7 +15,8 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use quorate_access::{AccessControl, GrpcPort, Listeners, Provider, Tls, raise_limit};
-use quorate_api::{Readiness, SystemClock};
+use quorate_api::Readiness;
+use quorate_runtime::SystemClock;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub use self::core::{Core, Start};
@@ -163,7 +164,7 @@ fn log_start(config: &Config, listeners: &Listeners) {
     if !FAST_CHECKSUMS {
         tracing::warn!(
             "this program was built without SSE4.2 and PCLMUL, so checksums take up to a quarter of its CPU time; \
-             deploy/README.md says how to install it with them"
+             docs/start/install.md says how to install it with them"
         );
     }
 }

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use super::{HASH, base64};
 use crate::support::secured::{Node, certificates, free_address, output};
 use crate::support::{agent, get, quorate, wait_for};
-use crate::{HASH, base64};
 
 /// Answers everybody that it doesn't know them. Returns its address.
 fn stranger() -> String {
@@ -28,6 +28,7 @@ fn stranger() -> String {
     address
 }
 
+/// Checks ACC-5.
 #[test]
 fn no_secret_is_shown_anywhere() {
     let tmp = tempfile::tempdir().unwrap();
@@ -226,6 +227,7 @@ fn assert_no_canary(dir: &Path, mut shown: Vec<String>) {
     assert!(leaks.is_empty(), "{leaks:#?}");
 }
 
+/// Checks ACC-5.
 #[test]
 fn no_secret_of_a_receiver_is_shown_anywhere() {
     let tmp = tempfile::tempdir().unwrap();
@@ -299,6 +301,7 @@ fn scrape_jobs(server: &str) -> Vec<Value> {
     jobs
 }
 
+/// Checks ACC-5.
 #[test]
 fn no_secret_of_a_scrape_job_is_shown_anywhere() {
     let tmp = tempfile::tempdir().unwrap();

@@ -6,8 +6,8 @@ use quorate_proto::v1::Sample;
 use serde_json::json;
 
 use super::script::{SMALL_REQUESTS, Script, pad_series, start_cluster};
-use super::support::{Cluster, get, is_missing, now_ms, quorate, remote_write_body, series, wait_for};
 use super::value;
+use crate::support::{Cluster, get, is_missing, now_ms, quorate, remote_write_body, series, wait_for};
 
 /// Of the topic `influx`, each with another compression.
 const PARTITIONS: usize = 5;
@@ -171,6 +171,7 @@ fn what_relabelling_makes_too_large_is_stored_in_smaller_writes() {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn a_node_logs_in_by_scram_and_goes_on_after_a_restart() {
     logs_in_and_goes_on("SCRAM-SHA-512", false);
 }

@@ -1,4 +1,4 @@
-//! The way of a sample from a frontend to the shard leaders: decode, place, forward, batch, reply.
+//! The write path from a frontend to the shard leaders: decode, place, forward, batch, reply.
 
 mod admin;
 mod batcher;
@@ -14,12 +14,13 @@ mod series_cache;
 mod serve;
 
 pub use admin::Admin;
-pub use batcher::{BatchLimits, Batchers, Committed, Origin};
+pub use batcher::{Batchers, Committed, Origin};
 pub use command::ShardCommands;
 pub use described::DescribedFamilies;
 pub use forward::Forwarder;
 pub use frontend::WriteFrontend;
 pub use place::{InvalidExtras, Name, Placed, PlacedRequest, Placer, ShardPart};
+pub use quorate_cluster::groups::BatchLimits;
 pub use quota::Quotas;
 pub use rate::RateLimits;
 pub use receive::{WriteOptions, WritePath};

@@ -6,17 +6,19 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_series::Labels;
 
+use super::grid::{Grid, Times};
 use super::labelset::drop_metadata;
 use super::memory::Memory;
-use super::part::{self, Part};
-use super::plan::{self, Grouped};
-use super::repeats::Repeated;
-use crate::ast::{DurationValue, Expr, Span, VectorSelector};
+use super::plan::parts::{self, Part};
+use super::plan::{self, Grouped, address};
+use super::repeat_cache::RepeatCache;
+use super::vector::Vector;
+use crate::ast::{At, DurationValue, Expr, Span, VectorSelector};
 use crate::parse::DurationContext;
 use crate::source::Source;
 use crate::value::{Annotation, EvalError, EvalOptions, EvalStats};
 
-/// How much work goes by between two questions whether to stop.
+/// How much work is done between two checks for cancellation.
 const WORK_BETWEEN_ABORT_CHECKS: u64 = 4096;
 
 /// The most distinct warnings, and infos, that are kept. The HTTP API shows ten of each.
@@ -25,13 +27,18 @@ const MAX_ANNOTATIONS: usize = 1000;
 /// What to do with an expression that is written several times.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Repeats {
-    /// Evaluate it once and keep what it gives.
-    Keep,
+    /// Evaluate it once and cache the result.
+    Cache,
     /// Evaluate it each time.
     Evaluate,
 }
 
+/// Begins the evaluation of an instant vector expression at every step of a grid.
+pub(super) type Dispatcher = for<'q> fn(&'q Context<'q>, &'q Expr, Grid) -> Result<Vector<'q>, EvalError>;
+
 pub(super) struct Context<'q> {
+    /// Operators evaluate their operands through this pointer, because the dispatcher imports the operators.
+    dispatcher: Dispatcher,
     pub(super) source: &'q dyn Source,
     pub(super) options: &'q EvalOptions<'q>,
     /// The whole query.
@@ -43,11 +50,11 @@ pub(super) struct Context<'q> {
     /// Distance of the whole query's steps, milliseconds; 0 for an instant query.
     pub(super) step_ms: i64,
     pub(super) memory: Arc<Memory>,
-    /// What is written several times in the query and evaluated once.
-    pub(super) repeated: Repeated<'q>,
+    /// The results of expressions that occur several times in the query.
+    pub(super) repeated: RepeatCache<'q>,
     /// Selectors whose histograms are used only for their totals.
     totals_only: Vec<&'q VectorSelector>,
-    /// What the source may evaluate, by the addresses of the expressions.
+    /// The parts that the source may evaluate, by the addresses of their expressions.
     parts: HashMap<usize, Part<'q>>,
     /// Selectors whose series are used with only some of their labels.
     grouped: Vec<Grouped<'q>>,
@@ -61,6 +68,7 @@ pub(super) struct Context<'q> {
 
 impl<'q> Context<'q> {
     pub(super) fn new(
+        dispatcher: Dispatcher,
         source: &'q dyn Source,
         options: &'q EvalOptions<'q>,
         expr: &'q Expr,
@@ -68,17 +76,18 @@ impl<'q> Context<'q> {
         repeats: Repeats,
     ) -> Context<'q> {
         let parts = if source.evaluates_parts() {
-            part::by_expression(expr)
+            parts::by_expression(expr)
         } else {
             HashMap::new()
         };
         let repeated = match repeats {
-            Repeats::Keep => Repeated::of(expr, &parts),
-            Repeats::Evaluate => Repeated::default(),
+            Repeats::Cache => RepeatCache::of(expr, &parts),
+            Repeats::Evaluate => RepeatCache::default(),
         };
         let mut grouped = plan::grouped(expr);
         grouped.retain(|grouped| !repeated.has_vector(grouped.operand));
         Context {
+            dispatcher,
             source,
             options,
             query: expr,
@@ -103,6 +112,13 @@ impl<'q> Context<'q> {
         }
     }
 
+    /// Begins the evaluation of an instant vector expression at every step of `grid`.
+    // Evaluation recurses through this call, so it must not take a stack frame of its own.
+    #[inline(always)]
+    pub(super) fn vector(&'q self, expr: &'q Expr, grid: Grid) -> Result<Vector<'q>, EvalError> {
+        (self.dispatcher)(self, expr, grid)
+    }
+
     /// Whether only count and sum of the selector's histograms are used.
     pub(super) fn uses_totals_only(&self, selector: &VectorSelector) -> bool {
         self.totals_only
@@ -121,14 +137,14 @@ impl<'q> Context<'q> {
 
     /// The part that the source may evaluate for an expression.
     pub(super) fn part(&self, expr: &Expr) -> Option<Part<'q>> {
-        self.parts.get(&part::address(expr.without_parens())).copied()
+        self.parts.get(&address(expr.without_parens())).copied()
     }
 
-    /// Counts work, in samples looked at, and asks now and then whether to stop.
+    /// Counts work, in samples read, and periodically checks for cancellation.
     #[inline]
     pub(super) fn work(&self, samples: usize) -> Result<(), EvalError> {
         let samples = samples as u64 + 1;
-        // Threads may count over one another, which only moves the next question.
+        // Threads may overwrite each other's counts, which only delays the next check.
         match self.work_left.load(Relaxed).checked_sub(samples) {
             Some(left) => {
                 self.work_left.store(left, Relaxed);
@@ -138,7 +154,7 @@ impl<'q> Context<'q> {
         }
     }
 
-    /// Asks whether to stop.
+    /// Fails if the query was cancelled or has timed out.
     pub(super) fn check_abort(&self) -> Result<(), EvalError> {
         self.work_left.store(WORK_BETWEEN_ABORT_CHECKS, Relaxed);
         (self.options.abort)().map_or(Ok(()), |abort| Err(EvalError::Aborted(abort)))
@@ -178,7 +194,7 @@ impl<'q> Context<'q> {
         self.infos.insert("PromQL info: ", &message, span);
     }
 
-    /// Takes over what was told elsewhere.
+    /// Adds the annotations of another evaluation.
     pub(super) fn adopt_annotations(&self, warnings: Vec<Annotation>, infos: Vec<Annotation>) {
         self.warnings.adopt(warnings);
         self.infos.adopt(infos);
@@ -194,6 +210,16 @@ impl<'q> Context<'q> {
         duration
             .resolve_positive_ms(self.durations())
             .map_err(|error| EvalError::Execution(error.to_string()))
+    }
+
+    /// The times that a selector or a subquery with these `@` and `offset` modifiers reads.
+    pub(super) fn times(&self, at: Option<At>, offset: Option<&DurationValue>) -> Result<Times, EvalError> {
+        let at_ms = at.map(|at| match at {
+            At::Timestamp(time_ms) => time_ms,
+            At::Start => self.start_ms,
+            At::End => self.end_ms,
+        });
+        Ok(Times::new(at_ms, self.offset_ms(offset)?))
     }
 
     /// An offset, milliseconds; 0 if none was written.
@@ -214,13 +240,6 @@ impl<'q> Context<'q> {
         }
     }
 
-    /// What label sets take in memory.
-    pub(super) fn labels_bytes(labels: &[Labels]) -> usize {
-        // The handle, and the shared block's counters.
-        let overhead = size_of::<Labels>() + 16;
-        labels.iter().map(|set| set.as_bytes().len() + overhead).sum()
-    }
-
     fn durations(&self) -> DurationContext {
         DurationContext {
             step_ms: self.step_ms,
@@ -231,12 +250,12 @@ impl<'q> Context<'q> {
 
 /// Distinct annotations.
 #[derive(Default)]
-struct Annotations(Mutex<Told>);
+struct Annotations(Mutex<AnnotationSet>);
 
 #[derive(Default)]
-struct Told {
+struct AnnotationSet {
     each: BTreeSet<Annotation>,
-    /// Those that are told once with their number, by their texts.
+    /// Annotations that are reported once with a count of their occurrences, by message.
     counted: BTreeMap<String, Annotation>,
 }
 
@@ -246,33 +265,33 @@ impl Annotations {
     }
 
     fn adopt(&self, more: impl IntoIterator<Item = Annotation>) {
-        let mut told = self.lock();
+        let mut set = self.lock();
         for annotation in more {
             if annotation.occurrences() == 0 {
-                told.each.insert(annotation);
-            } else if let Some(same) = told.counted.get_mut(annotation.message()) {
+                set.each.insert(annotation);
+            } else if let Some(same) = set.counted.get_mut(annotation.message()) {
                 same.merge(&annotation);
             } else {
-                told.counted.insert(annotation.message().to_owned(), annotation);
+                set.counted.insert(annotation.message().to_owned(), annotation);
             }
-            // The kept ones don't depend on the order in which threads added them.
-            if told.each.len() > MAX_ANNOTATIONS {
-                told.each.pop_last();
+            // Which annotations remain doesn't depend on the order in which threads added them.
+            if set.each.len() > MAX_ANNOTATIONS {
+                set.each.pop_last();
             }
-            if told.counted.len() > MAX_ANNOTATIONS {
-                told.counted.pop_last();
+            if set.counted.len() > MAX_ANNOTATIONS {
+                set.counted.pop_last();
             }
         }
     }
 
-    /// All in order of their texts.
+    /// Removes and returns all annotations, sorted by message.
     fn take(&self) -> Vec<Annotation> {
-        let Told { mut each, counted } = std::mem::take(&mut *self.lock());
+        let AnnotationSet { mut each, counted } = std::mem::take(&mut *self.lock());
         each.extend(counted.into_values());
         each.into_iter().collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Told> {
+    fn lock(&self) -> MutexGuard<'_, AnnotationSet> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

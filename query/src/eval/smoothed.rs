@@ -10,7 +10,7 @@ use super::context::Context;
 use super::grid::{Grid, Times};
 use super::labelset::metric_name;
 use super::range::{interpolate, interpolate_histograms};
-use super::select::{Selected, is_stale};
+use super::selected::{Selected, is_stale};
 use super::vector::{Columns, Vector};
 use crate::ast::Span;
 use crate::value::EvalError;
@@ -33,7 +33,7 @@ pub(super) fn between<'q>(
         span,
         labels: labels.clone().into_iter(),
     };
-    Vector::new(ctx, labels, columns)
+    Vector::new(&ctx.memory, labels, columns)
 }
 
 struct Smoothed<'q> {
@@ -100,7 +100,7 @@ impl<'q> Columns<'q> for Smoothed<'q> {
 }
 
 impl Smoothed<'_> {
-    /// The value between two samples; none, of which the user is told, if they are of different kinds.
+    /// The value between two samples; if they are of different kinds, there is none, and a warning is added.
     fn between_points(
         &self,
         (from_ms, from): &(i64, Cell),

@@ -1,8 +1,7 @@
 //! When a replica has been without a working quorum for too long (RFT-12).
 //!
-//! A leader that lost its quorum stays leader: nobody tells it otherwise. A follower goes on naming a
-//! leader that is dead. What they still accept would wait for a majority that may be gone for hours, so
-//! callers are told after a while instead.
+//! A leader that lost its quorum stays leader: nobody tells it otherwise. A follower goes on naming a leader that is
+//! dead. Requests would wait for a majority that may be gone for hours, so they fail after a timeout instead.
 
 use std::time::Duration;
 
@@ -11,9 +10,9 @@ use openraft::async_runtime::Select2;
 
 use super::{Group, GroupInner};
 
-/// Why waiting makes no sense.
+/// Why the group can make no progress.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Hopeless {
+pub(super) enum Unavailable {
     /// No sign of a quorum for this time.
     QuorumLost(Duration),
     /// The device of the log does not answer.
@@ -37,7 +36,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         (age > self.quorum_limit()).then_some(age)
     }
 
-    /// Waits until the quorum is lost; tells for how long it was not heard of.
+    /// Waits until the quorum is lost. Returns the time since the last contact with it.
     pub(super) async fn until_quorum_lost(&self) -> Duration {
         loop {
             if let Some(age) = self.quorum_lost() {
@@ -53,8 +52,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         *self.stalled.borrow()
     }
 
-    /// Waits until this replica can't do anything as leader, and tells why.
-    pub(super) async fn until_hopeless(&self) -> Hopeless {
+    /// Waits until this replica can make no progress as leader, and returns the cause.
+    pub(super) async fn until_unavailable(&self) -> Unavailable {
         let mut stalled = self.stalled.clone();
         // A closed channel means that the log is shutting down, which others notice.
         let until_stalled = async move {
@@ -63,8 +62,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
             }
         };
         match R::select2(until_stalled, self.until_quorum_lost()).await {
-            Select2::First(()) => Hopeless::Stalled,
-            Select2::Second(age) => Hopeless::QuorumLost(age),
+            Select2::First(()) => Unavailable::Stalled,
+            Select2::Second(age) => Unavailable::QuorumLost(age),
         }
     }
 }
@@ -82,8 +81,20 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.quorum_lost()
     }
 
-    /// Waits until [`quorum_lost`](Self::quorum_lost); tells for how long it was not heard of.
+    /// Waits until [`quorum_lost`](Self::quorum_lost). Returns the time since the last contact with the quorum.
     pub async fn until_quorum_lost(&self) -> Duration {
         self.inner.until_quorum_lost().await
+    }
+
+    /// Waits until [`quorum_lost`](Self::quorum_lost) is `None`. A leader whose followers come back stays in its term, so
+    /// [`Group::watch`] doesn't report this.
+    pub async fn until_quorum_regained(&self) {
+        loop {
+            let renewed = self.inner.contact.renewed();
+            if self.quorum_lost().is_none() {
+                return;
+            }
+            renewed.await;
+        }
     }
 }

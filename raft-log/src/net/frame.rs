@@ -26,8 +26,8 @@ pub(crate) enum Control {
     PreVote = 3,
     TransferLeader = 4,
     ReadIndex = 5,
-    /// Whom a voter follows, asked without a payload.
-    Allegiance = 6,
+    /// Asks for a voter's last vote. No payload.
+    LastVote = 6,
     /// Whether a replica has left the group.
     Left = 7,
     /// A reader waits for what the leader may hold back. No payload; older versions refuse it.
@@ -42,7 +42,7 @@ impl Control {
             Self::PreVote,
             Self::TransferLeader,
             Self::ReadIndex,
-            Self::Allegiance,
+            Self::LastVote,
             Self::Left,
             Self::Hurry,
         ]

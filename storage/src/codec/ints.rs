@@ -3,7 +3,7 @@
 //! in blocks, with the few that are too wide for their block patched in.
 //!
 //! Layout: `flags`, the first values that differences start from, the first residual, the unit if it is
-//! not 1, then blocks; `docs/FORMATS.md` has the details.
+//! not 1, then blocks; `docs/reference/formats.md` has the details.
 
 use quorate_series::varint::{Reader, put_i64, put_u64, zigzag};
 
@@ -256,8 +256,8 @@ fn plan_from(block: &[i64], base: i64) -> Plan {
         width: widest,
         bits: packed(widest),
     };
-    // Values wider than the width, what their high bits take at seven to a byte, and how many of them
-    // take another byte when the width falls to one that is so far below theirs, modulo seven.
+    // Tracks the values wider than the width, the bytes that their high bits take at seven to a byte, and, by their
+    // width modulo seven, how many of them need another byte when the width falls.
     let (mut patches, mut high_bytes, mut by_rest) = (0u64, 0u64, [0u64; 7]);
     for width in (0..widest).rev() {
         let count = u64::from(lengths[width as usize + 1]);

@@ -25,7 +25,7 @@ const CODEC_NEAR: u8 = 32;
 const NEAR_UNITS: i64 = 1 << 12;
 /// In the codec byte: exceptions follow.
 const HAS_EXCEPTIONS: u8 = 0x80;
-/// Of this many values one may be stored raw.
+/// At most one in this many values may be stored raw.
 const VALUES_FOR_AN_EXCEPTION: usize = 16;
 /// The number of values for the first guess of the exponent.
 const GUESS_VALUES: usize = 32;
@@ -74,7 +74,7 @@ impl ValuesEncoder {
             self.put_near_decimals(exponent, out);
             true
         }) {
-            // The shorter one stays.
+            // The shorter encoding is kept.
             let second_from = out.len();
             self.put_plain(bits, guess, out);
             if out.len() - second_from < second_from - from {
@@ -217,10 +217,10 @@ fn near_mantissa(bits: u64, power: f64) -> Option<(i64, i64)> {
 }
 
 /// The smallest exponent that suits all values but those that none suits; `None` if those are more than
-/// `hopeless_max`.
-fn find_exponent(bits: &[u64], hopeless_max: usize) -> Option<u8> {
+/// `unsuited_max`.
+fn find_exponent(bits: &[u64], unsuited_max: usize) -> Option<u8> {
     let mut exponent = 0;
-    let mut hopeless = 0;
+    let mut unsuited = 0;
     let mut previous = None;
     for bits_of in bits {
         if *bits_of == STALE_BITS || previous == Some(*bits_of) {
@@ -234,8 +234,8 @@ fn find_exponent(bits: &[u64], hopeless_max: usize) -> Option<u8> {
         match (exponent + 1..=EXPONENT_MAX).find(fits) {
             Some(found) => exponent = found,
             None => {
-                hopeless += 1;
-                if hopeless > hopeless_max {
+                unsuited += 1;
+                if unsuited > unsuited_max {
                     return None;
                 }
             }
@@ -261,7 +261,7 @@ pub(crate) fn codec_of(column: &[u8]) -> Option<u8> {
     column.first().map(|head| head & !HAS_EXCEPTIONS)
 }
 
-/// What a codec stores, for people.
+/// A readable description of a codec.
 pub(crate) fn describe_codec(codec: u8) -> String {
     match codec {
         0 => "integers".to_owned(),

@@ -9,9 +9,9 @@ use quorate_series::Histogram;
 use crate::codec::histograms::{HistogramsDecoder, MAX_HISTOGRAM_CELLS, cells};
 use crate::codec::values::ValuesDecoder;
 use crate::disk::flushed::Flushed;
-use crate::disk::meta_row::Generation;
-use crate::disk::rows::{Db, ReplicaKey, SlabKind};
-use crate::disk::slab::{SeriesKey, SlabReader, corrupt_series};
+use crate::disk::generation::Generation;
+use crate::disk::rows::{Db, ReplicaKey, SeriesKey, SlabKind};
+use crate::disk::slab::{SlabReader, corrupt_series};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
 
@@ -22,13 +22,13 @@ const COLUMN_WEIGHT: usize = 16;
 /// How far a series' next column is looked for, step by step: a search passes all columns within its time.
 const LOOK_AHEAD_MS: [u64; 3] = [60_000, 3_600_000, u64::MAX];
 
-/// Where lookups look.
+/// The data that lookups search.
 #[derive(Clone, Copy)]
 pub(crate) struct LookupSource<'a> {
     pub(crate) db: &'a Db,
     pub(crate) key: ReplicaKey,
     pub(crate) flushed: &'a Flushed,
-    /// Where the series is sorted, if it is an ended one that `flushed` may not know.
+    /// The series' sort key, if it is an ended one that `flushed` may not know.
     pub(crate) ended: Option<SeriesKey>,
 }
 

@@ -4,9 +4,9 @@ use proptest::prelude::*;
 use quorate_series::{MatchOp, Matcher};
 use quorate_storage::{ACTIVITY_SPAN_MS, Deletion, Limits, Quota, encode_deletion_entry};
 
-use crate::TENANTS;
+use super::TENANTS;
+use super::value::Value;
 use crate::support::BASE_MS;
-use crate::value::Value;
 
 #[derive(Clone, Debug)]
 pub struct Write {
@@ -58,9 +58,9 @@ pub enum Op {
     Abort,
     /// All steps of a flush, or of a merge of a bucket, at once.
     Flush,
+    CompactAndSwap,
+    /// Compacts all generations of a bucket, without showing the result.
     Compact,
-    /// Merges all generations of a bucket, without showing the result.
-    Merge,
     /// Begins to show a merged generation.
     Swap,
     /// Loses what is in memory; the flag says whether a pending flush's rows had become durable.
@@ -157,8 +157,8 @@ pub fn op() -> impl Strategy<Value = Op> {
         3 => Just(Op::Commit),
         1 => Just(Op::Abort),
         4 => Just(Op::Flush),
-        3 => Just(Op::Compact),
-        2 => Just(Op::Merge),
+        3 => Just(Op::CompactAndSwap),
+        2 => Just(Op::Compact),
         2 => Just(Op::Swap),
         2 => any::<bool>().prop_map(Op::Crash),
         1 => Just(Op::Move),

@@ -8,11 +8,11 @@ use quorate_storage::{
     encode_write_entry,
 };
 
-use crate::TENANTS;
-use crate::ops::{Op, Write};
-use crate::rules::{Counts, Model};
+use super::TENANTS;
+use super::ops::{Op, Write};
+use super::rules::{Counts, Model};
+use super::value::{Row, Value, histogram, row};
 use crate::support::{BASE_MS, Disk, Node, labels};
-use crate::value::{Row, Value, histogram, row};
 
 /// What the log holds.
 #[derive(Clone)]
@@ -37,7 +37,7 @@ pub struct World {
     disk: Disk,
     pub node: Node,
     pending: Option<quorate_storage::PendingFlush>,
-    merged: Option<quorate_storage::MergedGeneration>,
+    merged: Option<quorate_storage::CompactedGeneration>,
     pub log: Vec<(Logged, ApplyOutcome)>,
     writes: Vec<Write>,
     pub model: Model,
@@ -231,11 +231,11 @@ impl World {
                     self.node.flush();
                 }
             }
-            Op::Compact => {
-                self.node.merge_and_swap();
+            Op::CompactAndSwap => {
+                self.node.compact_and_swap();
             }
-            Op::Merge => {
-                self.merged = self.node.merge().or(self.merged.take());
+            Op::Compact => {
+                self.merged = self.node.compact().or(self.merged.take());
             }
             Op::Swap => {
                 if let Some(merged) = self.merged.take() {

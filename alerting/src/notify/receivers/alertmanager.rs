@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use quorate_http_config::HttpConfig;
 
-use super::exchange::join_url;
 use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
+use crate::notify::exchange::join_url;
 use crate::notify::message::AlertJson;
 
 /// How long an alert fires there without news of it. News comes only as often as `repeat_interval` says.
@@ -20,12 +20,13 @@ pub(super) struct Alertmanager {
 impl Receiver for Alertmanager {
     const KIND: &'static str = "alertmanager";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &[];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let url = keys.secret_url("url");
         Alertmanager {
             http: keys.http_config(globals),
-            url: keys.need(url, "url", ""),
+            url: keys.require(url, "url", ""),
         }
     }
 

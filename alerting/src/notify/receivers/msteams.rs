@@ -5,9 +5,9 @@ use std::sync::Arc;
 use quorate_http_config::HttpConfig;
 use serde_json::{Value as Json, json};
 
-use super::exchange::Answer;
 use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
+use crate::notify::exchange::Answer;
 use crate::notify::render::{Limit, Text};
 
 /// Teams refuses a message of more than 28 KB.
@@ -25,6 +25,7 @@ pub(super) struct Teams {
 impl Receiver for Teams {
     const KIND: &'static str = "msteams";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["webhook_url"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         Teams {

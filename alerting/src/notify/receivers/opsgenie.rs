@@ -6,10 +6,10 @@ use std::sync::Arc;
 use quorate_http_config::HttpConfig;
 use serde_json::{Value as Json, json};
 
-use super::exchange::join_url;
 use super::json::{with_optional, without_empty};
 use super::keys::Secret;
 use super::{Globals, Keys, Method, Receiver, Request, Sending, Verdict};
+use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Renderer, Text};
 
 const MESSAGE: Limit = Limit::Chars(130);
@@ -45,6 +45,7 @@ struct Responder {
 impl Receiver for OpsGenie {
     const KIND: &'static str = "opsgenie";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["api_key"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let api_key = keys
@@ -55,7 +56,7 @@ impl Receiver for OpsGenie {
             api_url: keys
                 .url("api_url")
                 .unwrap_or_else(|| globals.opsgenie_api_url.clone()),
-            api_key: keys.need(api_key, "api_key", "opsgenie_api_key"),
+            api_key: keys.require(api_key, "api_key", "opsgenie_api_key"),
             message: keys.template("message", r#"{{ template "opsgenie.default.message" . }}"#),
             description: keys.template(
                 "description",
@@ -89,7 +90,7 @@ impl OpsGenie {
         let alias = sending.group_hash();
         let of_alert = |action: &str| {
             let url = join_url(&self.api_url, &format!("v2/alerts/{alias}/{action}"));
-            super::exchange::with_query(&url, "identifierType=alias")
+            crate::notify::exchange::with_query(&url, "identifierType=alias")
         };
         if !sending.is_firing() {
             let body = json!({"source": sending.render.value(&self.source)});
@@ -149,12 +150,12 @@ impl Responder {
         let [id, name, username, kind] =
             ["id", "name", "username", "type"].map(|name| keys.template(name, ""));
         if id.is_empty() && name.is_empty() && username.is_empty() {
-            keys.mistake("a responder needs id, name or username");
+            keys.error("a responder needs id, name or username");
         }
         if let Some(kind) = kind.literal()
             && !RESPONDER_TYPES.contains(&kind.to_lowercase().as_str())
         {
-            keys.mistake(format!(
+            keys.error(format!(
                 "responder type {kind:?} is none of {}",
                 RESPONDER_TYPES.join(", ")
             ));

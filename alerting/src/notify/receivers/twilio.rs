@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use quorate_http_config::HttpConfig;
 
-use super::exchange::join_url;
 use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Request, Sending, Verdict};
+use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Text};
 use crate::text::{base64, escape_path};
 
@@ -27,21 +27,22 @@ pub(super) struct Twilio {
 impl Receiver for Twilio {
     const KIND: &'static str = "twilio";
     const SEND_RESOLVED: bool = false;
+    const SECRET_KEYS: &'static [&'static str] = &["auth_token"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let auth_token = keys.secret("auth_token");
         let (from, messaging_service_sid) = (keys.string("from"), keys.string("messaging_service_sid"));
         if from.is_none() && messaging_service_sid.is_none() {
-            keys.mistake("missing from or messaging_service_sid");
+            keys.error("missing from or messaging_service_sid");
         }
         Twilio {
             http: keys.http_config(globals),
             api_url: keys
                 .url("api_url")
                 .unwrap_or_else(|| "https://api.twilio.com/".to_owned()),
-            account_sid: keys.needed_string("account_sid"),
-            auth_token: keys.need(auth_token, "auth_token", ""),
-            to: keys.needed_template("to"),
+            account_sid: keys.required_string("account_sid"),
+            auth_token: keys.require(auth_token, "auth_token", ""),
+            to: keys.required_template("to"),
             message: keys.template("message", r#"{{ template "__subject" . }}"#),
             drops_on_doubt: keys.drops_on_doubt(),
             from,

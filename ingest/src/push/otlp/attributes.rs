@@ -10,7 +10,7 @@ use super::names::label_name;
 use crate::message::{Field, Message};
 use crate::push::json::MAX_DEPTH;
 use crate::push::labels::{LabelSet, MAX_LABELS};
-use crate::push::sink::{Flaw, TOO_MANY_LABELS};
+use crate::push::sink::{PushError, TOO_MANY_LABELS};
 use crate::{DecodeError, METRIC_NAME_LABEL};
 
 /// What `job` and `instance` are made of.
@@ -24,14 +24,14 @@ pub(super) struct Resource {
     promoted: ByName,
     /// `job` and `instance`.
     target: ByName,
-    /// `None` if it would say nothing, or nothing could be joined with it.
+    /// `None` if it would carry no information, or no series could be joined with it.
     pub(super) target_info: Option<LabelSet>,
 }
 
 /// The labels that all points of a scope have.
 pub(super) struct Shared {
     all: LabelSet,
-    /// Those that beat the attributes of a point. The others give way.
+    /// Labels that override the attributes of a point. The other labels are overridden by them.
     fixed: ByName,
 }
 
@@ -102,7 +102,7 @@ impl Resource {
     }
 }
 
-/// The labels of a point. Used again for each.
+/// The labels of a point. The buffer is reused for each point.
 #[derive(Default)]
 pub(super) struct PointLabels {
     pub(super) labels: LabelSet,
@@ -118,7 +118,7 @@ impl PointLabels {
         reserved: &[u8],
         translation: &Translation,
         most: usize,
-    ) -> Result<(), Flaw> {
+    ) -> Result<(), PushError> {
         self.labels.copy_from(&shared.all);
         let (mut rest, mut count, mut collides) = (point, 0, false);
         while let Some(pair) = rest.next_of(field)? {

@@ -6,7 +6,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use self::Type::*;
 use crate::DecodeError;
 use crate::push::json::{Json, MAX_DEPTH, of_request};
-use crate::push::sink::Flaw;
+use crate::push::sink::PushError;
 use crate::wire::{fixed64_key, len_key, put_varint, varint_key};
 
 /// What a field holds: a scalar, or from `Request` on a message.
@@ -103,7 +103,8 @@ fn field(message: Type, name: &str) -> Option<(u32, Type)> {
         (AnyValue, "kvlistValue") => (6, List(&KeyValue)),
         (AnyValue, "bytesValue") => (7, Base64),
         (List(item), "values") => (1, *item),
-        // The Collector also takes the names of the `.proto` files. Ignored, they would be acknowledged and lost.
+        // The Collector also accepts the field names of the `.proto` files. If we ignored them, their data would be
+        // acknowledged and lost.
         _ if name.contains('_') => return field(message, &camel_case(name)),
         _ => return None,
     })
@@ -140,7 +141,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn message(&mut self, message: Type, object: Json<'_>, depth: usize) -> Result<(), Flaw> {
+    fn message(&mut self, message: Type, object: Json<'_>, depth: usize) -> Result<(), PushError> {
         if depth == MAX_DEPTH {
             return Err("it is nested too deeply".into());
         }
@@ -155,16 +156,16 @@ impl Writer {
                 }
                 None => Ok(()),
             };
-            written.map_err(|flaw| match flaw {
-                Flaw::Item(what) => {
+            written.map_err(|error| match error {
+                PushError::Item(what) => {
                     DecodeError::Unreadable(format!("the field {name:.64} can't be read: {what}")).into()
                 }
-                flaw => flaw,
+                error => error,
             })
         })
     }
 
-    fn value(&mut self, (number, kind): (u32, Type), value: Json<'_>, depth: usize) -> Result<(), Flaw> {
+    fn value(&mut self, (number, kind): (u32, Type), value: Json<'_>, depth: usize) -> Result<(), PushError> {
         if self.out.len() > self.max_bytes {
             return Err(
                 DecodeError::too_large("max_decompressed_bytes", self.out.len(), self.max_bytes).into(),
@@ -204,7 +205,7 @@ impl Writer {
             message => self.message(message, value, depth + 1)?,
         }
         if key == len_key(number) {
-            // The length is known last and stands first.
+            // The length prefix is only known once the content is written.
             let end = self.out.len();
             put_varint(&mut self.out, (end - start) as u64);
             self.out[start..].rotate_left(end - start);

@@ -2,11 +2,12 @@
 
 use super::attributes::{PointLabels, Shared, sorted};
 use super::histograms::{Explicit, Native};
+use super::kind::Kind;
 use crate::DecodeError;
 use crate::message::Message;
 use crate::push::datadog::NEGATIVE_COUNT;
 use crate::push::labels::LabelSet;
-use crate::push::sink::{Flaw, Sink};
+use crate::push::sink::{PushError, Sink};
 
 /// The value that ends a series.
 const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
@@ -14,38 +15,6 @@ const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 const MAX_EXEMPLAR_CHARS: usize = 128;
 /// Exemplars of a point beyond these are left out. SDKs send at most one for each bucket.
 const MAX_EXEMPLARS: usize = 1_024;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    Gauge,
-    Counter,
-    UpDownCounter,
-    Histogram,
-    Exponential,
-    Summary,
-}
-
-impl Kind {
-    /// As in [`crate::MetadataRef::kind`].
-    pub(super) fn metadata(self) -> i32 {
-        match self {
-            Kind::Counter => 1,
-            Kind::Gauge | Kind::UpDownCounter => 2,
-            Kind::Histogram | Kind::Exponential => 3,
-            Kind::Summary => 5,
-        }
-    }
-
-    /// In which fields its points have attributes, flags and exemplars.
-    fn fields(self) -> [u32; 3] {
-        match self {
-            Kind::Gauge | Kind::Counter | Kind::UpDownCounter => [7, 8, 5],
-            Kind::Histogram => [9, 10, 8],
-            Kind::Exponential => [1, 10, 11],
-            Kind::Summary => [7, 8, 0],
-        }
-    }
-}
 
 /// What the points of a metric have in common.
 #[derive(Clone, Copy)]
@@ -70,7 +39,7 @@ impl Points {
         metric: &Metric<'_>,
         message: Message<'_>,
         sink: &mut Sink<'_>,
-    ) -> Result<(), Flaw> {
+    ) -> Result<(), PushError> {
         let [attributes, flags, exemplars] = metric.kind.fields();
         let numbers = message.numbers::<10>()?;
         let [_, start, time, fourth, sum, whole, ..] = numbers;
@@ -121,7 +90,7 @@ impl Points {
 struct Point<'a, 's> {
     metric: &'a Metric<'a>,
     labels: &'a mut LabelSet,
-    /// Those that no series has yet, the smallest last.
+    /// The exemplars that are not attached to a series yet, the smallest last.
     exemplars: Vec<Exemplar>,
     start_ms: i64,
     timestamp_ms: i64,
@@ -130,7 +99,7 @@ struct Point<'a, 's> {
 }
 
 impl Point<'_, '_> {
-    fn number(&mut self, value: Option<f64>) -> Result<(), Flaw> {
+    fn number(&mut self, value: Option<f64>) -> Result<(), PushError> {
         self.check(value)?;
         if self.metric.is_delta && self.metric.kind == Kind::Counter && value.is_some_and(|delta| delta < 0.0)
         {
@@ -144,7 +113,7 @@ impl Point<'_, '_> {
         )
     }
 
-    fn classic(&mut self, buckets: &Explicit, count: u64, sum: Option<f64>) -> Result<(), Flaw> {
+    fn classic(&mut self, buckets: &Explicit, count: u64, sum: Option<f64>) -> Result<(), PushError> {
         if let Some(sum) = sum {
             self.sample(b"_sum", sum)?;
         }
@@ -158,7 +127,7 @@ impl Point<'_, '_> {
         self.labelled(b"_bucket", ("le", f64::INFINITY), count as f64)
     }
 
-    fn summary(&mut self, mut message: Message<'_>, count: u64, sum: Option<f64>) -> Result<(), Flaw> {
+    fn summary(&mut self, mut message: Message<'_>, count: u64, sum: Option<f64>) -> Result<(), PushError> {
         self.sample(b"_sum", sum.unwrap_or(0.0))?;
         self.sample(b"_count", count as f64)?;
         while let Some(pair) = message.next_of(6)? {
@@ -168,7 +137,7 @@ impl Point<'_, '_> {
         Ok(())
     }
 
-    fn native(&mut self, buckets: Native, count: u64, sum: Option<f64>) -> Result<(), Flaw> {
+    fn native(&mut self, buckets: Native, count: u64, sum: Option<f64>) -> Result<(), PushError> {
         self.series(b"")?;
         match self.is_stale {
             true => self
@@ -189,7 +158,7 @@ impl Point<'_, '_> {
     }
 
     /// A sample of a series with one more label.
-    fn labelled(&mut self, suffix: &[u8], (name, number): (&str, f64), value: f64) -> Result<(), Flaw> {
+    fn labelled(&mut self, suffix: &[u8], (name, number): (&str, f64), value: f64) -> Result<(), PushError> {
         let before = self.labels.len();
         match number {
             f64::INFINITY => self.labels.push(name, "+Inf"),
@@ -201,13 +170,13 @@ impl Point<'_, '_> {
         Ok(())
     }
 
-    fn sample(&mut self, suffix: &[u8], value: f64) -> Result<(), Flaw> {
+    fn sample(&mut self, suffix: &[u8], value: f64) -> Result<(), PushError> {
         self.series(suffix)?;
         self.sink
             .sample(self.timestamp_ms, if self.is_stale { STALE } else { value })
     }
 
-    fn series(&mut self, suffix: &[u8]) -> Result<(), Flaw> {
+    fn series(&mut self, suffix: &[u8]) -> Result<(), PushError> {
         self.sink.series(&[self.metric.name, suffix], self.labels)?;
         if self.metric.is_delta {
             self.sink.mark_deltas();
@@ -217,7 +186,7 @@ impl Point<'_, '_> {
         Ok(())
     }
 
-    /// Gives them to the last series.
+    /// Attaches the exemplars up to `bound` to the last series.
     fn exemplars_up_to(&mut self, bound: f64) -> Result<(), DecodeError> {
         while let Some(exemplar) = self.exemplars.pop_if(|exemplar| exemplar.value <= bound) {
             let timestamp_ms = exemplar.timestamp_ms.unwrap_or(self.timestamp_ms);

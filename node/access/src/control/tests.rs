@@ -23,7 +23,7 @@ fn control(needed: Needed) -> AccessControl {
         tokens: ArcSwapOption::empty(),
         dev_token: None,
         users: ArcSwap::default(),
-        passwords: Passwords::new(NOBODY_HERE),
+        passwords: Passwords::new(DUMMY_ARGON),
         provider: OnceLock::new(),
         refused: Family::default(),
         refusals: Arc::default(),
@@ -108,6 +108,7 @@ fn the_token_says_which_tenants_and_the_header_chooses() {
 }
 
 /// Agents drop samples on 401 and 403.
+/// Checks ACC-3.
 #[test]
 fn samples_are_kept_while_a_token_is_replaced() {
     let control = control(Needed::Always);

@@ -7,7 +7,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use quorate_api::{Clock as _, Scope, SystemClock};
+use quorate_api::Scope;
+use quorate_runtime::{Clock as _, SystemClock};
 use rcgen::{
     BasicConstraints, Certificate, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType, date_time_ymd,
@@ -18,14 +19,12 @@ use rustls::pki_types::pem::PemObject as _;
 use super::Holder;
 use super::folder::{AUTHORITIES, CERTIFICATE, KEY, REVOKED};
 use super::holder::scope_name;
-use super::signed::Signed;
+use super::signed::{AUTHORITY_DAYS, DAY, Signed};
 
 const AUTHORITY_KEY: &str = "ca.key";
 const SIGNED: &str = "signed.txt";
-pub(super) const AUTHORITY_DAYS: u32 = 3_650;
 /// Clocks of nodes may be behind this one.
 const VALID_BEFORE: Duration = Duration::from_secs(3_600);
-pub(super) const DAY: Duration = Duration::from_secs(86_400);
 
 /// Signs the certificates of a cluster.
 pub struct Authority {
@@ -228,7 +227,7 @@ fn now() -> Duration {
 
 fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
     let written = || {
-        // Beside it first: a node may read the file at any moment.
+        // Write a temporary file and rename it, since a node may read the file at any moment.
         let aside = path.with_extension("new");
         let mut options = File::options();
         let mut file = options

@@ -6,9 +6,9 @@ use quorate_series::{Labels, LabelsBuilder};
 use quorate_yaml::Fields;
 
 use super::group::Output;
-use crate::keys::{duration_ms, parse_ms};
+use crate::durations::{duration_ms, parse_ms};
 
-/// Keys that are mistakes unless they are off, and why.
+/// Keys that are refused unless they are off, with the reason.
 const UNSUPPORTED: [(&str, &str); 4] = [
     (
         "dedup_interval",
@@ -24,7 +24,7 @@ const UNSUPPORTED: [(&str, &str); 4] = [
 
 #[derive(Debug)]
 pub(crate) struct Rule {
-    /// For messages.
+    /// The name in messages.
     pub(super) name: String,
     pub selectors: Selectors,
     pub(super) interval_ms: i64,
@@ -32,7 +32,7 @@ pub(crate) struct Rule {
     pub(super) ignore_first_sample_ms: i64,
     by: Vec<String>,
     without: Vec<String>,
-    /// With what each adds to the name of the metric.
+    /// Each output with the suffix that it adds to the metric name.
     outputs: Vec<(Output, String)>,
     drop_input_labels: Vec<String>,
     input_relabelling: Relabelling,
@@ -45,7 +45,7 @@ impl Rule {
             parse_ms(text, 1_000).map(|ms| (ms, format!(":{text}")))
         });
         let (interval_ms, mut suffix) = interval.unwrap_or_else(|| {
-            fields.mistake("a rule of aggregation needs an `interval` like 1m");
+            fields.error("a rule of aggregation needs an `interval` like 1m");
             Default::default()
         });
         let [mut by, without] = ["by", "without"].map(|key| {
@@ -65,7 +65,7 @@ impl Rule {
         if !by.is_empty() {
             by.push(METRIC_NAME_LABEL.into());
             if !without.is_empty() {
-                fields.mistake("a rule takes `by` or `without`, not both");
+                fields.error("a rule takes `by` or `without`, not both");
             }
         }
         for (key, why) in UNSUPPORTED {
@@ -74,7 +74,7 @@ impl Rule {
                 .filter(|(_, text)| !["false", "0", "0s"].contains(text))
             {
                 fields
-                    .mistakes()
+                    .diagnostics()
                     .at(node, format!("`{key}` is not supported: {why}"));
             }
         }
@@ -108,7 +108,7 @@ impl Rule {
         self.outputs.iter().map(|(output, _)| *output)
     }
 
-    /// The labels that an input shares with those that it is aggregated with. `None`: it is dropped.
+    /// The labels of the group that an input is aggregated in, or `None` if the input is dropped.
     pub(crate) fn group_of(&self, input: &Labels) -> Option<Labels> {
         let listed = |names: &[String], name: &[u8]| names.iter().any(|listed| listed.as_bytes() == name);
         let mut labels = input.filter(|name| !listed(&self.drop_input_labels, name));
@@ -126,7 +126,7 @@ impl Rule {
         )
     }
 
-    /// The series that a group gives.
+    /// The output series of a group.
     pub(crate) fn results_of(&self, group: &Labels) -> impl Iterator<Item = (Output, Labels)> {
         self.outputs.iter().filter_map(move |(output, suffix)| {
             let mut labels = LabelsBuilder::from(group);
@@ -148,17 +148,17 @@ fn read_outputs(fields: &mut Fields<'_>, suffix: &str) -> Vec<(Output, String)> 
     let keeps_names = fields.flag("keep_metric_names").unwrap_or(false);
     let (texts, mut outputs) = (fields.texts("outputs"), Vec::new());
     match texts.len() {
-        0 => fields.mistake("a rule of aggregation needs `outputs`"),
-        2.. if keeps_names => fields.mistake("`keep_metric_names` takes only one output"),
+        0 => fields.error("a rule of aggregation needs `outputs`"),
+        2.. if keeps_names => fields.error("`keep_metric_names` takes only one output"),
         _ => {}
     }
     for (node, text) in texts {
-        let parsed = Output::parse(text).map_err(|what| fields.mistakes().at(node, what));
+        let parsed = Output::parse(text).map_err(|what| fields.diagnostics().at(node, what));
         let (name, parsed) = parsed.unwrap_or_default();
         for output in parsed {
             if outputs.iter().any(|(known, _)| *known == output) {
                 fields
-                    .mistakes()
+                    .diagnostics()
                     .at(node, format!("output {text} stands here twice"));
             }
             outputs.push((

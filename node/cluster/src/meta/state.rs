@@ -1,6 +1,9 @@
 //! What the meta group replicates: nodes, ring, placement, limits. Changed by commands alone.
+//!
+//! Enforces ACC-6.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use quorate_raft_log::{GroupId, ReplicaId};
@@ -9,21 +12,21 @@ use serde::{Deserialize, Serialize};
 
 use super::access::{Access, StoredChange, StoredToken, StoredUser};
 use super::documents::{DocumentChange, DocumentOutcome, Documents};
-use super::limits::{LeaseRequest, QuotaReturn, Tenants, lease, set_limits, take_back};
+use super::limits::{self, ClusterLimits, Lease, LeaseRequest, LimitError, QuotaReturn, Tenants};
 use super::scraping::{self, ScrapeText, ScrapeTexts};
 use crate::level;
 
 /// The meta group's id.
 pub const META_GROUP: GroupId = 0;
-/// Shards are the groups from 1 up to here. What comes later and isn't a shard of series gets a range of its own.
 const LAST_SHARD: GroupId = 0xffff;
-
+/// The ids of shards. Every later kind of group gets a range of its own above them.
+pub const SHARD_GROUPS: RangeInclusive<GroupId> = META_GROUP + 1..=LAST_SHARD;
 /// The group that holds rules, alerts and notifications.
-pub const WATCH_GROUP: GroupId = 0x1_0000;
+pub const RULES_GROUP: GroupId = 0x1_0000;
 
 /// Whether a group is a shard of series.
 pub fn is_shard(group: GroupId) -> bool {
-    (META_GROUP + 1..=LAST_SHARD).contains(&group)
+    SHARD_GROUPS.contains(&group)
 }
 
 /// Replica ids below this are given out at founding, by the position of the node.
@@ -53,33 +56,6 @@ pub struct ReplicaInfo {
     pub replica: ReplicaId,
     /// The node that holds it.
     pub node: u64,
-}
-
-/// Limits that decide what is stored. Configuration only seeds them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterLimits {
-    /// How far behind its series' newest sample an out-of-order sample may be.
-    pub ooo_window_ms: u64,
-    /// Age at which samples expire.
-    pub retention_ms: u64,
-    /// How far ahead of the leader's clock a sample may be.
-    pub max_ahead_ms: u64,
-    /// Series a shard takes; further ones are rejected.
-    pub max_series_per_shard: u64,
-    /// Exemplars that a shard keeps of a tenant, the last ones.
-    pub max_exemplars_per_shard: u64,
-    /// Metric families of a tenant whose metadata a shard keeps, the first ones.
-    pub max_metadata_per_shard: u64,
-    /// Labels of one series, `__name__` included.
-    pub max_labels: u32,
-    /// Bytes of a label name.
-    pub max_label_name_bytes: u32,
-    /// Bytes of a label value.
-    pub max_label_value_bytes: u32,
-    /// Series of one tenant in the whole cluster; 0 is no limit.
-    pub max_series: u64,
-    /// Samples a second that one node takes of one tenant; 0 is no limit.
-    pub max_samples_per_second: u64,
 }
 
 /// A Raft group and the nodes that should hold it.
@@ -125,12 +101,12 @@ pub struct Cluster {
     pub next_replica: ReplicaId,
     /// The last join of each node, so that a repeated request gets the same answer.
     pub joins: BTreeMap<u64, u64>,
-    /// What tenants have of their own.
+    /// The limits and quotas of single tenants.
     pub tenants: Tenants,
     /// The formats that nodes may write, see [`level`]. Stored behind the rest, as the first release lacks it.
     #[serde(skip, default = "first_level")]
     pub level: u32,
-    /// Who may do what. Stored behind the rest, like the level.
+    /// Tokens, users and the audit log. Stored behind the rest, like the level.
     #[serde(skip)]
     pub access: Arc<Access>,
     /// What is scraped. Stored behind the rest too.
@@ -181,14 +157,14 @@ pub enum Command {
     AddGroup {
         /// Its id, which also says what kind of group it is.
         group: GroupId,
-        /// Who holds it. The first one should lead.
+        /// The nodes that hold it. The first one should lead.
         nodes: Vec<u64>,
     },
     /// Adds a token, or replaces it.
     AddToken {
         /// Its id.
         id: String,
-        /// All else.
+        /// Its other properties.
         token: StoredToken,
     },
     /// Ends a token.
@@ -199,7 +175,7 @@ pub enum Command {
     AddUser {
         /// The name.
         name: String,
-        /// All else.
+        /// Its other properties.
         user: StoredUser,
     },
     /// Ends a user's login.
@@ -267,10 +243,10 @@ impl MetaState {
             (Command::UpsertNode(node), Some(cluster)) => cluster.upsert(node),
             (Command::Join { node, nonce }, Some(cluster)) => cluster.join(node, nonce),
             (Command::SetLimits { tenant, changes }, Some(cluster)) => {
-                set_limits(cluster, tenant.as_deref(), &changes).map_or_else(Reply::Refused, |()| Reply::Done)
+                cluster.set_limits(tenant.as_deref(), &changes)
             }
-            (Command::Lease(request), Some(cluster)) => lease(cluster, request),
-            (Command::ReturnQuota(told), Some(cluster)) => take_back(cluster, told),
+            (Command::Lease(request), Some(cluster)) => cluster.lease(request),
+            (Command::ReturnQuota(told), Some(cluster)) => cluster.take_back(told),
             (Command::RaiseLevel(level), Some(cluster)) => {
                 // Shards count other series from here on.
                 if cluster.level < level::ACTIVE_SERIES && level >= level::ACTIVE_SERIES {
@@ -324,7 +300,36 @@ impl MetaState {
     }
 }
 
+impl From<LimitError> for Reply {
+    fn from(error: LimitError) -> Reply {
+        Reply::Refused(error.to_string())
+    }
+}
+
 impl Cluster {
+    pub(super) fn set_limits(&mut self, tenant: Option<&str>, changes: &[(String, Option<u64>)]) -> Reply {
+        limits::set_limits((&mut self.limits, &mut self.tenants), self.level, tenant, changes)
+            .map_or_else(Reply::from, |()| Reply::Done)
+    }
+
+    pub(super) fn lease(&mut self, request: LeaseRequest) -> Reply {
+        let shards: Vec<GroupId> = self
+            .groups
+            .keys()
+            .copied()
+            .filter(|group| is_shard(*group))
+            .collect();
+        match limits::lease((&self.limits, &mut self.tenants), self.level, &shards, request) {
+            Ok(Lease::Granted(series)) => Reply::Leased(series),
+            Ok(Lease::Awaits(shards)) => Reply::LeaseAwaits(shards),
+            Err(error) => error.into(),
+        }
+    }
+
+    pub(super) fn take_back(&mut self, report: QuotaReturn) -> Reply {
+        limits::take_back(&self.limits, &mut self.tenants, report).map_or_else(Reply::from, |()| Reply::Done)
+    }
+
     fn change_access(&mut self, change: impl FnOnce(&mut Access) -> Result<(), String>) -> Reply {
         // The first release has no place for it.
         if self.level == level::FIRST {
@@ -489,6 +494,7 @@ pub(crate) mod tests {
         }
     }
 
+    /// Checks ACC-6.
     #[test]
     fn a_record_is_kept_with_its_change_or_not_at_all() {
         let mut state = MetaState {

@@ -6,15 +6,17 @@ use std::time::Duration;
 use quorate_alerting::rules::{
     AlertState, MAX_RULE_BYTES, Reading, RuleGroup, RuleKind, difference, read_rules, write_rule_group,
 };
-use quorate_api::{ApiError, WatchAnswer, WatchRequest, WatchedGroup, off_worker};
+use quorate_api::ApiError;
 use quorate_proto::v1::rule_group_change::Kind;
 use quorate_proto::v1::{
     ApplyRuleFilesRequest, ApplyRuleFilesResponse, RuleGroupChange, RuleGroupStatus, RuleStatus,
     SearchRulesRequest,
 };
+use quorate_ruler_api::{LoadedGroup, RulerRequest, RulerResponse};
+use quorate_runtime::off_worker;
 use tonic::Request;
 
-use super::{AlertsService, MAX_MISTAKES, bad, count, unexpected};
+use super::{AlertsService, MAX_DIAGNOSTICS, bad, count, unexpected};
 
 /// How long a change waits for the rules in force, only to say what it replaces. It is made without them too.
 const COMPARE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -25,10 +27,10 @@ impl AlertsService {
     pub(super) async fn groups<T>(
         &self,
         request: &Request<T>,
-        question: WatchRequest,
-    ) -> Result<Vec<WatchedGroup>, ApiError> {
+        question: RulerRequest,
+    ) -> Result<Vec<LoadedGroup>, ApiError> {
         match self.ask(request, question).await? {
-            WatchAnswer::Rules(groups) => Ok(groups),
+            RulerResponse::Rules(groups) => Ok(groups),
             _ => Err(unexpected()),
         }
     }
@@ -39,9 +41,9 @@ impl AlertsService {
             features: self.0.features,
             ignores_unknown_keys: false,
         };
-        off_worker(true, || read_rules(yaml, reading)).map_err(|mistakes| {
-            let lines = mistakes.iter().take(MAX_MISTAKES);
-            let lines: Vec<String> = lines.map(|mistake| format!("{prefix}{mistake}")).collect();
+        off_worker(true, || read_rules(yaml, reading)).map_err(|diagnostics| {
+            let lines = diagnostics.iter().take(MAX_DIAGNOSTICS);
+            let lines: Vec<String> = lines.map(|diagnostic| format!("{prefix}{diagnostic}")).collect();
             bad(lines.join("\n"))
         })
     }
@@ -72,10 +74,10 @@ impl AlertsService {
             }
         }
         let in_force = if *dry_run {
-            Some(self.groups(request, WatchRequest::RuleGroups).await?)
+            Some(self.groups(request, RulerRequest::RuleGroups).await?)
         } else {
             let listed =
-                tokio::time::timeout(COMPARE_TIMEOUT, self.groups(request, WatchRequest::RuleGroups)).await;
+                tokio::time::timeout(COMPARE_TIMEOUT, self.groups(request, RulerRequest::RuleGroups)).await;
             listed.ok().and_then(Result::ok)
         };
         let compare =
@@ -92,7 +94,7 @@ impl AlertsService {
     }
 }
 
-/// For the record of changes.
+/// Describes the change for the audit log.
 fn describe(namespaces: &Namespaces, prune: bool) -> String {
     const NAMED: usize = 5;
     let mut names: Vec<String> = namespaces
@@ -111,20 +113,20 @@ fn describe(namespaces: &Namespaces, prune: bool) -> String {
     )
 }
 
-fn change(mut namespaces: Namespaces, prune: bool) -> WatchRequest {
+fn change(mut namespaces: Namespaces, prune: bool) -> RulerRequest {
     // During an upgrade, a leader of the last release can still take one namespace.
     if !prune
         && namespaces.len() == 1
         && let Some((namespace, groups)) = namespaces.pop_first()
     {
-        return WatchRequest::ReplaceRules { namespace, groups };
+        return RulerRequest::ReplaceRules { namespace, groups };
     }
-    WatchRequest::ApplyRules { namespaces, prune }
+    RulerRequest::ApplyRules { namespaces, prune }
 }
 
 /// The groups that differ, by namespace and name.
 fn changes(
-    in_force: &[WatchedGroup],
+    in_force: &[LoadedGroup],
     wanted: &Namespaces,
     prune: bool,
     with_lines: bool,
@@ -168,8 +170,8 @@ fn changes(
 }
 
 /// The groups that a search asks for.
-pub(super) fn search(groups: Vec<WatchedGroup>, wanted: &SearchRulesRequest) -> Vec<RuleGroupStatus> {
-    let has_failed = |group: &WatchedGroup| group.rules.iter().any(|rule| !rule.last_error.is_empty());
+pub(super) fn search(groups: Vec<LoadedGroup>, wanted: &SearchRulesRequest) -> Vec<RuleGroupStatus> {
+    let has_failed = |group: &LoadedGroup| group.rules.iter().any(|rule| !rule.last_error.is_empty());
     groups
         .into_iter()
         .filter(|group| wanted.namespace.is_empty() || group.namespace == wanted.namespace)
@@ -178,7 +180,7 @@ pub(super) fn search(groups: Vec<WatchedGroup>, wanted: &SearchRulesRequest) -> 
         .collect()
 }
 
-pub(super) fn group_status(group: WatchedGroup, with_yaml: bool) -> RuleGroupStatus {
+pub(super) fn group_status(group: LoadedGroup, with_yaml: bool) -> RuleGroupStatus {
     let rules = group.group.rules.iter().zip(&group.rules).map(|(rule, state)| {
         let in_state = |wanted| state.alerts.iter().filter(|alert| alert.state == wanted).count();
         RuleStatus {

@@ -1,8 +1,9 @@
 //! Finds alerts by labels, receiver and the state of their notifications.
 
 use quorate_alerting::notify::{DeliveryState, all_match, parse_matchers};
-use quorate_api::{ApiError, ToldAlert};
+use quorate_api::ApiError;
 use quorate_proto::v1::{self, AlertCounts, AlertStatus, SearchAlertsRequest};
+use quorate_ruler_api::ToldAlert;
 
 use super::bad;
 
@@ -21,7 +22,7 @@ pub(super) fn search(
 ) -> Result<(Vec<ToldAlert>, AlertCounts), ApiError> {
     let mut matchers = Vec::new();
     for text in &wanted.matchers {
-        matchers.extend(parse_matchers(text).map_err(bad)?);
+        matchers.extend(parse_matchers(text).map_err(|error| bad(error.to_string()))?);
     }
     let state = BY_URGENCY
         .into_iter()

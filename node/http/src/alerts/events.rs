@@ -3,13 +3,15 @@
 use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::{Event, EventKind};
-use quorate_api::{ApiError, WatchAnswer, WatchRequest, off_worker};
+use quorate_api::ApiError;
+use quorate_ruler_api::{RulerRequest, RulerResponse};
+use quorate_runtime::off_worker;
 use serde::Serialize;
 
 use super::filters::{ReceiverPattern, Search};
 use super::json::{self, List, Time};
-use super::{Asked, success, unexpected};
-use crate::App;
+use super::{RulerCall, success, unexpected};
+use crate::app::App;
 use crate::params::{Params, invalid};
 
 const KINDS: [EventKind; 5] = [
@@ -30,12 +32,12 @@ struct EventJson<'a> {
 }
 
 /// The newest first.
-pub(super) async fn events(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn events(State(app): State<App>, request: Request) -> Response {
     let events = async {
-        let asked = Asked::read(&app, request).await?;
-        let params = asked.params()?;
-        match asked.ask(&app, WatchRequest::Events).await? {
-            WatchAnswer::Events(events) => off_worker(true, move || show(&params, &events)),
+        let call = RulerCall::read(&app, request).await?;
+        let params = call.params()?;
+        match call.ask(&app, RulerRequest::Events).await? {
+            RulerResponse::Events(events) => off_worker(true, move || show(&params, &events)),
             other => Err(unexpected(&other)),
         }
     };

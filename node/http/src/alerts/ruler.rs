@@ -5,14 +5,16 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use quorate_alerting::rules::{Reading, read_rule_group, read_rules, write_rule_group};
-use quorate_api::{ApiError, WatchAnswer, WatchRequest, WatchedGroup};
+use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_query::parse::quote;
+use quorate_ruler_api::{LoadedGroup, RulerRequest, RulerResponse};
 
-use super::{Answered, Asked, not_found, unexpected};
-use crate::{App, query};
+use super::{HandlerResult, RulerCall, not_found, unexpected};
+use crate::app::App;
+use crate::query;
 
-fn answer(result: Answered) -> Response {
+fn answer(result: HandlerResult) -> Response {
     result.unwrap_or_else(|error| query::failure(&error))
 }
 
@@ -20,15 +22,15 @@ fn yaml(text: String) -> Response {
     ([(CONTENT_TYPE, "application/yaml")], text).into_response()
 }
 
-async fn groups(app: &App, asked: &Asked) -> Result<Vec<WatchedGroup>, ApiError> {
-    match asked.ask(app, WatchRequest::RuleGroups).await? {
-        WatchAnswer::Rules(groups) => Ok(groups),
+async fn groups(app: &App, call: &RulerCall) -> Result<Vec<LoadedGroup>, ApiError> {
+    match call.ask(app, RulerRequest::RuleGroups).await? {
+        RulerResponse::Rules(groups) => Ok(groups),
         other => Err(unexpected(&other)),
     }
 }
 
 /// Namespaces with their groups, as YAML.
-fn show(groups: &[WatchedGroup]) -> String {
+fn show(groups: &[LoadedGroup]) -> String {
     let mut out = String::new();
     let mut namespace = None;
     for group in groups {
@@ -42,22 +44,22 @@ fn show(groups: &[WatchedGroup]) -> String {
     if out.is_empty() { "{}\n".to_owned() } else { out }
 }
 
-pub(in crate::alerts) async fn all(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn all(State(app): State<App>, request: Request) -> Response {
     let shown = async {
-        let asked = Asked::read(&app, request).await?;
-        Ok(yaml(show(&groups(&app, &asked).await?)))
+        let call = RulerCall::read(&app, request).await?;
+        Ok(yaml(show(&groups(&app, &call).await?)))
     };
     answer(shown.await)
 }
 
-pub(in crate::alerts) async fn namespace(
+pub(crate) async fn namespace(
     State(app): State<App>,
     Path(namespace): Path<String>,
     request: Request,
 ) -> Response {
     let shown = async {
-        let asked = Asked::read(&app, request).await?;
-        let mut groups = groups(&app, &asked).await?;
+        let call = RulerCall::read(&app, request).await?;
+        let mut groups = groups(&app, &call).await?;
         groups.retain(|group| group.namespace == namespace);
         match groups.is_empty() {
             true => Err(not_found("no rule groups found")),
@@ -67,14 +69,14 @@ pub(in crate::alerts) async fn namespace(
     answer(shown.await)
 }
 
-pub(in crate::alerts) async fn group(
+pub(crate) async fn group(
     State(app): State<App>,
     Path((namespace, name)): Path<(String, String)>,
     request: Request,
 ) -> Response {
     let shown = async {
-        let asked = Asked::read(&app, request).await?;
-        let groups = groups(&app, &asked).await?;
+        let call = RulerCall::read(&app, request).await?;
+        let groups = groups(&app, &call).await?;
         let found = groups
             .iter()
             .find(|group| group.namespace == namespace && group.group.name == name);
@@ -86,14 +88,10 @@ pub(in crate::alerts) async fn group(
 }
 
 /// Takes one group, or a whole rule file, which replaces the namespace.
-pub(in crate::alerts) async fn put(
-    State(app): State<App>,
-    Path(namespace): Path<String>,
-    request: Request,
-) -> Response {
+pub(crate) async fn put(State(app): State<App>, Path(namespace): Path<String>, request: Request) -> Response {
     let put = async {
-        let asked = Asked::read(&app, request).await?;
-        let text = asked.text()?;
+        let call = RulerCall::read(&app, request).await?;
+        let text = call.text()?;
         let reading = Reading {
             features: app.limits.features,
             ignores_unknown_keys: false,
@@ -101,8 +99,8 @@ pub(in crate::alerts) async fn put(
         let is_file = text
             .lines()
             .any(|line| line.trim_end() == "groups:" || line.starts_with("groups: "));
-        let wrong = |mistakes: Vec<_>| {
-            let told: Vec<String> = mistakes.iter().take(20).map(ToString::to_string).collect();
+        let wrong = |diagnostics: Vec<_>| {
+            let told: Vec<String> = diagnostics.iter().take(20).map(ToString::to_string).collect();
             ApiError::new(ErrorCode::BadData, told.join("\n"))
         };
         let (what, change) = if is_file {
@@ -111,19 +109,19 @@ pub(in crate::alerts) async fn put(
                 "replace the rules of namespace {namespace:?} by {} groups",
                 groups.len()
             );
-            (what, WatchRequest::ReplaceRules { namespace, groups })
+            (what, RulerRequest::ReplaceRules { namespace, groups })
         } else {
             let group = read_rule_group(text, reading).map_err(wrong)?;
             let what = format!("put rule group {:?} into namespace {namespace:?}", group.name);
-            (what, WatchRequest::PutRules { namespace, group })
+            (what, RulerRequest::PutRules { namespace, group })
         };
-        asked.change(&app, what, change).await?;
+        call.change(&app, what, change).await?;
         Ok((StatusCode::ACCEPTED, query::constant("null")).into_response())
     };
     answer(put.await)
 }
 
-pub(in crate::alerts) async fn delete_namespace(
+pub(crate) async fn delete_namespace(
     State(app): State<App>,
     Path(namespace): Path<String>,
     request: Request,
@@ -131,7 +129,7 @@ pub(in crate::alerts) async fn delete_namespace(
     answer(keep(&app, namespace, request, |_| false).await)
 }
 
-pub(in crate::alerts) async fn delete_group(
+pub(crate) async fn delete_group(
     State(app): State<App>,
     Path((namespace, name)): Path<(String, String)>,
     request: Request,
@@ -139,10 +137,10 @@ pub(in crate::alerts) async fn delete_group(
     answer(keep(&app, namespace, request, |group| group != name).await)
 }
 
-/// Deletes the groups of a namespace that don't stay.
-async fn keep(app: &App, namespace: String, request: Request, stays: impl Fn(&str) -> bool) -> Answered {
-    let asked = Asked::read(app, request).await?;
-    let groups = groups(app, &asked).await?;
+/// Deletes the groups of a namespace for which `stays` is false.
+async fn keep(app: &App, namespace: String, request: Request, stays: impl Fn(&str) -> bool) -> HandlerResult {
+    let call = RulerCall::read(app, request).await?;
+    let groups = groups(app, &call).await?;
     let own = groups.into_iter().filter(|group| group.namespace == namespace);
     let (kept, gone): (Vec<_>, Vec<_>) = own.map(|own| own.group).partition(|group| stays(&group.name));
     if gone.is_empty() {
@@ -153,10 +151,10 @@ async fn keep(app: &App, namespace: String, request: Request, stays: impl Fn(&st
         "delete rule groups {} from namespace {namespace:?}",
         gone.join(", ")
     );
-    let change = WatchRequest::ReplaceRules {
+    let change = RulerRequest::ReplaceRules {
         namespace,
         groups: kept,
     };
-    asked.change(app, what, change).await?;
+    call.change(app, what, change).await?;
     Ok((StatusCode::ACCEPTED, query::constant("null")).into_response())
 }

@@ -1,6 +1,6 @@
 //! `/api/v1/alert_summary`: counts of a tenant's alerts, the most urgent ones, and the rules that fail.
 //!
-//! The answer has the same size in a storm, so the page can ask for it every few seconds.
+//! The response has the same size in a storm, so the web UI can ask for it every few seconds.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -8,14 +8,16 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::{DeliveryState, all_match};
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule};
-use quorate_api::{ApiError, ToldAlert, WatchedGroup, off_worker};
+use quorate_api::ApiError;
+use quorate_ruler_api::{LoadedGroup, ToldAlert};
+use quorate_runtime::off_worker;
 use quorate_series::Labels;
 use serde::Serialize;
 
 use super::filters::{ReceiverPattern, Search, matchers};
 use super::json::{self, DeliveryJson, LabelSet, Time, exponent};
-use super::{Asked, success};
-use crate::App;
+use super::{RulerCall, success};
+use crate::app::App;
 use crate::params::{Params, invalid};
 
 /// How many alerts and failing rules are listed without `limit_alerts`.
@@ -23,11 +25,11 @@ const DEFAULT_LISTED: usize = 100;
 /// The highest `limit_alerts`.
 const MAX_LISTED: usize = 1_000;
 
-pub(super) async fn summary(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn summary(State(app): State<App>, request: Request) -> Response {
     let summary = async {
-        let asked = Asked::read(&app, request).await?;
-        let params = asked.params()?;
-        let (groups, routed) = tokio::try_join!(asked.rules(&app), asked.alerts(&app))?;
+        let call = RulerCall::read(&app, request).await?;
+        let params = call.params()?;
+        let (groups, routed) = tokio::try_join!(call.rules(&app), call.alerts(&app))?;
         off_worker(true, move || show(&params, &groups, &routed))
     };
     success(summary.await)
@@ -102,7 +104,7 @@ fn name_of(labels: &Labels) -> &str {
 }
 
 /// Each alert once. A routed alert has the external labels besides those of its rule's alert.
-fn entries<'a>(groups: &'a [WatchedGroup], routed: &'a [ToldAlert]) -> Vec<Entry<'a>> {
+fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [ToldAlert]) -> Vec<Entry<'a>> {
     let mut entries = Vec::new();
     let mut firing: HashMap<&Labels, usize> = HashMap::new();
     let mut label_names: HashMap<&str, BTreeSet<&str>> = HashMap::new();
@@ -177,7 +179,7 @@ struct SummaryJson<'a> {
     failing_rules: Vec<FailingRuleJson<'a>>,
 }
 
-/// Of all alerts and rules, whatever the filters.
+/// Counts of all alerts and rules, regardless of the filters.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Counts {
@@ -249,7 +251,7 @@ fn show_alert<'a>(entry: &'a Entry<'_>) -> AlertJson<'a> {
     }
 }
 
-fn failing_rules(groups: &[WatchedGroup]) -> impl Iterator<Item = FailingRuleJson<'_>> {
+fn failing_rules(groups: &[LoadedGroup]) -> impl Iterator<Item = FailingRuleJson<'_>> {
     groups.iter().flat_map(|group| {
         let rules = group.group.rules.iter().zip(&group.rules);
         let failing = rules.filter(|(_, state)| !state.last_error.is_empty());
@@ -262,7 +264,7 @@ fn failing_rules(groups: &[WatchedGroup]) -> impl Iterator<Item = FailingRuleJso
     })
 }
 
-fn show(params: &Params, groups: &[WatchedGroup], routed: &[ToldAlert]) -> Result<String, ApiError> {
+fn show(params: &Params, groups: &[LoadedGroup], routed: &[ToldAlert]) -> Result<String, ApiError> {
     let limit = params.count("limit_alerts")?.unwrap_or(DEFAULT_LISTED);
     if limit > MAX_LISTED {
         let what = format!("expected at most {MAX_LISTED}; /alertmanager/api/v2/alerts lists all");

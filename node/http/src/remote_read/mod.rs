@@ -1,10 +1,9 @@
 //! `POST /api/v1/read`: Prometheus remote read, as samples or as a stream of chunks. Native histograms are float
 //! histograms in both, because that is what is stored.
 
-mod bits;
-mod histogram;
+#[cfg(test)]
+mod histogram_tests;
 mod messages;
-mod xor;
 
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -18,10 +17,12 @@ use quorate_api::{ApiError, RawParams, RawSeries, parsing};
 use quorate_proto::ErrorCode;
 use quorate_query::parse::MAX_REGEX_BYTES;
 use quorate_series::{MatchOp, Matcher, SampleColumns};
+use quorate_tsdb_chunks::encode::{histogram, xor};
 
-use super::query::{self, Asked};
+use super::app::App;
+use super::body;
+use super::query::{self, QueryCall};
 use super::write::refused;
-use super::{App, body};
 use messages::{
     Chunk, ChunkedReadResponse, ChunkedSeries, FLOAT_HISTOGRAM, Label, LabelMatcher, Query, QueryResult,
     ReadRequest, ReadResponse, SAMPLES, STREAMED_XOR_CHUNKS, Sample, TimeSeries, XOR,
@@ -46,11 +47,11 @@ async fn answer(app: &App, request: Request) -> Result<Response, ApiError> {
     let request = decode(&bytes, limits.max_bytes)?;
     // The body is no form: what is left are the parameters of the URL.
     parts.method = http::Method::GET;
-    let (asked, _) = query::ask(app, Request::from_parts(parts, Body::empty())).await?;
+    let (call, _) = query::read_call(app, Request::from_parts(parts, Body::empty())).await?;
     let mut results = Vec::with_capacity(request.queries.len());
     let matchers = matchers(&request.queries).await?;
     for (query, matchers) in request.queries.iter().zip(matchers) {
-        results.push(select(&asked, query, matchers).await?);
+        results.push(select(&call, query, matchers).await?);
     }
     let accepted = &request.accepted_response_types;
     let wanted = accepted
@@ -117,7 +118,7 @@ async fn matchers(queries: &[Query]) -> Result<Vec<Vec<Matcher>>, ApiError> {
     .await
 }
 
-async fn select(asked: &Asked, query: &Query, matchers: Vec<Matcher>) -> Result<Vec<RawSeries>, ApiError> {
+async fn select(call: &QueryCall, query: &Query, matchers: Vec<Matcher>) -> Result<Vec<RawSeries>, ApiError> {
     if matchers.iter().all(Matcher::matches_empty) {
         let message = "expected at least one matcher that does not match the empty string";
         return Err(ApiError::new(ErrorCode::BadData, message));
@@ -126,9 +127,9 @@ async fn select(asked: &Asked, query: &Query, matchers: Vec<Matcher>) -> Result<
         matchers: vec![matchers],
         start_ms: query.start_ms,
         end_ms: query.end_ms,
-        read: asked.params.read_options()?,
+        read: call.params.read_options()?,
     };
-    Ok(asked.apis.query.raw(asked.caller.clone(), params).await?.value)
+    Ok(call.apis.query.raw(call.caller.clone(), params).await?.value)
 }
 
 fn matcher(matcher: &LabelMatcher) -> Result<Matcher, ApiError> {
@@ -267,7 +268,7 @@ mod tests {
     use quorate_series::{Histogram, Labels};
 
     use super::*;
-    use quorate_cli::import::decode_xor_chunk;
+    use quorate_tsdb_chunks::decode::xor::decode as decode_xor_chunk;
 
     fn series(name: &str, count: i64) -> RawSeries {
         let mut samples = SampleColumns::new();

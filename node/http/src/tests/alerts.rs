@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_alerting::notify::{Alert, Delivery, DeliveryState, Event, EventKind, Silence, SilenceMatcher};
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup, RuleKind};
+use quorate_ruler_api::{LoadedGroup, LoadedRule, NotifySource, RulerResponse, ToldAlert};
 use quorate_series::Labels;
 use serde_json::{Value, json};
 
@@ -11,7 +12,7 @@ use super::*;
 
 const V2: &str = "/alertmanager/api/v2";
 
-fn answering(answers: impl IntoIterator<Item = WatchAnswer>) -> Server {
+fn answering(answers: impl IntoIterator<Item = RulerResponse>) -> Server {
     let server = server();
     server.fake.watch_answers.lock().extend(answers);
     server
@@ -74,14 +75,14 @@ fn two_teams() -> Server {
     let text = "route: {receiver: team-a}\nreceivers:\n- {name: team-b, labels: {owner: b}}\n\
                 - {name: team-a, webhook_configs: [{url: 'http://127.0.0.1/key'}]}\n";
     answering([
-        WatchAnswer::Alerts(vec![
+        RulerResponse::Alerts(vec![
             routed(
                 &[("alertname", "Both")],
                 &[("team-a", Retrying), ("team-b", Muted)],
             ),
             routed(&[("alertname", "Other")], &[("my-team-a", Delivered)]),
         ]),
-        WatchAnswer::Config(Some(NotifySource {
+        RulerResponse::Config(Some(NotifySource {
             text: text.into(),
             templates: Vec::new(),
         })),
@@ -185,7 +186,7 @@ fn silences_are_filtered_by_their_very_matchers_and_by_state() {
         };
         (id.to_owned(), silence)
     };
-    let server = answering([WatchAnswer::Silences(BTreeMap::from([
+    let server = answering([RulerResponse::Silences(BTreeMap::from([
         silence("long over", true, -9, -8),
         silence("over", true, -9, -1),
         silence("later", true, 1, 2),
@@ -243,7 +244,7 @@ fn events_are_filtered() {
         receiver: receiver.into(),
         detail: String::new(),
     };
-    let server = answering([WatchAnswer::Events(vec![
+    let server = answering([RulerResponse::Events(vec![
         event(1_000, EventKind::Fired, "DiskFull{host=\"a\"}", ""),
         event(2_000, EventKind::Failed, "{}:{}", "ops"),
         event(3_000, EventKind::Notified, "{}:{}", "ops"),
@@ -302,7 +303,7 @@ fn storm() -> Server {
         expr: "up".into(),
         ..Rule::default()
     };
-    let group = WatchedGroup {
+    let group = LoadedGroup {
         namespace: "file".into(),
         group: RuleGroup {
             rules: vec![rule("Storm"), rule("Broken")],
@@ -311,17 +312,17 @@ fn storm() -> Server {
         interval_ms: 1_000,
         last_tick_ms: 0,
         rules: vec![
-            WatchedRule {
+            LoadedRule {
                 alerts: active,
-                ..WatchedRule::default()
+                ..LoadedRule::default()
             },
-            WatchedRule {
+            LoadedRule {
                 last_error: "suspended".into(),
-                ..WatchedRule::default()
+                ..LoadedRule::default()
             },
         ],
     };
-    answering([WatchAnswer::Rules(vec![group]), WatchAnswer::Alerts(all)])
+    answering([RulerResponse::Rules(vec![group]), RulerResponse::Alerts(all)])
 }
 
 #[test]

@@ -6,7 +6,7 @@ use quorate_access::Tokens;
 
 use super::*;
 
-/// A sample of value 7, and what its senders do with an answer.
+/// A sample of value 7, and what its senders do with a response.
 struct Sender {
     /// How its paths end.
     path: &'static str,
@@ -14,7 +14,7 @@ struct Sender {
     /// Statuses after which every known client sends again.
     resends_after: &'static [u16],
     stored: u16,
-    /// Status and words of the answer when some samples are refused for good.
+    /// Status and words of the response when some samples are refused for good.
     partly: (u16, &'static str),
 }
 
@@ -97,7 +97,8 @@ const JSON: (&str, &str) = ("content-type", "application/json");
 
 /// Each route, with what its path needs.
 fn routes() -> impl Iterator<Item = (String, &'static Sender)> {
-    crate::push::ROUTES.iter().map(|(path, ..)| {
+    let routes = crate::routes::push::samples().routes.into_iter();
+    routes.flat_map(|route| route.paths).map(|path| {
         let path = path
             .replace("{*key}", "YQ")
             .replace("/csv", "/csv?format=1:metric:a");

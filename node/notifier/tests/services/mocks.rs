@@ -10,7 +10,7 @@ use std::time::Duration;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Method};
 use quorate_alerting::notify::{Alert, Notification, NotifyConfig, Reason, TemplateFile};
-use quorate_notifier::{Attempt, Notifier, Outcome};
+use quorate_notifier::{Attempt, NetworkNotifier, Outcome};
 use quorate_outgoing::{Client, HttpConfig, Request, Response};
 use quorate_series::Labels;
 use serde_json::Value as Json;
@@ -58,7 +58,7 @@ pub(crate) struct Mocks {
     pub(crate) folder: TempDir,
     addresses: BTreeMap<String, String>,
     client: Client,
-    notifier: Notifier,
+    notifier: NetworkNotifier,
 }
 
 impl Mocks {
@@ -88,7 +88,7 @@ impl Mocks {
             _process: Process(child),
             addresses: serde_json::from_str(&line).unwrap(),
             client: Client::new(&HttpConfig::default(), folder.path()).unwrap(),
-            notifier: Notifier::new(folder.path().to_owned()),
+            notifier: NetworkNotifier::new(folder.path().to_owned()),
             folder,
         })
     }
@@ -110,7 +110,7 @@ impl Mocks {
             headers: HeaderMap::from_iter([(CONTENT_TYPE, "application/json".parse().unwrap())]),
             body: body.into(),
             timeout: TIMEOUT,
-            max_answer_bytes: 1 << 30,
+            max_response_bytes: 1 << 30,
         };
         self.client.send(request).await.ok()
     }
@@ -162,10 +162,10 @@ pub(crate) fn config_text(receiver: &str) -> String {
     format!("route: {{receiver: ops}}\nreceivers: [{{name: ops, {receiver}}}]")
 }
 
-/// That configuration, or its mistakes.
+/// That configuration, or its errors.
 pub(crate) fn read(receiver: &str) -> Result<NotifyConfig, String> {
     let files: [TemplateFile; 0] = [];
-    NotifyConfig::read(&config_text(receiver), &files).map_err(|mistakes| format!("{mistakes:?}"))
+    NotifyConfig::read(&config_text(receiver), &files).map_err(|diagnostics| format!("{diagnostics:?}"))
 }
 
 /// Makes a certificate as `openssl req -x509` does: an authority that serves.

@@ -1,4 +1,4 @@
-//! Kept answers, within a limit of bytes. The answer that was not used for the longest time goes first.
+//! The storage of the query cache: results within a limit of bytes, evicted least recently used first.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use quorate_series::Labels;
 
 use super::Places;
 
-/// The share of all that one answer may take.
+/// One result may take at most the capacity divided by this.
 const SHARE_OF_ONE: u64 = 4;
 /// No evaluation takes times beyond this, in milliseconds. Within it, differences can't overflow.
 const MAX_TIME_MS: i64 = i64::MAX / 4;
@@ -26,7 +26,7 @@ pub(super) struct Steps {
 }
 
 impl Steps {
-    /// `None` if there is no step, or some beyond all time.
+    /// `None` if there is no step, or if a time is out of range.
     pub(super) fn of((start_ms, end_ms, step_ms): (i64, i64, i64)) -> Option<Steps> {
         let is_time = |ms: i64| (-MAX_TIME_MS..=MAX_TIME_MS).contains(&ms);
         if !is_time(start_ms) || !is_time(end_ms) || end_ms < start_ms || step_ms <= 0 {
@@ -68,23 +68,23 @@ impl Steps {
     }
 }
 
-/// What an answer is an answer to, but for the range.
+/// The cache key: everything that identifies a query except its time range.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Key {
     pub(super) tenant: Arc<str>,
     pub(super) query: String,
     pub(super) step_ms: i64,
-    /// Where the steps lie between multiples of their distance.
+    /// The offset of the steps from multiples of the step width.
     pub(super) phase_ms: i64,
     pub(super) lookback_ms: i64,
     pub(super) places: Places,
 }
 
-/// An answer of numbers alone.
+/// A cached result, which has floats only.
 #[derive(Debug)]
-pub(super) struct Kept {
+pub(super) struct CachedResult {
     pub(super) steps: Steps,
-    /// For each shard that was read an entry of its log: the answer holds for the samples of then.
+    /// For each shard that was read, the log index at which the result is known to be valid.
     pub(super) shards: Vec<(u32, u64)>,
     /// Sorted by labels.
     series: Vec<Column>,
@@ -107,9 +107,9 @@ enum At {
     Each(Vec<u32>),
 }
 
-impl Kept {
-    /// Of series without histograms, whose times are steps.
-    pub(super) fn new(steps: Steps, shards: Vec<(u32, u64)>, matrix: &[MatrixSeries]) -> Kept {
+impl CachedResult {
+    /// Builds it from series without histograms whose timestamps are steps.
+    pub(super) fn new(steps: Steps, shards: Vec<(u32, u64)>, matrix: &[MatrixSeries]) -> CachedResult {
         let series = matrix.iter().map(|series| {
             let times = &series.timestamps_ms;
             let number = |time_ms: &i64| steps.number_at(*time_ms);
@@ -123,7 +123,7 @@ impl Kept {
                 values: series.values.clone(),
             }
         });
-        Kept {
+        CachedResult {
             steps,
             shards,
             series: series.collect(),
@@ -184,10 +184,10 @@ pub(super) fn bytes(matrix: &[MatrixSeries]) -> u64 {
     (OVERHEAD_BYTES + series.sum::<usize>()) as u64
 }
 
-/// Answers by what they answer.
+/// Cached results by key.
 #[derive(Debug)]
 pub(super) struct Store {
-    kept: HashMap<Arc<Key>, Slot>,
+    cached: HashMap<Arc<Key>, Slot>,
     /// The slots by when they were used last.
     by_use: BTreeMap<u64, Arc<Key>>,
     /// How often slots were used.
@@ -198,7 +198,7 @@ pub(super) struct Store {
 
 #[derive(Debug)]
 struct Slot {
-    answer: Arc<Kept>,
+    answer: Arc<CachedResult>,
     bytes: u64,
     used: u64,
 }
@@ -206,7 +206,7 @@ struct Slot {
 impl Store {
     pub(super) fn new(max_bytes: u64) -> Store {
         Store {
-            kept: HashMap::new(),
+            cached: HashMap::new(),
             by_use: BTreeMap::new(),
             uses: 0,
             bytes: 0,
@@ -223,9 +223,9 @@ impl Store {
         self.bytes
     }
 
-    /// The answer that is kept, which counts as a use.
-    pub(super) fn get(&mut self, key: &Key) -> Option<Arc<Kept>> {
-        let slot = self.kept.get_mut(key)?;
+    /// Returns the cached result and marks it as recently used.
+    pub(super) fn get(&mut self, key: &Key) -> Option<Arc<CachedResult>> {
+        let slot = self.cached.get_mut(key)?;
         self.uses += 1;
         if let Some(key) = self.by_use.remove(&slot.used) {
             self.by_use.insert(self.uses, key);
@@ -234,8 +234,8 @@ impl Store {
         Some(slot.answer.clone())
     }
 
-    /// Keeps an answer in the place of the one before.
-    pub(super) fn put(&mut self, key: Key, answer: Kept, bytes: u64) {
+    /// Caches a result, replacing the previous one for its key.
+    pub(super) fn put(&mut self, key: Key, answer: CachedResult, bytes: u64) {
         if !self.has_room_for(bytes) {
             return;
         }
@@ -255,11 +255,11 @@ impl Store {
             bytes,
             used: self.uses,
         };
-        self.kept.insert(key, slot);
+        self.cached.insert(key, slot);
     }
 
     fn remove(&mut self, key: &Key) {
-        if let Some(slot) = self.kept.remove(key) {
+        if let Some(slot) = self.cached.remove(key) {
             self.by_use.remove(&slot.used);
             self.bytes -= slot.bytes;
         }
@@ -313,8 +313,8 @@ mod tests {
             series("late", &[5, 6, 7]),
             series("whole", &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9]),
         ];
-        let kept = Kept::new(STEPS, vec![(1, 2)], &matrix);
-        assert_eq!(kept.at(STEPS, 0), matrix);
+        let cached = CachedResult::new(STEPS, vec![(1, 2)], &matrix);
+        assert_eq!(cached.at(STEPS, 0), matrix);
         for first in 0..10 {
             for last in first..10 {
                 let steps = STEPS.between(-20 + first * 10, -20 + last * 10).unwrap();
@@ -324,7 +324,7 @@ mod tests {
                     series(whole.labels.get("a").unwrap(), &numbers)
                 });
                 let expected: Vec<_> = expected.filter(|series| !series.values.is_empty()).collect();
-                assert_eq!(kept.at(steps, 3), expected, "{first} to {last}");
+                assert_eq!(cached.at(steps, 3), expected, "{first} to {last}");
             }
         }
     }
@@ -344,7 +344,7 @@ mod tests {
         };
         let mut store = Store::new(100);
         let put = |store: &mut Store, query: &str, bytes| {
-            store.put(key(query), Kept::new(STEPS, Vec::new(), &[]), bytes)
+            store.put(key(query), CachedResult::new(STEPS, Vec::new(), &[]), bytes)
         };
         for query in ["a", "b", "c", "d"] {
             put(&mut store, query, 25);
@@ -354,8 +354,8 @@ mod tests {
         put(&mut store, "too large", 26);
         put(&mut store, "e", 25);
         assert_eq!(store.bytes(), 100);
-        let kept = ["a", "b", "c", "d", "e", "too large"].map(|query| store.get(&key(query)).is_some());
-        assert_eq!(kept, [true, false, true, true, true, false]);
-        assert_eq!((store.kept.len(), store.by_use.len()), (4, 4));
+        let cached = ["a", "b", "c", "d", "e", "too large"].map(|query| store.get(&key(query)).is_some());
+        assert_eq!(cached, [true, false, true, true, true, false]);
+        assert_eq!((store.cached.len(), store.by_use.len()), (4, 4));
     }
 }

@@ -26,8 +26,8 @@ use quorate_series::{Labels, MatchOp, Matcher, Metadata, Needs, SeriesExemplars}
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use super::activity::{Activity, Turn, aborted, eval_error, on_a_thread};
-use super::cache::{AnswerCache, Asked};
+use super::activity::{Activity, QuerySlot, aborted, eval_error, run_blocking};
+use super::cache::{Asked, QueryCache};
 use super::memory::Purpose;
 use super::pinning::shards_of;
 use super::reader::Reader;
@@ -58,12 +58,12 @@ pub struct QueryLimits {
     pub lookback_ms: i64,
     /// Which experimental parts of PromQL are on.
     pub features: Features,
-    /// Most bytes that answers of range queries are kept in, 0 for none.
+    /// The size of the query cache in bytes; 0 disables it.
     pub cache_bytes: u64,
 }
 
 impl QueryLimits {
-    /// As the engine takes them.
+    /// The options for the query engine.
     pub(super) fn options(
         self,
         threads: usize,
@@ -90,12 +90,12 @@ pub struct Queries {
     running: Arc<Semaphore>,
     activity: Activity,
     cores: usize,
-    /// If answers are kept.
-    cache: Option<Arc<AnswerCache>>,
+    /// `None` if the query cache is disabled.
+    cache: Option<Arc<QueryCache>>,
 }
 
 impl Queries {
-    /// Over the replicas that `reader` reaches.
+    /// Creates a query service over the replicas that `reader` reaches.
     pub fn new(reader: Arc<Reader>, limits: QueryLimits) -> Queries {
         let running = Arc::new(Semaphore::new(limits.max_concurrent as usize));
         Queries {
@@ -104,11 +104,11 @@ impl Queries {
             running,
             activity: Activity::default(),
             cores: std::thread::available_parallelism().map_or(1, usize::from),
-            cache: (limits.cache_bytes > 0).then(|| Arc::new(AnswerCache::new(limits.cache_bytes))),
+            cache: (limits.cache_bytes > 0).then(|| Arc::new(QueryCache::new(limits.cache_bytes))),
         }
     }
 
-    /// Adds what queries are at to the metrics of the process.
+    /// Registers the query metrics.
     pub fn register(&self, registry: &mut Registry) {
         self.activity.register(registry);
         if let Some(cache) = &self.cache {
@@ -116,7 +116,7 @@ impl Queries {
         }
         registry.register(
             "quorate_read_received_bytes",
-            "Bytes of series, and of what parts of queries came to, that other nodes sent for queries of this node",
+            "Bytes of series and partial results that other nodes sent for queries of this node",
             self.reader.received_bytes().clone(),
         );
     }
@@ -148,8 +148,8 @@ impl Queries {
         caller.deadline.min(Instant::now() + self.limits.timeout)
     }
 
-    /// Waits for a turn.
-    pub(super) async fn turn(&self, deadline: Instant) -> Result<Turn, ApiError> {
+    /// Waits for a slot among the concurrent queries.
+    pub(super) async fn slot(&self, deadline: Instant) -> Result<QuerySlot, ApiError> {
         let _waiting = self.activity.wait();
         let wait = deadline.saturating_duration_since(Instant::now());
         match tokio::time::timeout(wait, self.running.clone().acquire_owned()).await {
@@ -218,10 +218,10 @@ impl Queries {
         .await?;
         let deadline = self.deadline(&caller);
         let waiting = Instant::now();
-        let mut turn = self.turn(deadline).await?;
+        let mut slot = self.slot(deadline).await?;
         let queued = waiting.elapsed();
         let session = self.session(&caller, read, &query.expr.reads(), deadline).await;
-        let (view, session) = session.map_err(|e| turn.failed(e))?;
+        let (view, session) = session.map_err(|e| slot.failed(e))?;
         let memory = self.reader.memory().lease(Purpose::Query, deadline);
         let _waiting = memory.cancel_on_drop();
         let source = ClusterSource {
@@ -237,7 +237,7 @@ impl Queries {
             .activity
             .share_of(self.cores)
             .min(limits.max_threads as usize);
-        on_a_thread(turn, deadline, move |abort| {
+        run_blocking(slot, deadline, move |abort| {
             let options = EvalOptions {
                 lookback_ms: lookback_ms.unwrap_or(limits.lookback_ms),
                 ..limits.options(threads, abort)
@@ -286,17 +286,17 @@ impl Queries {
             sets.push(vec![every_series()?]);
         }
         let deadline = self.deadline(&caller);
-        let mut turn = self.turn(deadline).await?;
+        let mut slot = self.slot(deadline).await?;
         let selectors: Vec<&[Matcher]> = sets.iter().map(Vec::as_slice).collect();
         let session = self.session(&caller, params.read, &selectors, deadline).await;
-        let (view, session) = session.map_err(|e| turn.failed(e))?;
+        let (view, session) = session.map_err(|e| slot.failed(e))?;
         let (reader, runtime) = (self.reader.clone(), Handle::current());
         let (start_ms, end_ms) = (params.start_ms, params.end_ms);
         let most = params.max_results.unwrap_or(usize::MAX);
         let reads = session.clone();
         let memory = reader.memory().lease(Purpose::Query, deadline);
         let (lease, _waiting) = (memory.clone(), memory.cancel_on_drop());
-        let value = on_a_thread(turn, deadline, move |abort| {
+        let value = run_blocking(slot, deadline, move |abort| {
             let (mut found, mut bytes) = (BTreeSet::new(), 0);
             for matchers in &sets {
                 for shard in shards_of(&view.ring, reads.shards(), &reads.tenant, matchers) {
@@ -311,7 +311,7 @@ impl Queries {
                         matchers,
                         start_ms,
                         end_ms,
-                        // Nobody looks at samples.
+                        // Only labels are needed.
                         needs: Needs {
                             newest_only: true,
                             without_starts: true,
@@ -370,7 +370,7 @@ impl QueryApi for Queries {
             read,
         } = params;
         let times = (start_ms, end_ms, step_ms);
-        // Which shards an answer does without is found out while it is evaluated.
+        // Which shards are missing from a result is only known after its evaluation.
         let cache = self
             .cache
             .clone()

@@ -19,12 +19,12 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::Queries;
 use super::raw_parts::Parts;
-use crate::activity::{Turn, aborted, eval_error, on_a_thread};
+use crate::activity::{QuerySlot, aborted, eval_error, run_blocking};
 use crate::columns::samples_bytes;
 use crate::memory::Purpose;
 use crate::source::ClusterSource;
 
-/// Parts of a stream that wait for a slow taker.
+/// Parts of a stream that are buffered for a slow client.
 const PARTS_AHEAD: usize = 4;
 
 /// Reads the series that any set of matchers selects, within the limits of a query.
@@ -33,10 +33,10 @@ pub(super) async fn read(
     caller: Caller,
     params: RawParams,
 ) -> Result<Answer<Vec<RawSeries>>, ApiError> {
-    let (turn, deadline, source) = begin(queries, &caller, &params).await?;
+    let (slot, deadline, source) = begin(queries, &caller, &params).await?;
     let limits = queries.limits();
     let _waiting = source.memory.cancel_on_drop();
-    on_a_thread(turn, deadline, move |abort| {
+    run_blocking(slot, deadline, move |abort| {
         let mut room = Room {
             samples: limits.max_samples,
             bytes: limits.max_memory_bytes,
@@ -78,10 +78,10 @@ pub(super) fn stream(
     let (out, parts) = mpsc::channel(PARTS_AHEAD);
     tokio::spawn(async move {
         tokio::select! {
-            // Nobody takes the parts any more. Dropping the other future ends its thread.
+            // The receiver is gone. Dropping the other future ends its thread.
             () = out.closed() => {}
             last = read_parts(&queries, caller, params, out.clone()) => {
-                // The taker may have gone.
+                // The receiver may be gone.
                 let _ = out.send(last).await;
             }
         }
@@ -103,9 +103,9 @@ async fn read_parts(
         },
         ..params
     };
-    let (turn, deadline, source) = begin(queries, &caller, &params).await?;
+    let (slot, deadline, source) = begin(queries, &caller, &params).await?;
     let _waiting = source.memory.cancel_on_drop();
-    on_a_thread(turn, deadline, move |abort| {
+    run_blocking(slot, deadline, move |abort| {
         let mut parts = Parts::new(out, source.runtime.clone(), deadline);
         each_series(&source, &params, abort, |series| parts.push(series))?;
         Ok(parts.last(source.session.report()))
@@ -113,17 +113,17 @@ async fn read_parts(
     .await
 }
 
-/// Waits for a turn, and opens what is to be read.
+/// Waits for a slot, and opens the session.
 async fn begin(
     queries: &Queries,
     caller: &Caller,
     params: &RawParams,
-) -> Result<(Turn, Instant, ClusterSource), ApiError> {
+) -> Result<(QuerySlot, Instant, ClusterSource), ApiError> {
     let deadline = queries.deadline(caller);
-    let mut turn = queries.turn(deadline).await?;
+    let mut slot = queries.slot(deadline).await?;
     let sets: Vec<&[Matcher]> = params.matchers.iter().map(Vec::as_slice).collect();
     let session = queries.session(caller, params.read, &sets, deadline).await;
-    let (view, session) = session.map_err(|e| turn.failed(e))?;
+    let (view, session) = session.map_err(|e| slot.failed(e))?;
     let source = ClusterSource {
         reader: queries.reader().clone(),
         memory: queries.reader().memory().lease(Purpose::Query, deadline),
@@ -132,7 +132,7 @@ async fn begin(
         runtime: Handle::current(),
         query: None,
     };
-    Ok((turn, deadline, source))
+    Ok((slot, deadline, source))
 }
 
 /// Reads the series that any set of matchers selects, shard by shard, each once.
@@ -174,7 +174,7 @@ fn selects(matchers: &[Matcher], labels: &Labels) -> bool {
     matchers.iter().all(holds)
 }
 
-/// What may be read yet.
+/// What is left of the query's limits.
 struct Room {
     samples: u64,
     bytes: u64,

@@ -25,7 +25,7 @@ pub fn serve_part(
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         if let Err(e) = serve(reader, request, &out).await {
-            // The asker may have gone.
+            // The peer may have disconnected.
             let _ = out.send(Err(status(e.code, e.message))).await;
         }
     })
@@ -43,7 +43,7 @@ async fn serve(
         return Ok(());
     };
     let spec = message::spec(&request, features);
-    let turn = reader.turn_of_a_part(deadline).await?;
+    let slot = reader.part_slot(deadline).await?;
     let text = std::mem::take(&mut request.query);
     let query = parsing::parse(parsing::is_quick(&text), move || {
         ParsedQuery::parse(text, features).map_err(|e| ApiError::new(ErrorCode::BadData, e.to_string()))
@@ -56,7 +56,7 @@ async fn serve(
         .await?;
     let out = out.clone();
     let work = tokio::task::spawn_blocking(move || {
-        let _turn = turn;
+        let _slot = slot;
         let abort = || match () {
             () if out.is_closed() => Some(Abort::Canceled),
             () if Instant::now() >= deadline => Some(Abort::Timeout),
@@ -65,7 +65,7 @@ async fn serve(
         let mut writer = Writer::default();
         let mut send = |series| match writer.push(series) {
             None => Ok(()),
-            // Its asker may have gone.
+            // The peer may have disconnected.
             Some(full) => out
                 .blocking_send(Ok(full))
                 .map_err(|_| EvalError::Aborted(Abort::Canceled)),
@@ -79,7 +79,7 @@ async fn serve(
                 ..writer.end(end)
             },
         };
-        // An asker that has gone needs no answer.
+        // A peer that has disconnected needs no answer.
         let _ = out.blocking_send(Ok(last));
         Ok(())
     });

@@ -12,7 +12,6 @@ use std::collections::HashMap;
 
 use quorate_series::Labels;
 
-use super::build;
 use super::context::Context;
 use super::format;
 use super::grid::Grid;
@@ -42,7 +41,7 @@ pub(super) fn evaluate<'q>(
             let (ratio, _) = required(expr, ratio.transpose()?)?;
             return limit_ratio::evaluate(ctx, expr, ratio, grid);
         }
-        // At one time, a source can count its series for less than it takes to hand each over.
+        // For a single step, it is cheaper for a source to count its series than to return each.
         Op::Count if grid.count == 1 => {
             if let Expr::VectorSelector(selector) = expr.expr.without_parens()
                 && ctx.labels_used(selector).is_some()
@@ -61,7 +60,7 @@ pub(super) fn evaluate<'q>(
         .map(|param| scalar::evaluate(ctx, param, grid))
         .transpose()?;
     let span = expr.expr.without_parens().span();
-    let input = Grouped::new(build::vector(ctx, &expr.expr, grid)?, &expr.grouping);
+    let input = Grouped::new(ctx.vector(&expr.expr, grid)?, &expr.grouping);
     match expr.op {
         Op::Sum => fold::evaluate::<fold::Summed>(ctx, input, grid, span),
         Op::Avg => fold::evaluate::<fold::Averaged>(ctx, input, grid, span),

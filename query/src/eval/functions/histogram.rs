@@ -6,7 +6,7 @@ use quorate_series::{Histogram, Labels, LabelsBuilder};
 
 use super::buckets::{self, Bucket};
 use super::labels::name_of;
-use super::{build, native, scalar};
+use super::{native, scalar};
 use crate::ast::{Expr, Span};
 use crate::eval::annotate::{self, ForcedMonotonicity};
 use crate::eval::column::Column;
@@ -15,9 +15,10 @@ use crate::eval::format::open_metrics;
 use crate::eval::grid::Grid;
 use crate::eval::labelset::{BUCKET, metric_name};
 use crate::eval::packed::Packed;
+use crate::eval::relabel::{Nameless, relabel};
 use crate::eval::scalar::Scalar;
 use crate::eval::sparse::across;
-use crate::eval::vector::{Columns, Nameless, Vector, relabel};
+use crate::eval::vector::{Columns, Vector};
 use crate::value::EvalError;
 
 /// How many values one φ of `histogram_quantiles` may have over the steps: each gives a series for each histogram.
@@ -93,7 +94,7 @@ fn outputs_of(phis: &[Scalar<'_>], grid: Grid) -> Result<Vec<(usize, f64)>, Eval
     Ok(outputs)
 }
 
-/// A φ argument, of which the user is warned if it is no share, even if there is no histogram.
+/// Evaluates a φ argument and warns if it is outside of [0, 1], even if there is no histogram.
 fn phi<'q>(ctx: &'q Context<'q>, arg: &'q Expr, grid: Grid) -> Result<Scalar<'q>, EvalError> {
     let phi = scalar::evaluate(ctx, arg, grid)?;
     let steps = if matches!(phi, Scalar::Constant(_)) {
@@ -230,7 +231,7 @@ impl OfHistogram for Quantiles<'_> {
 
     fn finish(&mut self, span: Span) {
         for (name, forced) in std::mem::take(&mut self.forced) {
-            forced.tell(self.ctx, &name, span);
+            forced.report(self.ctx, &name, span);
         }
     }
 }
@@ -246,7 +247,7 @@ fn over_histograms<'q>(
     outputs: impl Fn(Labels) -> Vec<Labels>,
 ) -> Result<Vector<'q>, EvalError> {
     let span = argument.without_parens().span();
-    let input = build::vector(ctx, argument, grid)?;
+    let input = ctx.vector(argument, grid)?;
     let mut ids: HashMap<Labels, usize> = HashMap::new();
     let mut labels: Vec<Labels> = Vec::new();
     let mut last_series: Vec<usize> = Vec::new();
@@ -299,7 +300,7 @@ fn parse_bound(text: &str) -> Option<f64> {
     match unsigned.to_ascii_lowercase().as_str() {
         "inf" | "infinity" if text.starts_with('-') => Some(f64::NEG_INFINITY),
         "inf" | "infinity" => Some(f64::INFINITY),
-        // Rust reads what Go reads in decimals, but for its words.
+        // Rust and Go accept the same decimals, but differ in the words for infinity and NaN.
         _ if unsigned.starts_with(|first: char| first.is_ascii_digit() || first == '.') => text.parse().ok(),
         "nan" if unsigned == text => Some(f64::NAN),
         _ => None,

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use quorate_series::{CounterResetHint, Histogram, Labels, Needs, SampleColumns};
 
 use crate::ast::functions::{FunctionSpec, StartTimeUse};
-use crate::ast::{Boundary, Expr};
+use crate::ast::{Boundary, Expr, MatrixSelector};
 use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::grid::{Grid, Times};
-use crate::eval::memory::Charge;
-use crate::eval::select::{Selected, is_stale};
+use crate::eval::memory::{Charge, labels_bytes};
+use crate::eval::repeats;
+use crate::eval::selected::{Selected, is_stale};
 use crate::eval::vector::{Columns, Unlabelled};
-use crate::eval::{build, repeats};
 use crate::source::SelectHints;
 use crate::value::EvalError;
 
@@ -43,7 +43,7 @@ pub(super) struct Resampled<'q> {
     _charge: Charge<'q>,
 }
 
-/// A sample of a subquery: nobody looked at what lies between it and the one before.
+/// A sample of a subquery. What happened between it and the previous one is unknown.
 fn resampled(histogram: &Arc<Histogram>) -> Arc<Histogram> {
     match histogram.counter_reset_hint {
         CounterResetHint::Unknown | CounterResetHint::Gauge => Arc::clone(histogram),
@@ -93,48 +93,16 @@ impl<'q> RangeVector<'q> {
         function: Option<&'static FunctionSpec>,
     ) -> Result<RangeVector<'q>, EvalError> {
         match expr.without_parens() {
-            Expr::MatrixSelector(matrix) => {
-                let selector = &matrix.selector;
-                let range_ms = ctx.positive_ms(&matrix.range)?;
-                let times = Times::new(ctx, selector.at, ctx.offset_ms(selector.offset.as_ref())?);
-                let uses_starts = ctx.options.use_start_timestamps
-                    && (uses_starts(function, selector.boundary) || ctx.repeated.has_range(expr));
-                let hints = SelectHints {
-                    step_ms: grid.step_ms(),
-                    range_ms,
-                    function: function.map(|func| func.name),
-                    needs: Needs {
-                        without_starts: !uses_starts,
-                        ..Needs::default()
-                    },
-                };
-                let lookback_ms = ctx.options.lookback_ms;
-                let outside_ms = match selector.boundary {
-                    None => (0, 0),
-                    Some(Boundary::Anchored) => (lookback_ms, 0),
-                    Some(Boundary::Smoothed) => (lookback_ms, lookback_ms),
-                };
-                let span = grid
-                    .span(times)
-                    .map(|(first, last)| (first, last.saturating_add(outside_ms.1)));
-                let depth_ms = range_ms.saturating_add(outside_ms.0);
-                let open = || Selected::open(ctx, selector, span, depth_ms, hints);
-                let selected = repeats::samples(ctx, expr, grid, selector, open)?;
-                let labels = selected.as_ref().map(Selected::labels).unwrap_or_default();
-                Self::new(
-                    ctx,
-                    labels,
-                    selected.map_or(Samples::None, Samples::Selected),
-                    times,
-                    range_ms,
-                    outside_ms,
-                )
-            }
+            Expr::MatrixSelector(matrix) => Self::select(ctx, expr, matrix, grid, function),
             Expr::Subquery(subquery) => {
                 let range_ms = ctx.positive_ms(&subquery.range)?;
-                let times = Times::new(ctx, subquery.at, ctx.offset_ms(subquery.offset.as_ref())?);
-                let inner = Grid::of_subquery(ctx, subquery, times, range_ms, grid)?;
-                let (labels, vector) = build::vector(ctx, &subquery.expr, inner)?.split();
+                let times = ctx.times(subquery.at, subquery.offset.as_ref())?;
+                let step_ms = match &subquery.step {
+                    Some(step) => ctx.positive_ms(step)?,
+                    None => ctx.options.default_subquery_step_ms.max(1),
+                };
+                let inner = Grid::of_subquery(step_ms, times, range_ms, grid, ctx.options.max_steps)?;
+                let (labels, vector) = ctx.vector(&subquery.expr, inner)?.split();
                 let resampled = Resampled {
                     ctx,
                     grid: inner,
@@ -156,6 +124,53 @@ impl<'q> RangeVector<'q> {
         }
     }
 
+    // Inlined, its variables would take stack space at every level of nested subqueries.
+    #[inline(never)]
+    fn select(
+        ctx: &'q Context<'q>,
+        expr: &'q Expr,
+        matrix: &'q MatrixSelector,
+        grid: Grid,
+        function: Option<&'static FunctionSpec>,
+    ) -> Result<RangeVector<'q>, EvalError> {
+        let selector = &matrix.selector;
+        let range_ms = ctx.positive_ms(&matrix.range)?;
+        let times = ctx.times(selector.at, selector.offset.as_ref())?;
+        let uses_starts = ctx.options.use_start_timestamps
+            && (uses_starts(function, selector.boundary) || ctx.repeated.has_range(expr));
+        let hints = SelectHints {
+            step_ms: grid.step_ms(),
+            range_ms,
+            function: function.map(|func| func.name),
+            needs: Needs {
+                without_starts: !uses_starts,
+                ..Needs::default()
+            },
+        };
+        let lookback_ms = ctx.options.lookback_ms;
+        let outside_ms = match selector.boundary {
+            None => (0, 0),
+            Some(Boundary::Anchored) => (lookback_ms, 0),
+            Some(Boundary::Smoothed) => (lookback_ms, lookback_ms),
+        };
+        let span = grid
+            .span(times)
+            .map(|(first, last)| (first, last.saturating_add(outside_ms.1)));
+        let depth_ms = range_ms.saturating_add(outside_ms.0);
+        let open = || Selected::open(ctx, selector, span, depth_ms, hints);
+        let selected = repeats::samples(ctx, expr, grid, selector, open)?;
+        let labels = selected.as_ref().map(Selected::labels).unwrap_or_default();
+        Self::new(
+            ctx,
+            labels,
+            selected.map_or(Samples::None, Samples::Selected),
+            times,
+            range_ms,
+            outside_ms,
+        )
+    }
+
+    #[inline(never)]
     fn new(
         ctx: &'q Context<'q>,
         labels: Vec<Labels>,
@@ -164,7 +179,7 @@ impl<'q> RangeVector<'q> {
         range_ms: i64,
         outside_ms: (i64, i64),
     ) -> Result<RangeVector<'q>, EvalError> {
-        let charge = ctx.memory.charge(Context::labels_bytes(&labels), 0)?;
+        let charge = ctx.memory.charge(labels_bytes(&labels), 0)?;
         Ok(RangeVector {
             labels,
             samples,
@@ -204,7 +219,7 @@ impl<'q> RangeVector<'q> {
     }
 }
 
-/// Whether a function of a selector with this modifier looks at since when counters count.
+/// Whether a function of a selector with this modifier uses start timestamps.
 fn uses_starts(function: Option<&FunctionSpec>, boundary: Option<Boundary>) -> bool {
     function.is_some_and(|func| match func.facts.start_times {
         StartTimeUse::Never => false,
@@ -214,7 +229,7 @@ fn uses_starts(function: Option<&FunctionSpec>, boundary: Option<Boundary>) -> b
 }
 
 pub(super) fn drop_stale(samples: &mut SampleColumns) {
-    // Without an early end, several values are looked at at a time.
+    // Without an early exit, the loop is vectorised.
     if samples
         .values
         .iter()

@@ -17,8 +17,9 @@ use crate::ast::{Call, ValueType};
 use crate::eval::context::Context;
 use crate::eval::format::fixed_six;
 use crate::eval::grid::Grid;
+use crate::eval::relabel::nameless;
 use crate::eval::scalar::{self, Scalar};
-use crate::eval::vector::{Vector, nameless};
+use crate::eval::vector::Vector;
 use crate::value::EvalError;
 
 /// Evaluates a function of a range vector.
@@ -81,7 +82,7 @@ pub(in crate::eval) fn call<'q>(
     }
 }
 
-/// What `rate`, `increase` and `delta` tell of a window.
+/// What `rate`, `increase` and `delta` compute from a window.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Gain {
     PerSecond,
@@ -89,6 +90,7 @@ enum Gain {
     OfGauge,
 }
 
+#[inline(never)] // keeps the stack frames of nested expressions small
 fn gain<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid, gain: Gain) -> Result<Vector<'q>, EvalError> {
     let input = open(ctx, call, grid)?;
     let (is_counter, is_rate) = (gain != Gain::OfGauge, gain == Gain::PerSecond);
@@ -109,6 +111,7 @@ fn gain<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid, gain: Gain) -> Res
 }
 
 /// `changes` and `resets`.
+#[inline(never)] // keeps the stack frames of nested expressions small
 fn count<'q>(
     ctx: &'q Context<'q>,
     call: &'q Call,
@@ -122,6 +125,7 @@ fn count<'q>(
 }
 
 /// `double_exponential_smoothing`.
+#[inline(never)] // keeps the stack frames of nested expressions small
 fn smooth<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<Vector<'q>, EvalError> {
     let smoothing = scalar::evaluate(ctx, &call.args[1], grid)?;
     let trend = scalar::evaluate(ctx, &call.args[2], grid)?;
@@ -158,6 +162,7 @@ fn open<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<RangeVec
 }
 
 /// Slides `kernel` over the call's range vector.
+#[inline(never)] // keeps the stack frames of nested expressions small
 fn rolling<'q>(
     ctx: &'q Context<'q>,
     call: &'q Call,
@@ -168,6 +173,7 @@ fn rolling<'q>(
 }
 
 /// Slides `kernel` over `input`.
+#[inline(never)] // keeps the stack frames of nested expressions small
 fn rolling_over<'q>(
     ctx: &'q Context<'q>,
     call: &'q Call,
@@ -182,9 +188,10 @@ fn rolling_over<'q>(
         .first()
         .map_or(call.span, |argument| argument.without_parens().span());
     let facts = &call.func.facts;
-    let counters = facts
-        .expects_counters
-        .then_some(CounterNames { span, told: None });
+    let counters = facts.expects_counters.then_some(CounterNames {
+        span,
+        annotated: None,
+    });
     let rolling = Rolling {
         ctx,
         grid,
@@ -202,7 +209,7 @@ fn rolling_over<'q>(
     };
     let columns = rolling.over(input.samples);
     match facts.results {
-        Results::Each { keeps_name: true } => Vector::new(ctx, labels, columns),
+        Results::Each { keeps_name: true } => Vector::new(&ctx.memory, labels, columns),
         _ => nameless(ctx, labels, columns),
     }
 }

@@ -1,4 +1,4 @@
-//! The rows of an index block. Each is `version fields crc32c`; `docs/FORMATS.md` has the fields.
+//! The rows of an index block. Each is `version fields crc32c`; `docs/reference/formats.md` has the fields.
 
 use std::ops::Range;
 
@@ -6,7 +6,7 @@ use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use roaring::RoaringBitmap;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::disk::slab::SeriesKey;
+use crate::disk::rows::SeriesKey;
 use crate::frame::{open_row, put_bitmap, seal, take_bitmap};
 use crate::head::series::SeriesTable;
 
@@ -39,7 +39,7 @@ pub(crate) struct EndedSeries {
 }
 
 impl EndedSeries {
-    /// Of a series that is still in memory.
+    /// Describes a series that is still in memory.
     pub(crate) fn in_memory(
         table: &SeriesTable,
         id: u32,
@@ -91,7 +91,8 @@ pub(super) fn numbered(kind: u8, number: u32) -> [u8; 5] {
     [kind, a, b, c, d]
 }
 
-/// The key, within its block, of the postings row of a label that begins with a value. No text holds the byte between.
+/// The key, within its block, of the postings row of a label that begins with a value. The separator byte occurs in no
+/// text.
 pub(super) fn postings_key(name: &[u8], value: &[u8]) -> Vec<u8> {
     [&[KIND_POSTINGS], name, &[0xff], value].concat()
 }

@@ -16,7 +16,7 @@ use quorate_series::Labels;
 use xxhash_rust::xxh3::Xxh3;
 
 pub(crate) use block::Slab;
-pub(crate) use reader::{SeriesKey, SlabReader, Window, corrupt_series};
+pub(crate) use reader::{SlabReader, Window, corrupt_series};
 pub(crate) use scan::SlabScan;
 pub(crate) use times::{ROW_COLUMNS, TimesRow};
 pub(crate) use writer::{GenerationWriter, WrittenGeneration};
@@ -30,8 +30,7 @@ const COLUMN_SAMPLES: usize = 2048;
 /// Generations never reach across a multiple of it, so that retention drops whole generations.
 pub(crate) const BUCKET_MS: i64 = 24 * 3600 * 1000;
 
-/// Orders series on disk: a hash of tenant and metric name. Two metrics with the same number are
-/// mingled and nothing else.
+/// Orders series on disk: a hash of tenant and metric name. A collision only interleaves the series of two metrics.
 pub(crate) fn metric_number(tenant: &str, labels: &Labels) -> u32 {
     let mut hasher = Xxh3::new();
     hasher.update(tenant.as_bytes());

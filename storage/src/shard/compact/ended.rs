@@ -1,12 +1,12 @@
-//! What a merge has to know of the series in index blocks.
+//! What a compaction has to know of the series in index blocks.
 
 use std::sync::Arc;
 
 use roaring::RoaringBitmap;
 
 use crate::disk::flushed::Flushed;
+use crate::disk::generation::Generation;
 use crate::disk::index::Selection;
-use crate::disk::meta_row::Generation;
 use crate::error::StorageError;
 use crate::shard::Shard;
 

@@ -14,8 +14,9 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::merge::{Inputs, TIMES_BYTES_MAX};
 use super::plan::{Plan, bucket_of, end_ms};
-use super::{Begun, MergedGeneration};
-use crate::disk::meta_row::{Generation, ShardMeta};
+use super::{Begun, CompactedGeneration};
+use crate::disk::generation::Generation;
+use crate::disk::meta_row::ShardMeta;
 use crate::disk::rows::SlabKind;
 use crate::disk::slab::SlabScan;
 use crate::disk::tombstones::Tombstones;
@@ -92,7 +93,7 @@ impl Cuts {
 }
 
 impl Shard {
-    /// What waits to be rewritten by [`Merge::Hidden`](super::Merge::Hidden). Of retentions, it knows what the last
+    /// What waits to be rewritten by [`Compaction::Hidden`](super::Compaction::Hidden). Of retentions, it knows what the last
     /// flush knew.
     pub fn rewrites(&self, urgency: Urgency) -> Rewrites {
         let (flushed, tombstones) = {
@@ -150,7 +151,7 @@ impl Shard {
         waiting.map(|(g, _)| *g).collect()
     }
 
-    /// Notes that a generation holds nothing that had expired when the merge began.
+    /// Notes that a generation holds nothing that had expired when the compaction began.
     pub(super) fn note_expiry(&self, begun: &Begun, generation: &Generation) {
         let meta = &begun.meta;
         let mut expiries = self.expiries.lock();
@@ -178,7 +179,7 @@ impl Shard {
         begun: &Begun,
         day: i64,
         pace: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Option<MergedGeneration>, StorageError> {
+    ) -> Result<Option<CompactedGeneration>, StorageError> {
         let meta = &begun.meta;
         let mut candidates = self.candidates(meta, &meta.tombstones, Urgency::Now);
         candidates.retain(|g| bucket_of(g) == day);
@@ -197,7 +198,7 @@ impl Shard {
             }
         }
         if let Some(level) = inputs.iter().map(|g| g.level).max() {
-            return self.write_merged(begun, Plan { inputs, level }, pace);
+            return self.write_compacted(begun, Plan { inputs, level }, pace);
         }
         // Tombstones go by a meta row, so that a restart does not find them again.
         let mut left = Tombstones::clone(&self.state.read().tombstones);
@@ -214,7 +215,7 @@ enum Found {
     BrokenOff,
 }
 
-/// Looks for a sample that a merge would leave out.
+/// Looks for a sample that a compaction would leave out.
 fn find_hidden(
     inputs: &Inputs<'_>,
     generation: &Generation,

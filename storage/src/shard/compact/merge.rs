@@ -10,9 +10,10 @@ use roaring::RoaringBitmap;
 
 use super::plan::{bucket_of, end_ms};
 use crate::disk::flushed::Flushed;
-use crate::disk::meta_row::{Generation, ShardMeta};
-use crate::disk::rows::SlabKind;
-use crate::disk::slab::{BUCKET_MS, GenerationWriter, SeriesKey, SlabScan, WrittenGeneration};
+use crate::disk::generation::Generation;
+use crate::disk::meta_row::ShardMeta;
+use crate::disk::rows::{SeriesKey, SlabKind};
+use crate::disk::slab::{BUCKET_MS, GenerationWriter, SlabScan, WrittenGeneration};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramSample;
@@ -21,7 +22,7 @@ use crate::shard::Shard;
 /// Bytes of timestamps that all inputs keep together.
 pub(super) const TIMES_BYTES_MAX: usize = 64 << 20;
 
-/// What a merge reads and how it is slowed down.
+/// What a compaction reads and how it is slowed down.
 pub(super) struct Inputs<'a> {
     pub(super) shard: &'a Shard,
     pub(super) flushed: &'a Flushed,

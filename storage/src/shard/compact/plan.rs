@@ -1,28 +1,28 @@
-//! Which generations are merged next.
+//! Which generations are compacted next.
 //!
-//! Flushes are merged a few at a time, results of that again, and once a bucket is over, all that it
-//! holds. So every sample is rewritten about twice, and a bucket that is over is one generation.
+//! Flushes are compacted a few at a time, results of that again, and once a bucket is over, all that it holds. So every
+//! sample is rewritten about twice, and a bucket that is over is one generation.
 
 use std::collections::BTreeMap;
 
-use crate::disk::meta_row::{Generation, Level};
+use crate::disk::generation::{Generation, Level};
 use crate::disk::slab::BUCKET_MS;
 
-/// The number of flushes of a bucket that are merged into one generation: two hours of flushes every 15 minutes.
+/// The number of flushes of a bucket that are compacted into one generation: two hours of flushes every 15 minutes.
 const FLUSHES: usize = 8;
-/// The number of merged generations of a bucket that are merged again, while the bucket is not over.
+/// The number of compacted generations of a bucket that are compacted again, while the bucket is not over.
 const MERGED: usize = 12;
 /// A bucket is over this long after its end: out-of-order samples come late.
 const CLOSED_AFTER_MS: i64 = 2 * 3600 * 1000;
 /// The most small generations, with late samples, beside the large generation of a bucket.
 const LATE: usize = 4;
-/// Small ones are merged with a large one when they have this part of its bytes together.
+/// Small ones are compacted with a large one when they have this part of its bytes together.
 const WORTHWHILE: u64 = 4;
 
-/// How eager to merge.
+/// What to compact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Merge {
-    /// What pays in the long run.
+pub enum Compaction {
+    /// The generations whose compaction pays off in the long run.
     Due,
     /// Every bucket into one generation, and then every day without what is hidden.
     All,
@@ -36,20 +36,20 @@ pub(super) fn bucket_of(generation: &Generation) -> i64 {
     generation.min_ms.div_euclid(BUCKET_MS)
 }
 
-/// The first time behind a bucket.
+/// The first time after a bucket.
 pub(super) fn end_ms(bucket: i64) -> i64 {
     bucket.saturating_add(1).saturating_mul(BUCKET_MS)
 }
 
-/// Generations of one bucket to be merged, ascending by number.
+/// Generations of one bucket to be compacted, ascending by number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Plan {
     pub(super) inputs: Vec<Generation>,
     pub(super) level: Level,
 }
 
-/// The first bucket with something to merge. `now_ms` is the log's time.
-pub(super) fn plan(generations: &[Generation], now_ms: i64, merge: Merge) -> Option<Plan> {
+/// The first bucket with something to compact. `now_ms` is the log's time.
+pub(super) fn plan(generations: &[Generation], now_ms: i64, compaction: Compaction) -> Option<Plan> {
     let mut buckets: BTreeMap<i64, Vec<Generation>> = BTreeMap::new();
     for generation in generations {
         buckets
@@ -59,12 +59,12 @@ pub(super) fn plan(generations: &[Generation], now_ms: i64, merge: Merge) -> Opt
     }
     buckets.into_iter().find_map(|(bucket, generations)| {
         let closed = now_ms >= end_ms(bucket).saturating_add(CLOSED_AFTER_MS);
-        match merge {
-            Merge::All => whole(generations),
-            Merge::Due if closed => whole(generations).filter(|plan| pays(&plan.inputs)),
-            Merge::Due => part(generations),
+        match compaction {
+            Compaction::All => whole(generations),
+            Compaction::Due if closed => whole(generations).filter(|plan| pays(&plan.inputs)),
+            Compaction::Due => part(generations),
             // Which generations these are is known only when they are read.
-            Merge::Hidden(_) => None,
+            Compaction::Hidden(_) => None,
         }
     })
 }
@@ -74,7 +74,7 @@ fn whole(inputs: Vec<Generation>) -> Option<Plan> {
     (inputs.len() > 1).then_some(Plan { inputs, level })
 }
 
-/// Whether merging a bucket that is over is worth rewriting its largest generation.
+/// Whether compacting a bucket that is over is worth rewriting its largest generation.
 fn pays(inputs: &[Generation]) -> bool {
     let all: u64 = inputs.iter().map(|g| g.bytes).sum();
     let largest = inputs.iter().map(|g| g.bytes).max().unwrap_or_default();
@@ -82,7 +82,7 @@ fn pays(inputs: &[Generation]) -> bool {
     !merged || inputs.len() > LATE || (all - largest) * WORTHWHILE >= largest
 }
 
-/// What to merge in a bucket that still grows.
+/// What to compact in a bucket that still grows.
 fn part(generations: Vec<Generation>) -> Option<Plan> {
     let of = |level: Level| generations.iter().filter(move |g| g.level == level).copied();
     let of_level = |from: Level, enough: usize, to: Level| {
@@ -119,12 +119,12 @@ mod tests {
         let mut all: Vec<Generation> = (0..7)
             .map(|n| generation(n, Level::Flush, BUCKET_MS + n as i64 * 900_000, 10))
             .collect();
-        assert_eq!(plan(&all, now_ms, Merge::Due), None);
+        assert_eq!(plan(&all, now_ms, Compaction::Due), None);
         all.push(generation(7, Level::Flush, 2 * BUCKET_MS, 10));
-        assert_eq!(plan(&all, now_ms, Merge::Due), None, "of another bucket");
+        assert_eq!(plan(&all, now_ms, Compaction::Due), None, "of another bucket");
         all.push(generation(8, Level::Flush, BUCKET_MS + 4 * HOUR_MS, 10));
         all.push(generation(9, Level::Hours, BUCKET_MS, 80));
-        let due = plan(&all, now_ms, Merge::Due);
+        let due = plan(&all, now_ms, Compaction::Due);
         assert_eq!(due.as_ref().map(|plan| plan.level), Some(Level::Hours));
         assert_eq!(numbers(due), [0, 1, 2, 3, 4, 5, 6, 8]);
     }
@@ -136,14 +136,14 @@ mod tests {
             generation(9, Level::Flush, HOUR_MS, 1),
         ];
         assert_eq!(
-            plan(&all, BUCKET_MS + HOUR_MS, Merge::Due),
+            plan(&all, BUCKET_MS + HOUR_MS, Compaction::Due),
             None,
             "late samples may come"
         );
-        let due = plan(&all, BUCKET_MS + 2 * HOUR_MS, Merge::Due);
+        let due = plan(&all, BUCKET_MS + 2 * HOUR_MS, Compaction::Due);
         assert_eq!(due.as_ref().map(|plan| plan.level), Some(Level::Bucket));
         assert_eq!(numbers(due), [3, 9]);
-        assert_eq!(plan(&all[..1], i64::MAX, Merge::All), None);
+        assert_eq!(plan(&all[..1], i64::MAX, Compaction::All), None);
     }
 
     #[test]
@@ -151,12 +151,12 @@ mod tests {
         let mut all = vec![generation(3, Level::Bucket, 0, 1000)];
         for number in 4..7 {
             all.push(generation(number, Level::Flush, HOUR_MS, 10));
-            assert_eq!(plan(&all, i64::MAX, Merge::Due), None);
+            assert_eq!(plan(&all, i64::MAX, Compaction::Due), None);
         }
-        assert_eq!(numbers(plan(&all, i64::MAX, Merge::All)), [3, 4, 5, 6]);
+        assert_eq!(numbers(plan(&all, i64::MAX, Compaction::All)), [3, 4, 5, 6]);
         all.push(generation(7, Level::Flush, HOUR_MS, 10));
-        assert_eq!(numbers(plan(&all, i64::MAX, Merge::Due)), [3, 4, 5, 6, 7]);
+        assert_eq!(numbers(plan(&all, i64::MAX, Compaction::Due)), [3, 4, 5, 6, 7]);
         all[1].bytes = 250;
-        assert_eq!(numbers(plan(&all[..2], i64::MAX, Merge::Due)), [3, 4]);
+        assert_eq!(numbers(plan(&all[..2], i64::MAX, Compaction::Due)), [3, 4]);
     }
 }

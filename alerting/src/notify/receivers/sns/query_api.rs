@@ -3,7 +3,8 @@
 use quorate_aws::{Call, Credentials, element};
 use quorate_http_config::HttpConfig;
 
-use crate::notify::receivers::{Answer, Method, Request, Sending, Verdict};
+use crate::notify::exchange::Answer;
+use crate::notify::receivers::{Method, Request, Sending, Verdict};
 
 /// The body of the answer, if the call has succeeded.
 pub(super) async fn send(
@@ -25,7 +26,7 @@ pub(super) async fn send(
             .collect(),
         body: post.body.into_bytes(),
     };
-    let answer = sending.ask(http, request).await?;
+    let answer = sending.request(http, request).await?;
     let Some(code) = element(&answer.body, "Code").filter(|_| answer.status >= 300) else {
         return answer.accepted(sending.now_ms).map(|answer| answer.body);
     };

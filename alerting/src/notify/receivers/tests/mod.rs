@@ -15,8 +15,8 @@ use quorate_http_config::HttpConfig;
 use quorate_series::Labels;
 use serde_json::Value as Json;
 
-use super::{Answer, Mail, Outcome, Pending, Request, Transport, Verdict};
 use crate::notify::{Alert, Notification, NotifyConfig, Reason};
+use crate::notify::{Answer, Mail, Outcome, Pending, Request, Transport, Verdict};
 
 const START: i64 = 1_700_000_000_000;
 
@@ -78,7 +78,7 @@ impl Service {
     }
 
     fn attempt_at(&self, config: &NotifyConfig, notification: &Notification, now_ms: i64) -> Sent {
-        let sending = pin!(config.receivers["r"][0].send(config, notification, now_ms, self));
+        let sending = pin!(config.send(&config.receivers["r"][0], notification, now_ms, self));
         let Poll::Ready(outcome) = sending.poll(&mut Context::from_waker(Waker::noop())) else {
             panic!("this transport never waits")
         };

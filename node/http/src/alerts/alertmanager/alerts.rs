@@ -6,16 +6,18 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::all_match;
 use quorate_alerting::notify::posted::read_alerts;
-use quorate_api::{ApiError, ToldAlert, WatchRequest, off_worker};
+use quorate_api::ApiError;
+use quorate_ruler_api::{RulerRequest, ToldAlert};
+use quorate_runtime::off_worker;
 use quorate_series::Matcher;
 use serde::Serialize;
 
 use super::status::wanted_receivers;
-use super::{LARGE_BODY_BYTES, answer, bad, done};
-use crate::App;
-use crate::alerts::Asked;
+use super::{SLOW_TO_PARSE_BYTES, answer, bad, done};
+use crate::alerts::RulerCall;
 use crate::alerts::filters::{ReceiverPattern, includes, matchers};
 use crate::alerts::json::{self, DeliveryJson, LabelSet, List, Time};
+use crate::app::App;
 
 /// An alert of a rule ends when the rule says so, but clients want a time: it is this far ahead.
 const UNTIL_FURTHER_NOTICE_MS: i64 = 300_000;
@@ -34,8 +36,8 @@ struct Filter {
 }
 
 impl Filter {
-    async fn of(app: &App, asked: &Asked) -> Result<Filter, ApiError> {
-        let params = asked.params()?;
+    async fn of(app: &App, call: &RulerCall) -> Result<Filter, ApiError> {
+        let params = call.params()?;
         // An alert is routed in the step that takes it, so none is ever unprocessed.
         includes(&params, "unprocessed")?;
         Ok(Filter {
@@ -45,7 +47,7 @@ impl Filter {
             silenced: includes(&params, "silenced")?,
             inhibited: includes(&params, "inhibited")?,
             muted: includes(&params, "muted")?,
-            labelled: wanted_receivers(app, asked, &params).await?,
+            labelled: wanted_receivers(app, call, &params).await?,
         })
     }
 
@@ -138,16 +140,16 @@ async fn list(
     request: Request,
     show: fn(&Filter, Vec<ToldAlert>, i64) -> Result<String, ApiError>,
 ) -> Result<String, ApiError> {
-    let asked = Asked::read(app, request).await?;
-    let filter = Filter::of(app, &asked).await?;
-    let mut alerts = asked.alerts(app).await?;
+    let call = RulerCall::read(app, request).await?;
+    let filter = Filter::of(app, &call).await?;
+    let mut alerts = call.alerts(app).await?;
     off_worker(true, move || {
         alerts.retain(|told| filter.wants(told));
         show(&filter, alerts, app.clock.now_ms())
     })
 }
 
-pub(in crate::alerts) async fn alerts(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn alerts(State(app): State<App>, request: Request) -> Response {
     let show = |_: &Filter, mut alerts: Vec<ToldAlert>, now_ms| {
         alerts.sort_by_cached_key(|told| told.alert.fingerprint());
         json::text(&List(alerts.iter().map(|told| show_alert(told, &[], now_ms))))
@@ -155,7 +157,7 @@ pub(in crate::alerts) async fn alerts(State(app): State<App>, request: Request) 
     answer(list(&app, request, show).await)
 }
 
-pub(in crate::alerts) async fn groups(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn groups(State(app): State<App>, request: Request) -> Response {
     let show = |filter: &Filter, alerts: Vec<ToldAlert>, now_ms| show_groups(filter, &alerts, now_ms);
     answer(list(&app, request, show).await)
 }
@@ -194,14 +196,14 @@ fn show_groups(filter: &Filter, alerts: &[ToldAlert], now_ms: i64) -> Result<Str
     )))
 }
 
-pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
-        let asked = Asked::read(&app, request).await?;
-        let is_large = asked.body.len() > LARGE_BODY_BYTES;
-        let posted = off_worker(is_large, || read_alerts(&asked.body, app.clock.now_ms()));
+        let call = RulerCall::read(&app, request).await?;
+        let is_large = call.body.len() > SLOW_TO_PARSE_BYTES;
+        let posted = off_worker(is_large, || read_alerts(&call.body, app.clock.now_ms()));
         let posted = posted.map_err(|error| bad(error.to_string()))?;
         if !posted.alerts.is_empty() {
-            asked.ask(&app, WatchRequest::PutAlerts(posted.alerts)).await?;
+            call.ask(&app, RulerRequest::PutAlerts(posted.alerts)).await?;
         }
         posted.refusal.map_or(Ok(()), |refusal| Err(bad(refusal)))
     };

@@ -7,25 +7,27 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use quorate_alerting::notify::{NotifyConfig, TemplateFile, file_key, mask_secrets};
-use quorate_api::{NotifySource, WatchAnswer, WatchRequest, off_worker};
-use quorate_yaml::{Fields, Mistakes};
+use quorate_ruler_api::{NotifySource, RulerRequest, RulerResponse};
+use quorate_runtime::off_worker;
+use quorate_yaml::{Diagnostics, Fields};
 use serde_json::{Value, json};
 
 use super::bad;
-use crate::alerts::{Answered, Asked, not_found, unexpected};
-use crate::{App, query};
+use crate::alerts::{HandlerResult, RulerCall, not_found, unexpected};
+use crate::app::App;
+use crate::query;
 
 /// Grafana takes a 404 for an empty configuration only if it has the words in brackets, which are Mimir's.
 const NO_CONFIG: &str = "there is no notification configuration (alertmanager storage object not found)";
 
-/// An answer names at most this many warnings.
+/// A response names at most this many warnings.
 const MAX_WARNINGS: usize = 100;
 
 /// The configuration and its templates, as Grafana and mimirtool exchange them.
-pub(in crate::alerts) async fn show(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
     let shown = async {
-        let asked = Asked::read(&app, request).await?;
-        let source = asked.config(&app).await?;
+        let call = RulerCall::read(&app, request).await?;
+        let source = call.config(&app).await?;
         let source = source.ok_or_else(|| not_found(NO_CONFIG))?;
         let files = source.templates.iter().map(|file| (&file.name, &file.text));
         let files: BTreeMap<_, _> = files.collect();
@@ -36,15 +38,15 @@ pub(in crate::alerts) async fn show(State(app): State<App>, request: Request) ->
     answer_yaml(shown.await)
 }
 
-fn answer_yaml(result: Answered) -> Response {
+fn answer_yaml(result: HandlerResult) -> Response {
     result.unwrap_or_else(|error| query::failure(&error))
 }
 
-pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
-        let asked = Asked::read(&app, request).await?;
-        let read = Mistakes::gather(asked.text()?, |root, mistakes| {
-            let mut fields = Fields::of(root, mistakes);
+        let call = RulerCall::read(&app, request).await?;
+        let read = Diagnostics::gather(call.text()?, |root, diagnostics| {
+            let mut fields = Fields::of(root, diagnostics);
             let files = fields.map("template_files").into_iter();
             let source = NotifySource {
                 text: fields.text("alertmanager_config"),
@@ -53,8 +55,8 @@ pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> 
             fields.finish();
             source
         });
-        let source = read.map_err(|mistakes| {
-            let first = mistakes.first().map(ToString::to_string).unwrap_or_default();
+        let source = read.map_err(|diagnostics| {
+            let first = diagnostics.first().map(ToString::to_string).unwrap_or_default();
             bad(format!(
                 "expected alertmanager_config and template_files: {first}"
             ))
@@ -69,10 +71,9 @@ pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> 
                 "a secret reads <secret>: put the real one in its place, or its file",
             ));
         }
-        asked.grant.check_file_key(file_key(&source.text))?;
+        call.grant.check_file_key(file_key(&source.text))?;
         let what = "change the notification configuration".to_owned();
-        asked
-            .change(&app, what, WatchRequest::PutConfig(source.clone()))
+        call.change(&app, what, RulerRequest::PutConfig(source.clone()))
             .await?;
         let warnings = off_worker(true, || warnings(&source));
         Ok((
@@ -87,7 +88,7 @@ pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> 
 /// What has no effect in a configuration that was accepted, perhaps by a leader of an older version.
 fn warnings(source: &NotifySource) -> Vec<String> {
     let read = NotifyConfig::read_stored(&source.text, &source.templates);
-    let all = read.map_or_else(|mistakes| mistakes, |config| config.warnings);
+    let all = read.map_or_else(|diagnostics| diagnostics, |config| config.warnings);
     let mut shown: Vec<String> = all.iter().take(MAX_WARNINGS).map(ToString::to_string).collect();
     if all.len() > MAX_WARNINGS {
         let more = all.len() - MAX_WARNINGS;
@@ -98,27 +99,23 @@ fn warnings(source: &NotifySource) -> Vec<String> {
     shown
 }
 
-pub(in crate::alerts) async fn delete(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn delete(State(app): State<App>, request: Request) -> Response {
     let deleted = async {
-        let asked = Asked::read(&app, request).await?;
+        let call = RulerCall::read(&app, request).await?;
         let what = "delete the notification configuration".to_owned();
-        let change = WatchRequest::PutConfig(NotifySource::default());
-        asked.change(&app, what, change).await?;
+        let change = RulerRequest::PutConfig(NotifySource::default());
+        call.change(&app, what, change).await?;
         Ok(query::constant("null"))
     };
     answer_yaml(deleted.await)
 }
 
-pub(in crate::alerts) async fn test(
-    State(app): State<App>,
-    Path(receiver): Path<String>,
-    request: Request,
-) -> Response {
+pub(crate) async fn test(State(app): State<App>, Path(receiver): Path<String>, request: Request) -> Response {
     let tested = async {
-        let asked = Asked::read(&app, request).await?;
+        let call = RulerCall::read(&app, request).await?;
         let what = format!("send a test to receiver {receiver:?}");
-        match asked.change(&app, what, WatchRequest::Test { receiver }).await? {
-            WatchAnswer::Tested(tested) => {
+        match call.change(&app, what, RulerRequest::Test { receiver }).await? {
+            RulerResponse::Tested(tested) => {
                 let tested = tested.iter().map(|tested| {
                     json!({"integration": tested.integration, "delivered": tested.error.is_none(), "error": tested.error})
                 });

@@ -1,9 +1,9 @@
 //! Alertmanager's API, version 2, and its configuration as Mimir's API has it.
 
-pub(super) mod alerts;
-pub(super) mod config;
-pub(super) mod silences;
-pub(super) mod status;
+pub(crate) mod alerts;
+pub(crate) mod config;
+pub(crate) mod silences;
+pub(crate) mod status;
 
 use axum::response::{IntoResponse as _, Response};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
@@ -12,7 +12,7 @@ use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 
 /// A body of this size takes a millisecond or more to read.
-const LARGE_BODY_BYTES: usize = 64 << 10;
+const SLOW_TO_PARSE_BYTES: usize = 64 << 10;
 
 /// Answers with JSON as Alertmanager does.
 fn answer(result: Result<String, ApiError>) -> Response {

@@ -5,27 +5,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::{mask_secrets, show_time};
-use quorate_api::{ApiError, off_worker};
+use quorate_api::ApiError;
+use quorate_runtime::off_worker;
 use quorate_series::Matcher;
-use quorate_yaml::{Fields, Mistakes, Node};
+use quorate_yaml::{Diagnostics, Fields, Node};
 use serde::Serialize;
 use serde_json::json;
 
-use super::{LARGE_BODY_BYTES, answer};
+use super::{SLOW_TO_PARSE_BYTES, answer};
 use crate::alerts::filters::matchers;
-use crate::alerts::{Asked, json};
+use crate::alerts::{RulerCall, json};
+use crate::app::App;
 use crate::params::Params;
-use crate::{App, query};
+use crate::query;
 
 /// The newest Alertmanager whose API is here in full. 0.32 added annotations of silences, which nodes don't store.
 const VERSION: &str = "0.31.1";
 const REVISION: &str = concat!("quorate-", env!("CARGO_PKG_VERSION"));
 
-pub(in crate::alerts) async fn status(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn status(State(app): State<App>, request: Request) -> Response {
     let status = async {
-        let asked = Asked::read(&app, request).await?;
-        let text = asked.config(&app).await?.unwrap_or_default().text;
-        let masked = off_worker(text.len() > LARGE_BODY_BYTES, || mask_secrets(&text));
+        let call = RulerCall::read(&app, request).await?;
+        let text = call.config(&app).await?.unwrap_or_default().text;
+        let masked = off_worker(text.len() > SLOW_TO_PARSE_BYTES, || mask_secrets(&text));
         json::text(&json!({
             "cluster": {"name": "quorate", "status": "ready", "peers": []},
             // `amtool config routes` reads this text, and older ones insist that a webhook's URL is one.
@@ -41,7 +43,7 @@ pub(in crate::alerts) async fn status(State(app): State<App>, request: Request) 
 }
 
 /// Grafana offers to write a tenant's first configuration only if `application` has this value.
-pub(in crate::alerts) async fn build_info() -> Response {
+pub(crate) async fn build_info() -> Response {
     let info = json!({
         "application": "Grafana Mimir", "version": VERSION, "revision": REVISION, "branch": "", "goVersion": "",
         "features": {"alertmanager_config_api": "true"},
@@ -56,11 +58,11 @@ struct Receiver {
     labels: BTreeMap<String, String>,
 }
 
-pub(in crate::alerts) async fn receivers(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn receivers(State(app): State<App>, request: Request) -> Response {
     let receivers = async {
-        let asked = Asked::read(&app, request).await?;
-        let wanted = matchers(&asked.params()?, "receiver_matchers")?;
-        json::text(&matching(&app, &asked, &wanted).await?)
+        let call = RulerCall::read(&app, request).await?;
+        let wanted = matchers(&call.params()?, "receiver_matchers")?;
+        json::text(&matching(&app, &call, &wanted).await?)
     };
     answer(receivers.await)
 }
@@ -68,22 +70,22 @@ pub(in crate::alerts) async fn receivers(State(app): State<App>, request: Reques
 /// The names of the receivers that `receiver_matchers` asks for; `None` if it is not given.
 pub(super) async fn wanted_receivers(
     app: &App,
-    asked: &Asked,
+    call: &RulerCall,
     params: &Params,
 ) -> Result<Option<BTreeSet<String>>, ApiError> {
     let wanted = matchers(params, "receiver_matchers")?;
     if wanted.is_empty() {
         return Ok(None);
     }
-    let receivers = matching(app, asked, &wanted).await?;
+    let receivers = matching(app, call, &wanted).await?;
     Ok(Some(
         receivers.into_iter().map(|receiver| receiver.name).collect(),
     ))
 }
 
-async fn matching(app: &App, asked: &Asked, wanted: &[Matcher]) -> Result<Vec<Receiver>, ApiError> {
-    let text = asked.config(app).await?.unwrap_or_default().text;
-    let mut receivers = off_worker(text.len() > LARGE_BODY_BYTES, || read_receivers(&text));
+async fn matching(app: &App, call: &RulerCall, wanted: &[Matcher]) -> Result<Vec<Receiver>, ApiError> {
+    let text = call.config(app).await?.unwrap_or_default().text;
+    let mut receivers = off_worker(text.len() > SLOW_TO_PARSE_BYTES, || read_receivers(&text));
     receivers.retain(|receiver| {
         let value = |name: &str| receiver.labels.get(name).map_or("", String::as_str);
         wanted
@@ -98,10 +100,10 @@ fn read_receivers(text: &str) -> Vec<Receiver> {
     let Ok(root) = Node::parse(text) else {
         return Vec::new();
     };
-    let mistakes = Mistakes::default();
-    let nodes = Fields::of(&root, &mistakes).list("receivers");
+    let diagnostics = Diagnostics::default();
+    let nodes = Fields::of(&root, &diagnostics).list("receivers");
     let read = |node: &Node| {
-        let mut fields = Fields::of(node, &mistakes);
+        let mut fields = Fields::of(node, &diagnostics);
         let (name, mut labels) = (fields.text("name"), fields.map("labels"));
         labels.insert("name".to_owned(), name.clone());
         Receiver { name, labels }

@@ -1,0 +1,270 @@
+//! Sends requests as the configuration says.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http::header::{
+    AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, LOCATION, USER_AGENT,
+};
+use http::{HeaderMap, HeaderValue, Method, StatusCode};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
+
+use crate::credentials::{Credentials, basic, secret_value};
+use crate::oauth2::TokenSource;
+use crate::target::Target;
+use crate::transport::{Deadline, Transport, blocking, read, read_start};
+use crate::{Error, HttpConfig};
+
+/// About as many redirects as Go's clients and browsers follow.
+const MAX_REDIRECTS: usize = 10;
+
+/// A request to any server.
+#[derive(Debug, Clone)]
+pub struct Request {
+    /// GET, POST or another.
+    pub method: Method,
+    /// With `http://` or `https://`. It may hold user and password.
+    pub url: String,
+    /// The headers of the request. Those of the configuration are added.
+    pub headers: HeaderMap,
+    /// What is sent.
+    pub body: Bytes,
+    /// The time for the whole response, including redirects and fetching tokens.
+    pub timeout: Duration,
+    /// A longer response is an error.
+    pub max_response_bytes: usize,
+}
+
+/// What a server has answered, whatever its status.
+#[derive(Debug, Clone)]
+pub struct Response {
+    /// The status.
+    pub status: StatusCode,
+    /// The headers.
+    pub headers: HeaderMap,
+    /// The whole body.
+    pub body: Bytes,
+}
+
+/// Sends requests. Clones share connections and tokens.
+///
+/// Files that the configuration names are read again when they have changed.
+#[derive(Clone)]
+pub struct Client {
+    transport: Arc<Transport>,
+    credentials: Arc<Credentials>,
+    tokens: Option<Arc<TokenSource>>,
+    follows_redirects: bool,
+}
+
+impl std::fmt::Debug for Client {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str("Client")
+    }
+}
+
+impl Client {
+    /// A client for this configuration. Relative paths in it begin in `folder`.
+    ///
+    /// # Errors
+    /// If keys contradict each other, or certificates can't be read.
+    pub fn new(config: &HttpConfig, folder: &Path) -> Result<Client, Error> {
+        config.check()?;
+        let speaks_http2 = config.enable_http2;
+        let tokens = config
+            .oauth2
+            .as_ref()
+            .map(|oauth2| TokenSource::new(oauth2, folder, speaks_http2));
+        Ok(Client {
+            credentials: Arc::new(Credentials::new(config, folder)?),
+            tokens: tokens.transpose()?.map(Arc::new),
+            transport: Arc::new(Transport::new(
+                config.tls_config.as_ref(),
+                config.proxy(),
+                folder,
+                speaks_http2,
+            )?),
+            follows_redirects: config.follow_redirects,
+        })
+    }
+
+    /// A client without a login that sends every request to a Unix socket. Its URLs begin with `http://` and any host.
+    ///
+    /// # Errors
+    /// If TLS can't be set up at all.
+    pub fn over_socket(path: &Path) -> Result<Client, Error> {
+        let (config, folder) = (HttpConfig::default(), Path::new(""));
+        let transport = Transport::new(None, config.proxy(), folder, false)?;
+        Ok(Client {
+            transport: Arc::new(transport.over_socket(path.to_owned())),
+            credentials: Arc::new(Credentials::new(&config, folder)?),
+            tokens: None,
+            follows_redirects: false,
+        })
+    }
+
+    /// Sends a request and returns the response, whatever its status.
+    ///
+    /// # Errors
+    /// If there is no response, or none that may be read to its end.
+    pub fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, Error>> {
+        Box::pin(async move {
+            let (deadline, max_bytes) = (Deadline::after(request.timeout), request.max_response_bytes);
+            let (from, answer) = self.follow(request, deadline).await?;
+            let (head, body) = answer.into_parts();
+            Ok(Response {
+                status: head.status,
+                headers: head.headers,
+                body: read(&from, body, max_bytes, deadline).await?,
+            })
+        })
+    }
+
+    /// Sends a request whose status matters more than its body. A body that is too long, breaks off or takes longer
+    /// than `body_timeout` is returned as far as it came. The second value says whether it is whole.
+    ///
+    /// # Errors
+    /// If there is no status.
+    pub fn send_for_status(
+        &self,
+        request: Request,
+        body_timeout: Duration,
+    ) -> BoxFuture<'_, Result<(Response, bool), Error>> {
+        Box::pin(async move {
+            let (deadline, max_bytes) = (Deadline::after(request.timeout), request.max_response_bytes);
+            let (head, body) = self.follow(request, deadline).await?.1.into_parts();
+            let (body, is_whole) = read_start(body, max_bytes, deadline.within(body_timeout)).await;
+            let (status, headers) = (head.status, head.headers);
+            Ok((
+                Response {
+                    status,
+                    headers,
+                    body,
+                },
+                is_whole,
+            ))
+        })
+    }
+
+    /// The head of the response after all redirects, and the server that sent it.
+    async fn follow(
+        &self,
+        mut request: Request,
+        deadline: Deadline,
+    ) -> Result<(Target, http::Response<Incoming>), Error> {
+        let first = Target::parse(&request.url)?;
+        let (mut to, mut is_trusted) = (first.clone(), true);
+        for _ in 0..=MAX_REDIRECTS {
+            let answer = self.ask(&to, &request, is_trusted, deadline).await?;
+            let Some(location) = self.leads_on(&answer) else {
+                return Ok((to, answer));
+            };
+            let nowhere = |_| Error::Redirect {
+                server: to.server(),
+                why: "to something that is no URL".into(),
+            };
+            let next = to.join(&location).map_err(nowhere)?;
+            // After one redirect to another host, credentials are never sent again: that host chose the next location.
+            is_trusted = is_trusted && first.trusts(&next);
+            if !is_trusted {
+                request.headers.remove(AUTHORIZATION);
+                request.headers.remove(COOKIE);
+            }
+            redirect(&mut request, answer.status());
+            to = next;
+        }
+        Err(Error::Redirect {
+            server: first.server(),
+            why: format!("more than {MAX_REDIRECTS} times"),
+        })
+    }
+
+    /// One request, or two if a token has to be replaced.
+    async fn ask(
+        &self,
+        to: &Target,
+        request: &Request,
+        is_trusted: bool,
+        deadline: Deadline,
+    ) -> Result<http::Response<Incoming>, Error> {
+        let mut headers = request.headers.clone();
+        let agent = HeaderValue::from_static(concat!("quorate/", env!("CARGO_PKG_VERSION")));
+        headers.entry(USER_AGENT).or_insert(agent);
+        if is_trusted {
+            let credentials = self.credentials.clone();
+            let mut own = blocking(move || credentials.read()).await?;
+            if let Some(login) = own.remove(AUTHORIZATION) {
+                headers.entry(AUTHORIZATION).or_insert(login);
+            }
+            for (name, value) in &own {
+                headers.append(name, value.clone());
+            }
+        }
+        let tokens = self
+            .tokens
+            .as_ref()
+            .filter(|_| is_trusted && !headers.contains_key(AUTHORIZATION));
+        let Some(tokens) = tokens else {
+            if let Some((user, password)) = &to.login {
+                let login = secret_value(&basic(user, password), "authorization")?;
+                headers.entry(AUTHORIZATION).or_insert(login);
+            }
+            return self.exchange(to, request, headers, deadline).await;
+        };
+        let mut may_repeat = true;
+        loop {
+            let token = tokens.header(deadline).await?;
+            headers.insert(AUTHORIZATION, token.clone());
+            let answer = self.exchange(to, request, headers.clone(), deadline).await?;
+            let was_taken = answer.status() != StatusCode::UNAUTHORIZED;
+            if !tokens.judge(&token, was_taken).await || !may_repeat {
+                return Ok(answer);
+            }
+            may_repeat = false;
+        }
+    }
+
+    async fn exchange(
+        &self,
+        to: &Target,
+        request: &Request,
+        headers: HeaderMap,
+        deadline: Deadline,
+    ) -> Result<http::Response<Incoming>, Error> {
+        let mut sent = http::Request::new(Full::new(request.body.clone()));
+        *sent.method_mut() = request.method.clone();
+        *sent.uri_mut() = to.uri.clone();
+        *sent.headers_mut() = headers;
+        self.transport.exchange(to, sent, deadline).await
+    }
+
+    /// The location that a response redirects to, if it is to be followed.
+    fn leads_on(&self, answer: &http::Response<Incoming>) -> Option<String> {
+        let leads = matches!(answer.status().as_u16(), 301 | 302 | 303 | 307 | 308);
+        let location = answer
+            .headers()
+            .get(LOCATION)
+            .filter(|_| leads && self.follows_redirects)?;
+        // Servers leave spaces and other characters in it that a URL has to escape.
+        const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
+        Some(percent_encode(location.as_bytes(), ESCAPED).to_string())
+    }
+}
+
+/// Adapts a request to a redirect. After 301, 302 and 303, a POST becomes a GET, as in every browser.
+fn redirect(request: &mut Request, status: StatusCode) {
+    let keeps_all = matches!(status.as_u16(), 307 | 308);
+    if keeps_all || request.method == Method::GET || request.method == Method::HEAD {
+        return;
+    }
+    request.method = Method::GET;
+    request.body = Bytes::new();
+    for name in [CONTENT_TYPE, CONTENT_ENCODING, CONTENT_LENGTH] {
+        request.headers.remove(name);
+    }
+}

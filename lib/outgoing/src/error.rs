@@ -1,0 +1,252 @@
+//! Why there is no response.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use rustls::{AlertDescription, CertificateError, InvalidMessage, PeerIncompatible};
+
+use crate::trust::Unverifiable;
+
+/// Most headers of a response in HTTP/1.
+pub(crate) const MAX_HEADERS: usize = 1_000;
+/// Most bytes of all its headers.
+pub(crate) const MAX_HEAD_BYTES: u32 = 400 << 10;
+
+/// A request that got no response. It names the server, never the path or the credentials.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The configuration or the request is wrong. Sending it again changes nothing.
+    #[error("{0}")]
+    Config(String),
+    /// A file that the configuration names can't be read now.
+    #[error("can't read {}: {error}", path.display())]
+    File {
+        /// The file.
+        path: PathBuf,
+        /// What the system says.
+        error: std::io::Error,
+    },
+    /// There is no connection.
+    #[error("can't connect to {server}: {why}")]
+    Connect {
+        /// `scheme://host:port`.
+        server: String,
+        /// What went wrong, and what to do.
+        why: String,
+    },
+    /// The request may have arrived, but the connection broke before the response, or the response is malformed.
+    #[error("{}: {why}", what_broke(.server, *.is_malformed))]
+    Broken {
+        /// `scheme://host:port`.
+        server: String,
+        /// What went wrong.
+        why: String,
+        /// Whether the response is at fault, not the connection.
+        is_malformed: bool,
+    },
+    /// The response took too long.
+    #[error("{server} gave no answer within {timeout:?}")]
+    Timeout {
+        /// `scheme://host:port`.
+        server: String,
+        /// How long it was waited for.
+        timeout: Duration,
+    },
+    /// The response is longer than the request allows.
+    #[error("the answer of {server} is longer than {max_bytes} bytes")]
+    TooLong {
+        /// `scheme://host:port`.
+        server: String,
+        /// The bound.
+        max_bytes: usize,
+    },
+    /// There were too many redirects, or one had an invalid location.
+    #[error("{server} redirects {why}")]
+    Redirect {
+        /// `scheme://host:port`.
+        server: String,
+        /// Where to.
+        why: String,
+    },
+    /// The token endpoint gave no token.
+    #[error("oauth2: no token from {server}: {why}")]
+    Token {
+        /// `scheme://host:port`.
+        server: String,
+        /// What it said.
+        why: String,
+        /// Whether another try may help.
+        is_passing: bool,
+    },
+}
+
+fn what_broke(server: &str, is_malformed: bool) -> String {
+    if is_malformed {
+        return format!("the answer of {server} can't be read");
+    }
+    format!("the connection to {server} broke")
+}
+
+impl From<quorate_http_config::ConfigError> for Error {
+    fn from(error: quorate_http_config::ConfigError) -> Error {
+        Error::Config(error.to_string())
+    }
+}
+
+impl Error {
+    /// For an error of a connection that was made.
+    pub(crate) fn broken(error: &(dyn std::error::Error + 'static), server: String, host: &str) -> Error {
+        let flaw = std::iter::successors(Some(error), |error| error.source()).find_map(flaw_of_answer);
+        Error::Broken {
+            server,
+            is_malformed: flaw.is_some(),
+            why: flaw.unwrap_or_else(|| explain(error, host)),
+        }
+    }
+
+    /// Whether the same request may succeed later.
+    pub fn is_passing(&self) -> bool {
+        match self {
+            Error::Config(_) | Error::TooLong { .. } | Error::Redirect { .. } => false,
+            Error::Token { is_passing, .. } => *is_passing,
+            Error::File { .. } | Error::Connect { .. } | Error::Broken { .. } | Error::Timeout { .. } => true,
+        }
+    }
+}
+
+/// What went wrong below, in the words of the innermost error that says something, with what to do about it.
+pub(crate) fn explain(error: &(dyn std::error::Error + 'static), host: &str) -> String {
+    let mut next = Some(error);
+    let mut innermost = String::new();
+    while let Some(error) = next {
+        if let Some(tls) = as_tls(error) {
+            return explain_tls(tls, host);
+        }
+        innermost = error.to_string();
+        next = error.source();
+    }
+    innermost
+}
+
+/// What is wrong with a response in HTTP/1, if the error is about that. Hyper gives most causes only as text.
+fn flaw_of_answer(error: &(dyn std::error::Error + 'static)) -> Option<String> {
+    let words = error.to_string().to_lowercase();
+    let what = match error
+        .downcast_ref::<hyper::Error>()
+        .filter(|error| error.is_parse())
+    {
+        Some(error) if error.is_parse_too_large() => {
+            let kib = MAX_HEAD_BYTES >> 10;
+            return Some(format!(
+                "it has more than {MAX_HEADERS} headers, or more than {kib} KiB of them"
+            ));
+        }
+        Some(error) if error.is_parse_status() => {
+            "its status line needs exactly one blank behind the version, then three digits"
+        }
+        Some(_) if words.contains("http version") => "it begins with neither HTTP/1.0 nor HTTP/1.1",
+        Some(_) if words.contains("unexpected transfer-encoding") => {
+            "it has Transfer-Encoding, which HTTP/1.0 doesn't allow"
+        }
+        Some(_) => &words,
+        None if words.starts_with("invalid chunk") => {
+            "its chunks are malformed: each size has to be hexadecimal, and each size and chunk has to end with CR LF, not a bare LF"
+        }
+        None => return None,
+    };
+    Some(format!(
+        "{what}; correct the server, or put a proxy in front of it"
+    ))
+}
+
+/// An error of a connection with an error of TLS put into words. Layers above keep nothing but the text.
+pub(crate) fn explain_io(error: std::io::Error, host: &str) -> std::io::Error {
+    match as_tls(&error) {
+        Some(tls) => std::io::Error::new(error.kind(), explain_tls(tls, host)),
+        None => error,
+    }
+}
+
+/// The error of TLS that this one is, or that it was made of: an I/O error doesn't name it as its source.
+pub(crate) fn as_tls<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
+    let wrapped = || {
+        let io = error.downcast_ref::<std::io::Error>()?;
+        io.get_ref()?.downcast_ref()
+    };
+    error.downcast_ref().or_else(wrapped)
+}
+
+fn explain_tls(error: &rustls::Error, host: &str) -> String {
+    use rustls::Error::{AlertReceived, InvalidCertificate};
+    match error {
+        InvalidCertificate(error) => explain_certificate(error, host),
+        AlertReceived(
+            alert @ (AlertDescription::CertificateRequired
+            | AlertDescription::BadCertificate
+            | AlertDescription::CertificateExpired
+            | AlertDescription::CertificateRevoked
+            | AlertDescription::CertificateUnknown
+            | AlertDescription::UnknownCA),
+        ) => format!(
+            "{host} refused our certificate ({alert:?}); give one that it trusts in tls_config.cert_file and key_file"
+        ),
+        AlertReceived(AlertDescription::ProtocolVersion)
+        | rustls::Error::PeerIncompatible(
+            PeerIncompatible::ServerDoesNotSupportTls12Or13
+            | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig,
+        ) => format!(
+            "{host} speaks no version of TLS that tls_config allows; TLS 1.0 and 1.1 are not supported"
+        ),
+        rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
+            format!("{host} answers without TLS on this port; use another port, or no TLS")
+        }
+        other => other.to_string(),
+    }
+}
+
+fn explain_certificate(error: &CertificateError, host: &str) -> String {
+    const REPLACE: &str = "replace it, or set tls_config.insecure_skip_verify";
+    let what = match error {
+        // The signature is wrong if an authority was replaced by one of the same name.
+        CertificateError::UnknownIssuer | CertificateError::BadSignature => {
+            return format!(
+                "no trusted authority has signed the certificate of {host}; name the right one in tls_config.ca_file"
+            );
+        }
+        CertificateError::NotValidForNameContext { presented, .. } if presented.is_empty() => {
+            format!("names no host in subjectAltName, and its common name doesn't count; {REPLACE}")
+        }
+        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
+            return format!(
+                "the certificate isn't for {host}; use the name that it is for, or give that as tls_config.server_name"
+            );
+        }
+        CertificateError::Expired | CertificateError::ExpiredContext { .. } => "has expired".into(),
+        CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
+            "isn't valid yet; compare the clocks".into()
+        }
+        CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
+            format!("isn't meant for servers: its extendedKeyUsage lacks serverAuth; {REPLACE}")
+        }
+        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            format!("is signed by an algorithm that is not supported, such as SHA-1 or MD5; {REPLACE}")
+        }
+        CertificateError::BadEncoding => format!("is malformed; {REPLACE}"),
+        CertificateError::Other(why) => match (why.0.downcast_ref::<Unverifiable>(), why.0.downcast_ref()) {
+            (Some(why), _) => format!("can't be checked: {why}"),
+            (_, Some(webpki::Error::CaUsedAsEndEntity)) => {
+                "is marked as an authority (CA:TRUE), which is not supported for a server, whoever has signed it; to trust it, name this certificate itself in tls_config.ca_file".into()
+            }
+            (_, Some(webpki::Error::UnsupportedCertVersion)) => {
+                format!("or of its authority is of X.509 version 1, which can't say whom it is for; {REPLACE}")
+            }
+            (_, Some(webpki::Error::UnsupportedCriticalExtension)) => {
+                format!("or of an intermediate has an unsupported extension, such as certificatePolicies, that is marked as critical; {REPLACE}")
+            }
+            _ => format!("is refused ({}); {REPLACE}", why.0),
+        },
+        other => format!("is refused ({other}); {REPLACE}"),
+    };
+    format!("the certificate of {host} {what}")
+}

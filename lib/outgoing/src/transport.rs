@@ -1,0 +1,249 @@
+//! Sends one request to one server and takes its response, with the certificates as they are now.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::PROXY_AUTHORIZATION;
+use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use hyper::body::Incoming;
+use hyper_util::client::legacy;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use parking_lot::Mutex;
+use tokio::time::{Instant, timeout_at};
+
+use crate::ProxyKeys;
+use crate::connector::Connector;
+use crate::error::{MAX_HEAD_BYTES, MAX_HEADERS, explain};
+use crate::proxy::Proxies;
+use crate::target::Target;
+use crate::tls::{Material, TlsSources};
+use crate::{Error, TlsConfig};
+
+/// The timeout for connecting. The addresses of a host share it.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Longer than common scrape intervals, so that each request finds the connection of the last.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
+/// A server of HTTP/2 that says nothing for so long is asked whether it is there.
+const PING_INTERVAL: Duration = Duration::from_secs(30);
+const PING_TIMEOUT: Duration = Duration::from_secs(10);
+
+type Connections = legacy::Client<Connector, Full<Bytes>>;
+
+/// Connections to any server, made by the same rules.
+pub(crate) struct Transport {
+    tls: TlsSources,
+    proxies: Arc<Proxies>,
+    current: Mutex<Current>,
+}
+
+struct Current {
+    material: Material,
+    connector: Connector,
+    connections: Connections,
+    /// Why newer files aren't used. It is logged once.
+    complaint: Option<String>,
+}
+
+/// Until when a response has to be there.
+#[derive(Clone, Copy)]
+pub(crate) struct Deadline {
+    at: Instant,
+    timeout: Duration,
+}
+
+impl Deadline {
+    pub(crate) fn after(timeout: Duration) -> Deadline {
+        Deadline {
+            // A timeout that overflows is treated as unlimited.
+            at: Instant::now() + timeout.min(Duration::from_secs(86_400 * 365)),
+            timeout,
+        }
+    }
+
+    /// This deadline, or `timeout` from now if that is earlier.
+    pub(crate) fn within(self, timeout: Duration) -> Deadline {
+        std::cmp::min_by_key(self, Deadline::after(timeout), |deadline| deadline.at)
+    }
+
+    async fn keep<T>(self, to: &Target, work: impl Future<Output = T>) -> Result<T, Error> {
+        let late = |_| Error::Timeout {
+            server: to.server(),
+            timeout: self.timeout,
+        };
+        timeout_at(self.at, work).await.map_err(late)
+    }
+}
+
+impl Transport {
+    pub(crate) fn new(
+        tls: Option<&TlsConfig>,
+        proxy: ProxyKeys<'_>,
+        folder: &Path,
+        speaks_http2: bool,
+    ) -> Result<Transport, Error> {
+        let tls = TlsSources::new(tls.unwrap_or(&TlsConfig::default()), folder, speaks_http2)?;
+        let proxies = Arc::new(Proxies::new(proxy, |name| std::env::var(name).ok())?);
+        let current = Mutex::new(Current::new(&tls, tls.read()?, &proxies)?);
+        Ok(Transport {
+            tls,
+            proxies,
+            current,
+        })
+    }
+
+    /// Sends every request to the Unix socket at `path`.
+    pub(crate) fn over_socket(mut self, path: PathBuf) -> Transport {
+        let current = self.current.get_mut();
+        current.connector.socket = Some(path);
+        current.connections = connections(&current.connector);
+        self
+    }
+
+    /// Looks whether certificates have changed. New ones get new connections; as long as they can't be used, the old
+    /// ones stay.
+    fn renew(&self) {
+        let renewed = self.tls.read().and_then(|material| {
+            if self.current.lock().material == material {
+                return Ok(None);
+            }
+            Current::new(&self.tls, material, &self.proxies).map(Some)
+        });
+        let mut current = self.current.lock();
+        match renewed {
+            Ok(None) => current.complaint = None,
+            Ok(Some(renewed)) => *current = renewed,
+            Err(error) => {
+                let complaint = error.to_string();
+                if current.complaint.as_ref() != Some(&complaint) {
+                    tracing::warn!("changed certificates aren't used: {complaint}");
+                    current.complaint = Some(complaint);
+                }
+            }
+        }
+    }
+
+    /// What opens connections now. Reads files.
+    pub(crate) fn connector(&self) -> Connector {
+        self.renew();
+        self.current.lock().connector.clone()
+    }
+
+    /// Sends a request. The response's body is still to be read.
+    pub(crate) async fn exchange(
+        self: &Arc<Transport>,
+        to: &Target,
+        mut request: http::Request<Full<Bytes>>,
+        deadline: Deadline,
+    ) -> Result<http::Response<Incoming>, Error> {
+        if to.is_encrypted() {
+            let transport = self.clone();
+            blocking(move || transport.renew()).await;
+        } else if let Some(login) = self
+            .proxies
+            .to(&to.uri)
+            .as_ref()
+            .and_then(|proxy| proxy.basic_auth())
+        {
+            // A tunnel's proxy gets it with the request for the tunnel.
+            request.headers_mut().insert(PROXY_AUTHORIZATION, login.clone());
+        }
+        let connections = self.current.lock().connections.clone();
+        let sent = deadline.keep(to, connections.request(request)).await?;
+        sent.map_err(|error| {
+            let (server, host) = (to.server(), to.uri.host().unwrap_or_default());
+            if error.is_connect() {
+                let why = explain(&error, host);
+                return Error::Connect { server, why };
+            }
+            Error::broken(&error, server, host)
+        })
+    }
+}
+
+/// Reads a response to its end.
+pub(crate) async fn read(
+    to: &Target,
+    body: Incoming,
+    max_bytes: usize,
+    deadline: Deadline,
+) -> Result<Bytes, Error> {
+    let body = Limited::new(body, max_bytes).collect();
+    let server = to.server();
+    match deadline.keep(to, body).await? {
+        Ok(body) => Ok(body.to_bytes()),
+        Err(error) if error.is::<LengthLimitError>() => Err(Error::TooLong { server, max_bytes }),
+        Err(error) => Err(Error::broken(&*error, server, to.uri.host().unwrap_or_default())),
+    }
+}
+
+/// As much of a body as comes in time, up to `max_bytes`, and whether that is all of it.
+pub(crate) async fn read_start(mut body: Incoming, max_bytes: usize, deadline: Deadline) -> (Bytes, bool) {
+    let mut start = Vec::new();
+    let is_whole = loop {
+        match timeout_at(deadline.at, body.frame()).await {
+            Ok(None) => break true,
+            Ok(Some(Ok(frame))) => start.extend_from_slice(&frame.into_data().unwrap_or_default()),
+            Ok(Some(Err(_))) | Err(_) => break false,
+        }
+        if start.len() > max_bytes {
+            start.truncate(max_bytes);
+            break false;
+        }
+    };
+    (start.into(), is_whole)
+}
+
+/// Runs work that waits for a disk on a blocking thread.
+pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    match tokio::task::spawn_blocking(work).await {
+        Ok(done) => done,
+        Err(error) => match error.try_into_panic() {
+            Ok(panic) => std::panic::resume_unwind(panic),
+            // The runtime is shutting down: nobody waits for this any more.
+            Err(_) => std::future::pending().await,
+        },
+    }
+}
+
+impl Current {
+    fn new(tls: &TlsSources, material: Material, proxies: &Arc<Proxies>) -> Result<Current, Error> {
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
+        let connector = Connector {
+            tcp,
+            tls: tls.build(&material)?,
+            server_name: tls.server_name.clone(),
+            proxies: proxies.clone(),
+            socket: None,
+        };
+        Ok(Current {
+            material,
+            connections: connections(&connector),
+            connector,
+            complaint: None,
+        })
+    }
+}
+
+fn connections(connector: &Connector) -> Connections {
+    legacy::Client::builder(TokioExecutor::new())
+        .timer(TokioTimer::new())
+        .pool_timer(TokioTimer::new())
+        .pool_idle_timeout(IDLE_TIMEOUT)
+        // Small devices look for `Authorization:` letter by letter, and write their own headers loosely.
+        .http1_title_case_headers(true)
+        .http1_allow_spaces_after_header_name_in_responses(true)
+        .http1_allow_obsolete_multiline_headers_in_responses(true)
+        .http1_ignore_invalid_headers_in_responses(true)
+        .http1_max_headers(MAX_HEADERS)
+        .http1_max_buf_size(MAX_HEAD_BYTES as usize)
+        .http2_max_header_list_size(MAX_HEAD_BYTES)
+        .http2_keep_alive_interval(PING_INTERVAL)
+        .http2_keep_alive_timeout(PING_TIMEOUT)
+        .build(connector.clone())
+}

@@ -1,0 +1,300 @@
+//! HA deduplication: elects the replica of a Prometheus HA pair whose samples are stored (CLN-1).
+//!
+//! The elected replica has a lease on the times of samples, and renews it before it stores later ones. A standby's
+//! request is not acknowledged before the elected replica is well past it. So the standby still has all that may be
+//! missing when it takes over, and the lease tells until when it must look at what is stored.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hashbrown::HashMap;
+use parking_lot::Mutex;
+use quorate_api::{ApiError, BytesInFlight, Caller};
+use quorate_fault::mutant;
+use quorate_proto::ErrorCode;
+use quorate_series::LabelsBuilder;
+use quorate_yaml::Fields;
+use tokio::time::Instant;
+
+use crate::backend::{Key, Node, Put};
+use crate::documents::{self, Election};
+use crate::durations::duration_ms;
+
+/// A pair that has been silent for this long is removed when a new pair appears.
+const FORGOTTEN_AFTER_MS: i64 = 3_600_000;
+/// How often a request tries to change an election that other nodes change too.
+const MAX_ATTEMPTS: usize = 4;
+
+/// The settings of HA deduplication: the section `pairs` of the file.
+#[derive(Debug)]
+pub(crate) struct Deduplication {
+    cluster_label: String,
+    replica_label: String,
+    pub failover_timeout_ms: i64,
+    pub max_skew_ms: i64,
+    hold_standby: bool,
+    max_pairs: usize,
+}
+
+/// One Prometheus server of an HA pair.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub(crate) struct HaReplica {
+    pub pair: String,
+    pub replica: String,
+}
+
+/// What is done with the samples of one replica in one request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Decision {
+    Store {
+        overlap_ms: i64,
+    },
+    Drop,
+    /// The samples are needed if the elected replica stays silent until `takeover_ms`.
+    Hold {
+        takeover_ms: i64,
+    },
+}
+
+impl Deduplication {
+    pub(crate) fn read(mut fields: Fields<'_>) -> Deduplication {
+        let settings = Deduplication {
+            cluster_label: fields.text_or("cluster_label", "cluster"),
+            replica_label: fields.text_or("replica_label", "__replica__"),
+            failover_timeout_ms: duration_ms(&mut fields, "failover_timeout", 1_000, 30_000),
+            max_skew_ms: duration_ms(&mut fields, "max_skew", 0, 2_000),
+            hold_standby: fields.flag("hold_standby").unwrap_or(true),
+            max_pairs: fields.count("max_pairs").unwrap_or(100),
+        };
+        let names = [settings.cluster_label.as_str(), settings.replica_label.as_str()];
+        if names[0] == names[1] || names.contains(&"") || names.contains(&"__name__") {
+            fields.error("`cluster_label` and `replica_label` have to name two different labels");
+        }
+        fields.finish();
+        settings
+    }
+
+    /// Returns the replica that sent a series, and removes the replica label. A series that lacks either label stays as it is.
+    pub(crate) fn take_replica(&self, labels: &mut LabelsBuilder) -> Option<HaReplica> {
+        let server = HaReplica {
+            pair: labels.get(&self.cluster_label)?.into(),
+            replica: labels.get(&self.replica_label)?.into(),
+        };
+        labels.del(&self.replica_label);
+        Some(server)
+    }
+
+    /// The decision on samples up to `newest_ms`, or the election that has to be replicated before they are stored.
+    fn decide(
+        &self,
+        known: Option<Election>,
+        replica: &str,
+        newest_ms: i64,
+        now_ms: i64,
+    ) -> Result<Decision, Election> {
+        let step_ms = self.failover_timeout_ms / 10;
+        let first = || Election {
+            replica: replica.into(),
+            elected_ms: now_ms,
+            renewed_ms: now_ms,
+            lease_ms: newest_ms + step_ms,
+            complete_ms: i64::MIN,
+            overlap_ms: i64::MIN,
+        };
+        let known = known.ok_or_else(first)?;
+        let takeover_ms = known.renewed_ms + self.failover_timeout_ms;
+        match known.replica == replica {
+            // A write has to end before a standby can take over and look at what is stored.
+            true if newest_ms <= known.lease_ms && now_ms > takeover_ms - self.failover_timeout_ms / 2 => {
+                Err(Election {
+                    renewed_ms: now_ms,
+                    ..known
+                })
+            }
+            true if newest_ms <= known.lease_ms => Ok(Decision::Store {
+                overlap_ms: known.overlap_ms,
+            }),
+            true => {
+                // The request that took the old lease may have been ahead of the server's other queues.
+                let complete_ms = known
+                    .lease_ms
+                    .saturating_sub(step_ms)
+                    .min(now_ms)
+                    .saturating_sub(self.failover_timeout_ms / 2);
+                Err(Election {
+                    renewed_ms: now_ms,
+                    lease_ms: newest_ms + step_ms,
+                    complete_ms: complete_ms.max(known.complete_ms),
+                    ..known
+                })
+            }
+            false if newest_ms <= known.complete_ms => Ok(Decision::Drop),
+            false if now_ms < takeover_ms => Ok(Decision::Hold { takeover_ms }),
+            false => Err(Election {
+                complete_ms: known.complete_ms,
+                overlap_ms: known.overlap_ms.max(known.lease_ms + self.max_skew_ms),
+                ..first()
+            }),
+        }
+    }
+}
+
+/// The elections of one tenant, as this node takes part in them.
+#[derive(Default)]
+pub(crate) struct Elections {
+    /// A lock for each pair whose election is being changed, so that only one of many requests proposes a renewal.
+    locks: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
+}
+
+/// What elections need to know of a request.
+pub(crate) struct ElectionRequest<'a> {
+    pub node: &'a Node,
+    pub settings: &'a Deduplication,
+    pub caller: &'a Caller,
+    /// The replicas that sent its series, each with the timestamp of its newest sample.
+    pub servers: HashMap<&'a HaReplica, i64>,
+    /// Whether the request also has series that belong to no pair.
+    pub has_others: bool,
+    pub bytes: u64,
+}
+
+impl Elections {
+    /// The replicas whose samples are stored, each with the end of its overlap. A request that waits is charged to `held`.
+    pub(crate) async fn elected<'a>(
+        &self,
+        request: &ElectionRequest<'a>,
+        held: &BytesInFlight,
+    ) -> Result<HashMap<&'a HaReplica, i64>, ApiError> {
+        let backend = &request.node.backend;
+        // The request may wait for four fifths of its time. The rest is for storing it.
+        let max_wait = request
+            .caller
+            .deadline
+            .saturating_duration_since(Instant::now().into_std())
+            * 4
+            / 5;
+        let until_ms = backend.now_ms() + max_wait.as_millis() as i64;
+        let may_wait =
+            request.settings.hold_standby && !request.has_others && !mutant!("pair_standby_not_held");
+        loop {
+            let (revision, mut elected, mut waiting) = (backend.revision(), HashMap::new(), None);
+            for (server, newest_ms) in &request.servers {
+                match self.decision(request, server, *newest_ms).await? {
+                    Decision::Store { overlap_ms } => elected.extend([(*server, overlap_ms)]),
+                    Decision::Hold { takeover_ms } => waiting = Some((*server, takeover_ms)),
+                    Decision::Drop => {}
+                }
+            }
+            // A request that has anything to store never waits: two senders could wait for each other.
+            let Some((HaReplica { pair, replica }, takeover_ms)) =
+                waiting.filter(|_| may_wait && elected.is_empty())
+            else {
+                return Ok(elected);
+            };
+            let (charge, now_ms) = (held.charge(request.bytes), backend.now_ms());
+            if charge.is_err() || now_ms >= until_ms {
+                request.node.metrics.deferred.inc();
+                let what = format!(
+                    "{replica:?} is the standby of pair {pair:?}; send these samples again until the elected server is past them"
+                );
+                return Err(ApiError::new(ErrorCode::Overloaded, what));
+            }
+            let wait = Duration::from_millis((takeover_ms.min(until_ms) - now_ms).max(1).unsigned_abs());
+            let _ = tokio::time::timeout(wait, backend.changed(revision)).await;
+        }
+    }
+
+    async fn decision(
+        &self,
+        request: &ElectionRequest<'_>,
+        server: &HaReplica,
+        newest_ms: i64,
+    ) -> Result<Decision, ApiError> {
+        let (backend, tenant, key) = (
+            &*request.node.backend,
+            &*request.caller.tenant,
+            Key::Election(&server.pair),
+        );
+        let mut guard = None;
+        for _ in 0..MAX_ATTEMPTS {
+            let (known, revision) = documents::get::<Election>(backend, tenant, key)?;
+            let takes_over = known
+                .as_ref()
+                .is_some_and(|known| known.replica != server.replica);
+            let wanted = match request
+                .settings
+                .decide(known, &server.replica, newest_ms, backend.now_ms())
+            {
+                Ok(decision) => return Ok(decision),
+                Err(wanted) => wanted,
+            };
+            if guard.is_none() {
+                guard = Some(self.lock_of(&server.pair).lock_owned().await);
+                continue;
+            }
+            if revision == 0 {
+                request.make_room().await?;
+            }
+            let mut put = documents::replace(revision, &wanted);
+            if mutant!("pair_takeover_unfenced") {
+                put.expected = None;
+            }
+            if backend.put(tenant, key, put).await? {
+                if takes_over {
+                    request.node.metrics.takeovers.inc();
+                    tracing::info!(
+                        tenant,
+                        pair = server.pair,
+                        replica = server.replica,
+                        "the standby of a pair takes over"
+                    );
+                }
+                return Ok(Decision::Store {
+                    overlap_ms: wanted.overlap_ms,
+                });
+            }
+        }
+        Err(ApiError::new(
+            ErrorCode::TooStale,
+            format!(
+                "this node doesn't know yet who is elected in pair {:?}; retry",
+                server.pair
+            ),
+        ))
+    }
+
+    fn lock_of(&self, pair: &str) -> Arc<tokio::sync::Mutex<()>> {
+        let mut locks = self.locks.lock();
+        locks.retain(|_, lock| Arc::strong_count(lock) > 1);
+        locks.entry(pair.into()).or_default().clone()
+    }
+}
+
+impl ElectionRequest<'_> {
+    /// Makes room for one more pair, or fails if the tenant has `max_pairs` active ones.
+    async fn make_room(&self) -> Result<(), ApiError> {
+        let (backend, tenant, max) = (&*self.node.backend, &*self.caller.tenant, self.settings.max_pairs);
+        let pairs = backend.ha_pairs(tenant);
+        for pair in &pairs {
+            let (known, revision) = documents::get::<Election>(backend, tenant, Key::Election(pair))?;
+            let removal = Put {
+                expected: Some(revision),
+                ..Put::default()
+            };
+            if known.is_some_and(|known| backend.now_ms() - known.renewed_ms > FORGOTTEN_AFTER_MS)
+                && backend.put(tenant, Key::Election(pair), removal).await?
+            {
+                return Ok(());
+            }
+        }
+        if pairs.len() < max {
+            return Ok(());
+        }
+        Err(ApiError::new(
+            ErrorCode::Overloaded,
+            format!(
+                "tenant {tenant} has max_pairs={max} pairs already; raise it in the file of its cleaning"
+            ),
+        ))
+    }
+}

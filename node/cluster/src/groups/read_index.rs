@@ -1,0 +1,320 @@
+//! Read indexes: the log index that a replica must have applied so that a read sees every write acknowledged, and all
+//! that any answer had shown, before it began. The leaders are asked with one call for all groups of a node.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::TryStreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use quorate_proto::internal::peer_client::PeerClient;
+use quorate_proto::internal::{GroupAllegiance, GroupReadIndex, ReadIndexRequest, ReadIndexResponse};
+use quorate_raft_log::{LastVote, ReadError};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::transport::Channel;
+use tonic::{Status, Streaming};
+
+use super::leaders::Leaders;
+use super::replicas::Replicas;
+use crate::exchange::Exchanges;
+use crate::peers::{Peers, Purpose, answer_within};
+
+const RETRY: Duration = Duration::from_millis(20);
+/// Rounds for a group that has lost its quorum, as far as this node knows: the others may be better off.
+const LOST_ROUNDS: u32 = 2;
+/// How long to look for a leader if no local replica says that there is none.
+const LEADER_WITHIN: Duration = Duration::from_secs(3);
+/// Longest a single call to a leader may take before it is asked again, as leadership may have moved.
+const CALL_TIMEOUT: Duration = Duration::from_millis(1_000);
+
+/// How long a node is waited for that is asked only which leaders it follows.
+const WITNESS_WITHIN: Duration = Duration::from_millis(20);
+
+/// Questions on the stream to a peer that wait to be sent, and that are worked on at a time there.
+const QUESTIONS: usize = 256;
+
+fn millis(timeout: Duration) -> u32 {
+    u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX)
+}
+
+/// Asks leaders for read indexes.
+pub struct ReadIndexes {
+    replicas: Arc<Replicas>,
+    leaders: Arc<Leaders>,
+    peers: Arc<Peers>,
+    streams: Exchanges<ReadIndexRequest, ReadIndexResponse>,
+}
+
+impl ReadIndexes {
+    /// Asks the nodes that `leaders` names.
+    pub fn new(replicas: Arc<Replicas>, leaders: Arc<Leaders>, peers: Arc<Peers>) -> ReadIndexes {
+        ReadIndexes {
+            replicas,
+            leaders,
+            streams: Exchanges::new(peers.clone(), Purpose::Read),
+            peers,
+        }
+    }
+
+    /// The read index of every group in `wanted`, through changes of leadership, until the deadline or
+    /// until a group turns out to have no majority.
+    pub async fn get(&self, wanted: &[u32], deadline: Instant) -> Result<BTreeMap<u32, u64>, ApiError> {
+        let started = Instant::now();
+        let mut found = BTreeMap::new();
+        let mut rounds = 0;
+        loop {
+            let missing: Vec<u32> = wanted
+                .iter()
+                .copied()
+                .filter(|s| !found.contains_key(s))
+                .collect();
+            let (some, failure) = self.try_once(&missing, CALL_TIMEOUT).await;
+            found.extend(some);
+            let Some(failure) = failure else {
+                self.hurry(&found);
+                return Ok(found);
+            };
+            if Instant::now() + RETRY >= deadline || failure.code == ErrorCode::NoQuorum {
+                return Err(failure);
+            }
+            rounds += 1;
+            let unanswered = || missing.iter().copied().filter(|group| !found.contains_key(group));
+            let lost = unanswered().find_map(|group| Some((group, self.leaders.lost(group)?)));
+            if let Some((group, lost)) = lost
+                && rounds >= LOST_ROUNDS
+            {
+                return Err(self.leaders.no_quorum(group, lost));
+            }
+            if started.elapsed() >= LEADER_WITHIN && unanswered().any(|s| self.replicas.get(s).is_none()) {
+                return Err(failure);
+            }
+            tokio::time::sleep(RETRY).await;
+        }
+    }
+
+    /// A query waits for its groups one after another. So all replicas here that are behind ask for their entries now.
+    fn hurry(&self, found: &BTreeMap<u32, u64>) {
+        for (&group, &index) in found {
+            if let Some(replica) = self.replicas.get(group)
+                && replica.group().applied().is_none_or(|at| at.index < index)
+            {
+                tokio::spawn(async move { replica.group().wait_applied(index, RETRY).await });
+            }
+        }
+    }
+
+    /// One try for each group: what was found, and the first failure.
+    pub async fn try_once(
+        &self,
+        wanted: &[u32],
+        timeout: Duration,
+    ) -> (BTreeMap<u32, u64>, Option<ApiError>) {
+        let mut by_node: BTreeMap<u64, Vec<u32>> = BTreeMap::new();
+        let mut failure = None;
+        for &group in wanted {
+            match self.leaders.node_or_guess(group) {
+                Some(node) => by_node.entry(node).or_default().push(group),
+                None => {
+                    let what = format!("{} has no leader at the moment", self.replicas.describe(group));
+                    failure.get_or_insert(ApiError::new(ErrorCode::NoLeader, what));
+                }
+            }
+        }
+        let led_here = by_node.remove(&self.peers.own()).unwrap_or_default();
+        let mut calls = by_node;
+        // A node that is asked anyway also says which leader its replicas follow in the groups led here.
+        let witness = calls.keys().next().copied();
+        let witness = witness.filter(|_| !led_here.is_empty()).or_else(|| {
+            let mut others = self.peers.others().into_iter();
+            others.find(|node| !led_here.is_empty() && self.peers.reachable(*node))
+        });
+        if let Some(witness) = witness {
+            calls.entry(witness).or_default();
+        }
+        let calls = calls.into_iter().map(|(node, groups)| {
+            let followed = if witness == Some(node) {
+                led_here.clone()
+            } else {
+                Vec::new()
+            };
+            // Don't wait long for nodes that are asked for nothing else: leaders can ask all their voters.
+            let timeout = if groups.is_empty() {
+                timeout.min(WITNESS_WITHIN)
+            } else {
+                timeout
+            };
+            self.ask(node, groups, followed, timeout)
+        });
+        let mut found = BTreeMap::new();
+        let mut answers = Vec::new();
+        let mut allegiances = Vec::new();
+        for answer in futures_util::future::join_all(calls).await {
+            match answer {
+                Ok(answer) => {
+                    answers.extend(answer.groups);
+                    allegiances.extend(answer.allegiances);
+                }
+                Err((asked, _)) if asked.is_empty() => {}
+                Err((asked, e)) => {
+                    // The node may be dead and replaced as leader. Without a replica here, nothing else would reveal that.
+                    asked.iter().for_each(|group| self.leaders.hint(*group, None));
+                    failure.get_or_insert(e);
+                }
+            }
+        }
+        if !led_here.is_empty() {
+            let request = ReadIndexRequest {
+                groups: led_here,
+                timeout_ms: millis(timeout),
+                allegiances,
+                ..ReadIndexRequest::default()
+            };
+            answers.extend(self.answer(request).await.groups);
+        }
+        for group in answers {
+            if group.code.is_empty() {
+                found.insert(group.group, group.index);
+                continue;
+            }
+            // `None` removes a hint that turned out to be wrong.
+            self.leaders.hint(group.group, group.leader_node);
+            let code = ErrorCode::from_name(&group.code).unwrap_or(ErrorCode::Internal);
+            failure.get_or_insert(ApiError::new(code, group.message));
+        }
+        (found, failure)
+    }
+
+    /// Asks another node for the read indexes of `groups`, and whom it follows in those `followed`. An error comes with
+    /// the groups.
+    async fn ask(
+        &self,
+        node: u64,
+        groups: Vec<u32>,
+        followed: Vec<u32>,
+        timeout: Duration,
+    ) -> Result<ReadIndexResponse, (Vec<u32>, ApiError)> {
+        let request = ReadIndexRequest {
+            allegiances: self.last_votes(&groups),
+            groups: groups.clone(),
+            timeout_ms: millis(timeout),
+            followed,
+            sequence: 0,
+        };
+        let asked = async {
+            if let Some(answer) = self.ask_on_stream(node, &request).await {
+                return Ok(answer);
+            }
+            // Older versions have no stream, and only a call tells why a node refuses.
+            let call = |mut peer: PeerClient<Channel>, request| async move { peer.read_index(request).await };
+            self.peers.call(node, Purpose::Read, request, timeout, call).await
+        };
+        answer_within(timeout, asked).await.map_err(|status| {
+            let code = match status.code() {
+                tonic::Code::DeadlineExceeded => ErrorCode::NoLeader,
+                _ => quorate_proto::code_of(&status),
+            };
+            let what = format!("read index from node {node}: {}", status.message());
+            (groups, ApiError::new(code, what))
+        })
+    }
+
+    /// An answer has the number of its question, so one that comes late is taken for no other (RDS-1).
+    async fn ask_on_stream(&self, node: u64, request: &ReadIndexRequest) -> Option<ReadIndexResponse> {
+        let open = |peers: &Peers, channel: Channel, requests: ReceiverStream<ReadIndexRequest>| {
+            let request = peers.request(requests, None);
+            async move { PeerClient::new(channel).read_indexes(request).await }
+        };
+        let numbered = |answer: ReadIndexResponse| [(answer.sequence, answer)];
+        let stream = self.streams.with(node, QUESTIONS, open, numbered).ok()?;
+        let answer = stream.ask_at_once(|sequence| ReadIndexRequest {
+            sequence,
+            ..request.clone()
+        });
+        answer.await.ok()
+    }
+
+    /// Answers the questions of a peer's stream.
+    pub fn serve(
+        self: Arc<Self>,
+        requests: Streaming<ReadIndexRequest>,
+    ) -> BoxStream<'static, Result<ReadIndexResponse, Status>> {
+        let answers = requests.map_ok(move |request| {
+            let indexes = self.clone();
+            async move { Ok(indexes.answer(request).await) }
+        });
+        Box::pin(answers.try_buffer_unordered(QUESTIONS))
+    }
+
+    /// Which leaders the replicas here follow at this moment.
+    fn last_votes(&self, groups: &[u32]) -> Vec<GroupAllegiance> {
+        let of = |group: &u32| {
+            let vote = self.replicas.get(*group)?.group().last_vote()?;
+            Some(GroupAllegiance {
+                group: *group,
+                replica: vote.replica,
+                term: vote.term,
+                leader: vote.leader,
+            })
+        };
+        groups.iter().filter_map(of).collect()
+    }
+
+    /// Answers with the read indexes of the groups that this node leads, and with the leaders that it follows in others.
+    pub fn answer(&self, request: ReadIndexRequest) -> BoxFuture<'_, ReadIndexResponse> {
+        Box::pin(async move {
+            let timeout = Duration::from_millis(request.timeout_ms.into());
+            let others = &request.allegiances;
+            let groups = request
+                .groups
+                .into_iter()
+                .map(|group| self.answer_one(group, others, timeout));
+            ReadIndexResponse {
+                sequence: request.sequence,
+                allegiances: self.last_votes(&request.followed),
+                groups: futures_util::future::join_all(groups).await,
+            }
+        })
+    }
+
+    async fn answer_one(&self, group: u32, others: &[GroupAllegiance], timeout: Duration) -> GroupReadIndex {
+        let mut answer = GroupReadIndex {
+            group,
+            ..GroupReadIndex::default()
+        };
+        let Some(replica) = self.replicas.get(group) else {
+            answer.code = ErrorCode::NotLeader.name().into();
+            answer.message = format!("this node holds no replica of {}", self.replicas.describe(group));
+            return answer;
+        };
+        let others = others.iter().filter(|other| other.group == group);
+        let others = others.map(|other| LastVote {
+            replica: other.replica,
+            term: other.term,
+            leader: other.leader,
+        });
+        let others: Vec<LastVote> = others.collect();
+        if let Some(index) = replica.group().read_index_with(&others) {
+            answer.index = index;
+            return answer;
+        }
+        match replica.group().read_index(timeout).await {
+            Ok(index) => answer.index = index,
+            Err(error) => {
+                let code = match error {
+                    ReadError::NotLeader { .. } | ReadError::Stalled => ErrorCode::NotLeader,
+                    ReadError::QuorumLost(_) => ErrorCode::NoQuorum,
+                    // No majority answered in the time of one call; the next call may succeed.
+                    ReadError::NoQuorum(_) => ErrorCode::Timeout,
+                    ReadError::Unreachable(_) | ReadError::Stopped(_) => ErrorCode::NoLeader,
+                };
+                answer.code = code.name().into();
+                answer.message = format!("{}: {error}", replica.describe());
+                answer.leader_node = self.leaders.node(group).filter(|node| *node != self.peers.own());
+            }
+        }
+        answer
+    }
+}

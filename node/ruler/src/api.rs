@@ -1,0 +1,195 @@
+//! Requests about rules and alerts, from this node's users and from other nodes. Any replica answers a read; a change needs
+//! the leader.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_alerting::rules::RuleGroup;
+use quorate_api::ApiError;
+use quorate_cluster::groups::{CallError, GroupHandler, GroupRequest};
+use quorate_cluster::level;
+use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
+use quorate_ruler_api::{RulerApi, RulerRequest, RulerResponse};
+use quorate_runtime::off_worker;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use crate::group::RULES_TABLE;
+use crate::message::{Call, Message, is_read};
+use crate::questions;
+use crate::ruler::Ruler;
+
+/// Longest wait for an answer, elections included.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+/// Longest wait for the newest state before a read uses the local one: people look at alerts when much is broken.
+const FRESH_WITHIN: Duration = Duration::from_millis(500);
+/// For how long a node tries to report to the leader what it has done.
+const REPORT_WITHIN: Duration = Duration::from_secs(120);
+/// The pause before a node that is still sending is asked again.
+const RETRY: Duration = Duration::from_millis(100);
+
+impl RulerApi for Ruler {
+    fn ask(&self, tenant: Arc<str>, request: RulerRequest) -> BoxFuture<'_, Result<RulerResponse, ApiError>> {
+        async move {
+            let view = self.view.known()?;
+            if view.level < level::RULES {
+                let what = "rules and alerts need the newest formats; run `quorate cluster finalize` first";
+                return Err(ApiError::new(ErrorCode::Disabled, what));
+            }
+            let tenant = tenant.to_string();
+            match request {
+                request if view.level >= level::STAGED_CHANGES && is_read(&request) => {
+                    self.call(Message::Packed { tenant, request }).await
+                }
+                RulerRequest::ApplyRules { namespaces, prune } if view.level < level::STAGED_CHANGES => {
+                    self.apply_in_turn(tenant, namespaces, prune).await
+                }
+                // A node of an earlier release may have to answer.
+                RulerRequest::RuleGroups => {
+                    let request = RulerRequest::Rules;
+                    self.call(Message::Request { tenant, request }).await
+                }
+                request => self.call(Message::Request { tenant, request }).await,
+            }
+        }
+        .boxed()
+    }
+}
+
+impl Ruler {
+    /// During an upgrade the leader may be of a release that takes only one namespace at a time.
+    async fn apply_in_turn(
+        &self,
+        tenant: String,
+        namespaces: BTreeMap<String, Vec<RuleGroup>>,
+        prune: bool,
+    ) -> Result<RulerResponse, ApiError> {
+        if prune {
+            let what = "pruning needs the newest formats; run `quorate cluster finalize` first";
+            return Err(ApiError::new(ErrorCode::Disabled, what));
+        }
+        for (applied, (namespace, groups)) in namespaces.into_iter().enumerate() {
+            let failed = format!("namespace {namespace:?} is not applied, but {applied} before it are");
+            let (tenant, request) = (tenant.clone(), RulerRequest::ReplaceRules { namespace, groups });
+            let answer = self.call(Message::Request { tenant, request }).await;
+            answer.map_err(|error| ApiError::new(error.code, format!("{failed}: {}", error.message)))?;
+        }
+        Ok(RulerResponse::Done)
+    }
+
+    /// Reports to the current leader what this node has done while it led.
+    pub(crate) async fn report(&self, message: Message) {
+        let deadline = Instant::now() + REPORT_WITHIN;
+        while let Err(error) = self.call(message.clone()).await {
+            if Instant::now() >= deadline {
+                return tracing::warn!(%error, "no leader was found to take a report; its work may be done again");
+            }
+            tokio::time::sleep(FRESH_WITHIN).await;
+        }
+    }
+
+    /// Has a request answered on this node or on another one.
+    pub(crate) async fn call(&self, message: Message) -> Result<RulerResponse, ApiError> {
+        let mut deadline = Instant::now() + ANSWER_TIMEOUT;
+        if let Some(RulerRequest::Test { .. }) = message.as_read() {
+            deadline += questions::TEST_TIMEOUT;
+        }
+        self.client
+            .call(&message, deadline, || self.answer(&message))
+            .await
+    }
+
+    /// Waits until no other node can be sending: each says so, or its process is gone. Once this node's lead is
+    /// confirmed, none of them begins an attempt.
+    pub(crate) async fn others_are_quiet(&self) {
+        for node in self.client.network().holders() {
+            while self
+                .client
+                .call_node(node, &Message::IsQuiet, Instant::now() + FRESH_WITHIN)
+                .await
+                .is_err()
+                && !self.client.network().is_gone(node).await
+            {
+                tokio::time::sleep(RETRY).await;
+            }
+        }
+    }
+
+    /// Answers here, if this node can.
+    async fn answer(&self, message: &Message) -> Result<RulerResponse, CallError> {
+        if matches!(message, Message::IsQuiet) {
+            return match self.sending.lock().is_empty() {
+                true => Ok(RulerResponse::Done),
+                false => Err(ApiError::new(ErrorCode::Overloaded, "notifications are being sent").into()),
+            };
+        }
+        let here = self.replica.lock().clone();
+        let Some((table, log)) = here else {
+            let error = ApiError::new(ErrorCode::NotLeader, "this node holds no rules and alerts");
+            return Err(CallError { error, leader: None });
+        };
+        if let Some(request) = message.as_read() {
+            // A stale answer is better than none.
+            let _ = log.catch_up(FRESH_WITHIN).await;
+            return Ok(questions::look(self, &table, message.tenant(), request).await?);
+        }
+        if log.lead_term().is_none() {
+            let error = ApiError::new(ErrorCode::NotLeader, "another node evaluates rules");
+            return Err(CallError {
+                error,
+                leader: log.leader().filter(|node| *node != self.client.network().own()),
+            });
+        }
+        let (reply, answer) = oneshot::channel();
+        let call = Call {
+            message: message.clone(),
+            reply,
+        };
+        let gone = |_| ApiError::new(ErrorCode::NoLeader, "the leader of the rules group has changed");
+        let answered = async {
+            // The receiver lives as long as this node.
+            let _ = self.calls.send(call).await;
+            answer.await
+        };
+        let answered = tokio::time::timeout(ANSWER_TIMEOUT, answered).await;
+        let late = |_| ApiError::new(ErrorCode::Timeout, "the leader of the rules group is busy");
+        Ok(answered.map_err(late)?.map_err(gone)??)
+    }
+}
+
+impl GroupHandler for Ruler {
+    fn groups(&self) -> RangeInclusive<GroupId> {
+        RULES_TABLE.group..=RULES_TABLE.group
+    }
+
+    fn handle(&self, _: GroupId, request: Bytes) -> BoxFuture<'_, Result<Bytes, CallError>> {
+        Box::pin(async move {
+            let unreadable =
+                |error| ApiError::new(ErrorCode::BadData, format!("an unreadable call: {error}"));
+            let message: Message = postcard::from_bytes(&request).map_err(unreadable)?;
+            let answer = self.answer(&message).await?;
+            Ok(off_worker(message.as_read().is_some(), || message.encode_answer(&answer)).into())
+        })
+    }
+}
+
+impl GroupRequest for Message {
+    type Response = RulerResponse;
+    type Error = String;
+
+    fn encode(&self) -> Result<Bytes, String> {
+        let bytes = postcard::to_allocvec(self).map_err(|error| error.to_string())?;
+        Ok(bytes.into())
+    }
+
+    fn decode_response(&self, response: Bytes) -> Result<RulerResponse, String> {
+        off_worker(response.len() > 1 << 16, || self.decode_answer(&response))
+            .map_err(|error| error.to_string())
+    }
+}

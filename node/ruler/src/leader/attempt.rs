@@ -1,0 +1,166 @@
+//! One attempt to deliver a notification, made only while this node is confirmed to be the leader.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use quorate_alerting::notify::{Notification, NotifyConfig, Verdict};
+use quorate_notifier::Outcome;
+use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use super::Leadership;
+use super::outbox::{AttemptResult, QueuedNotification};
+use crate::Ruler;
+use crate::message::Message;
+use crate::send::once;
+
+/// An attempt may go on for this long after the leadership was last confirmed. A new leader waits at most as long for
+/// the old one.
+pub(super) const LEASE: Duration = Duration::from_secs(10);
+/// How long it may take to find out whether this node still leads.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
+/// Without a `timeout`, an attempt may take `group_interval`, as in Alertmanager, but within these bounds.
+const ATTEMPT: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
+
+/// The right to send a notification from this node.
+pub(super) struct SendGuard {
+    ruler: Arc<Ruler>,
+    /// Tenant and id.
+    key: (Arc<str>, String),
+}
+
+impl SendGuard {
+    /// `None` if this node is sending the notification already, perhaps from before its worker restarted.
+    pub(super) fn take(ruler: &Arc<Ruler>, tenant: &Arc<str>, id: &str) -> Option<SendGuard> {
+        let key = (tenant.clone(), id.to_owned());
+        let is_free = ruler.sending.lock().insert(key.clone());
+        ruler.metrics.sending.inc_by(is_free.into());
+        is_free.then(|| SendGuard {
+            ruler: ruler.clone(),
+            key,
+        })
+    }
+}
+
+impl Drop for SendGuard {
+    fn drop(&mut self) {
+        self.ruler.sending.lock().remove(&self.key);
+        self.ruler.metrics.sending.dec();
+    }
+}
+
+/// An attempt that is about to begin.
+pub(super) struct Sending {
+    pub(super) turn: SendGuard,
+    pub(super) ticket: QueuedNotification,
+    pub(super) threads: [Arc<Semaphore>; 2],
+    pub(super) config: Arc<NotifyConfig>,
+    pub(super) notification: Notification,
+}
+
+/// Begins attempts. The leadership is confirmed after their guards were taken, so a new leader that has found this node
+/// idle is never wrong.
+pub(super) fn begin_all(
+    leadership: &Arc<Leadership>,
+    attempts: Vec<Sending>,
+    results: &mpsc::UnboundedSender<AttemptResult>,
+) {
+    let confirming = leadership.clone();
+    let confirmed = async move { confirm(&confirming).await }.shared();
+    for sending in attempts {
+        let (leadership, confirmed, results) = (leadership.clone(), confirmed.clone(), results.clone());
+        tokio::spawn(async move {
+            let outcome = match confirmed.await {
+                Some(at) => sending.attempt(&leadership, at).await,
+                None => None,
+            };
+            sending.report(outcome, &results).await;
+        });
+    }
+}
+
+/// A moment at which this node is sure to have led.
+async fn confirm(leadership: &Leadership) -> Option<Instant> {
+    let asked = Instant::now();
+    let is_current = leadership.log.catch_up(CONFIRM_TIMEOUT).await.is_ok();
+    (is_current && leadership.log.lead_term() == Some(leadership.term)).then_some(asked)
+}
+
+/// Renews the lease for as long as that works.
+async fn lease_ends(leadership: &Leadership, mut confirmed: Instant) {
+    loop {
+        sleep_until(confirmed + LEASE / 2).await;
+        match timeout_at(confirmed + LEASE, confirm(leadership)).await {
+            Ok(Some(at)) => confirmed = at,
+            _ if Instant::now() >= confirmed + LEASE => return,
+            _ => sleep(CONFIRM_TIMEOUT.min(confirmed + LEASE - Instant::now())).await,
+        }
+    }
+}
+
+/// Holds the permits while `work` computes, but not while it waits.
+async fn with_permits<T>([first, second]: &[Arc<Semaphore>; 2], work: impl Future<Output = T>) -> T {
+    let mut work = pin!(work);
+    loop {
+        let permits = (first.acquire().await, second.acquire().await);
+        if let Poll::Ready(done) = futures_util::poll!(work.as_mut()) {
+            return done;
+        }
+        drop(permits);
+        futures_util::pending!();
+    }
+}
+
+impl Sending {
+    async fn attempt(&self, leadership: &Leadership, confirmed: Instant) -> Option<Outcome> {
+        let (receiver, place) = &self.ticket.place;
+        let integration = self.config.receivers.get(&**receiver)?.get(*place as usize)?;
+        let interval_ms = self.config.routes.get(self.notification.route)?.group_interval_ms;
+        let usual = Duration::from_millis(interval_ms.unsigned_abs()).clamp(ATTEMPT.0, ATTEMPT.1);
+        let timeout = integration.timeout().unwrap_or(usual);
+        let attempt = once(
+            &leadership.ruler,
+            &self.config,
+            integration,
+            &self.notification,
+            timeout,
+        );
+        tokio::select! {
+            biased;
+            () = lease_ends(leadership, confirmed) => Some(Outcome {
+                verdict: Verdict::Unknown("the node lost the leadership before the receiver answered".to_owned()),
+                receipt: None,
+                warning: None,
+            }),
+            outcome = with_permits(&self.threads, attempt) => Some(outcome),
+        }
+    }
+
+    /// Reports the outcome to the worker or, if that has ended, to the current leader. The guard is held until then.
+    async fn report(self, outcome: Option<Outcome>, results: &mpsc::UnboundedSender<AttemptResult>) {
+        let Sending { turn, ticket, .. } = self;
+        let is_delivered = outcome
+            .as_ref()
+            .is_some_and(|outcome| outcome.verdict == Verdict::Delivered);
+        let delivered = Message::Outcome {
+            tenant: turn.key.0.to_string(),
+            intent: ticket.id.clone(),
+            attempts: ticket.attempts + 1,
+            failure: None,
+        };
+        let (noted, committed) = oneshot::channel();
+        // If the worker has ended, `noted` is dropped.
+        let _ = results.send(AttemptResult {
+            ticket,
+            outcome,
+            noted,
+        });
+        // A failure needs no report: the next leader finds the intent open, and sends it.
+        if committed.await.is_err() && is_delivered {
+            turn.ruler.report(delivered).await;
+        }
+    }
+}

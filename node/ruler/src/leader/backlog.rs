@@ -1,0 +1,67 @@
+//! The alerts of rules on their way to the tenant's notifications, a slice at a time.
+//!
+//! The backlog is in memory only. The alerts of the rules are stored, so a new leader compares them with those of the
+//! notifications and routes the difference.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+
+use quorate_series::Labels;
+
+use crate::evaluate::{AlertChange, Transition};
+
+/// The changed alerts of one evaluation of a rule.
+pub(super) struct Batch {
+    pub(super) changes: std::vec::IntoIter<AlertChange>,
+    pub(super) at_ms: i64,
+    pub(super) generator_url: Arc<str>,
+}
+
+#[derive(Default)]
+pub(super) struct Backlog {
+    pub(super) batches: VecDeque<Batch>,
+    pub(super) len: usize,
+    /// Alerts that the notifications had when the comparison began. Those that no rule has after it are resolved.
+    pub(super) unconfirmed: Vec<Labels>,
+    pub(super) is_reconciling: bool,
+    pub(super) is_within_batch: bool,
+    /// How many alerts of rules fire under these labels. Several rules can make the same, and so can relabelling.
+    pub(super) sources: HashMap<Labels, u32>,
+}
+
+impl Backlog {
+    pub(super) fn len(&self) -> usize {
+        self.len + self.unconfirmed.len()
+    }
+
+    /// Whether only a part of an evaluation's alerts has been routed.
+    pub(super) fn is_within_batch(&self) -> bool {
+        self.is_within_batch || self.is_reconciling
+    }
+
+    pub(super) fn push(&mut self, changes: Vec<AlertChange>, at_ms: i64, generator_url: Arc<str>) {
+        if !changes.is_empty() {
+            self.len += changes.len();
+            self.batches.push_back(Batch {
+                changes: changes.into_iter(),
+                at_ms,
+                generator_url,
+            });
+        }
+    }
+
+    /// Counts a transition, and says whether an alert with these labels fires afterwards.
+    pub(super) fn count(&mut self, labels: &Labels, transition: Transition) -> bool {
+        match (transition, self.sources.get_mut(labels)) {
+            (Transition::Fired, Some(sources)) => *sources += 1,
+            (Transition::Fired | Transition::Changed, None) => drop(self.sources.insert(labels.clone(), 1)),
+            (Transition::Changed, Some(_)) => {}
+            (Transition::Resolved, Some(sources @ 2..)) => *sources -= 1,
+            (Transition::Resolved, _) => {
+                self.sources.remove(labels);
+                return false;
+            }
+        }
+        true
+    }
+}

@@ -1,0 +1,302 @@
+//! The loop of one tenant: it takes its inputs, does a slice of the pending work, commits, and only then acts (ALR-1).
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_alerting::notify::{Context, Notifications};
+use quorate_api::ApiError;
+use quorate_fault::mutant;
+use quorate_proto::ErrorCode;
+use quorate_ruler_api::{AlertLabeling, RuleAlerts, RulerResponse};
+use quorate_runtime::off_worker;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinError;
+
+use super::Leadership;
+use super::backlog::Backlog;
+use super::evaluations::{Evaluated, Evaluations};
+use super::outbox::{AttemptResult, Outbox};
+use crate::message::Call;
+use crate::rows;
+use crate::send::new_id;
+use crate::tenant::Tenant;
+
+/// The most alerts that are routed and flushed between two commits. Silences and other changes come in between.
+const SLICE: usize = 2_000;
+/// A slice that takes longer is followed by a smaller one: routes and silences can make an alert costly.
+const SLICE_TIME: Duration = Duration::from_millis(200);
+/// Work on fewer alerts isn't worth a thread of its own.
+const FEW: usize = 100;
+/// Shortest and longest sleep.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
+
+type Answer = Result<RulerResponse, ApiError>;
+
+/// The state of one tenant, at the leader.
+pub(super) struct Worker {
+    pub(super) leadership: Arc<Leadership>,
+    pub(super) name: Arc<str>,
+    /// The external URL of the tenant's web UI.
+    pub(super) url: Arc<str>,
+    pub(super) tenant: Tenant,
+    pub(super) labeling: Option<Arc<dyn AlertLabeling>>,
+    pub(super) evaluations: Evaluations,
+    pub(super) backlog: Backlog,
+    pub(super) outbox: Outbox,
+    pub(super) uncommitted: Uncommitted,
+    pub(super) silences_swept_ms: i64,
+    /// How many alerts the next slice has.
+    slice: usize,
+}
+
+/// What waits for the next commit.
+#[derive(Default)]
+pub(super) struct Uncommitted {
+    answers: Vec<(oneshot::Sender<Answer>, Answer)>,
+    /// Attempts that wait until their outcome is noted.
+    pub(super) noted: Vec<oneshot::Sender<()>>,
+    /// For the tenant's own Alertmanagers.
+    pub(super) rule_alerts: Vec<RuleAlerts>,
+    /// Whether many or large rows have changed.
+    pub(super) is_large: bool,
+}
+
+enum Input {
+    Call(Call),
+    Evaluated(Result<Evaluated, JoinError>),
+    AttemptResult(AttemptResult),
+}
+
+impl Worker {
+    /// Works for a tenant until a commit fails, or the tenant has nothing left.
+    pub(super) async fn run(
+        leadership: Arc<Leadership>,
+        name: Arc<str>,
+        rows: rows::Stored,
+        is_seeded: bool,
+        mut calls: mpsc::Receiver<Call>,
+    ) -> Result<(), ApiError> {
+        let mut worker = match off_worker(!rows.is_empty(), || {
+            Worker::take_over(leadership, name.clone(), rows)
+        }) {
+            Ok(worker) => worker,
+            Err(error) => return refuse_all(&name, &error, calls).await,
+        };
+        if is_seeded {
+            worker.apply_seed();
+        }
+        loop {
+            worker.step().await?;
+            let mut input = worker.wait(&mut calls).await;
+            if input.is_none() && worker.is_unused() {
+                // A caller that races with this retries, and gets a new worker.
+                return Ok(());
+            }
+            while let Some(next) = input {
+                worker.take(next)?;
+                let is_full = worker.uncommitted.answers.len() >= super::MAX_CALLS;
+                input = if is_full { None } else { worker.waiting(&mut calls) };
+            }
+        }
+    }
+
+    fn take_over(
+        leadership: Arc<Leadership>,
+        name: Arc<str>,
+        rows: rows::Stored,
+    ) -> Result<Worker, rows::LoadError> {
+        let mut tenant = rows::load(rows, leadership.ruler.clock.now_ms())?;
+        tenant.notifications.limits = leadership.ruler.notification_limits();
+        let mut worker = Worker {
+            url: leadership.ruler.url_of(&name),
+            labeling: labeling(&leadership, &name),
+            evaluations: Evaluations::new(&leadership, &name),
+            backlog: Backlog::default(),
+            outbox: Outbox::new(tenant.notifications.hold_open_intents()),
+            uncommitted: Uncommitted::default(),
+            silences_swept_ms: 0,
+            slice: FEW,
+            leadership,
+            name,
+            tenant,
+        };
+        worker.with_notifications(Notifications::regroup);
+        worker.schedule_all();
+        worker.reconcile();
+        Ok(worker)
+    }
+
+    /// Applies the rules and the configuration that a new cluster starts with.
+    fn apply_seed(&mut self) {
+        for request in self.leadership.ruler.options.seed.clone() {
+            if let Err(error) = self.change(request) {
+                tracing::error!(%error, "a file of rules or notifications isn't used");
+            }
+        }
+    }
+
+    /// Whether the tenant has nothing stored, and nothing under way.
+    fn is_unused(&self) -> bool {
+        let (tenant, notifications) = (&self.tenant, &self.tenant.notifications);
+        tenant.rules.is_empty()
+            && tenant.source.is_empty()
+            && notifications.alerts.is_empty()
+            && notifications.silences.rows().is_empty()
+            && notifications.events.is_empty()
+            && self.backlog.len() == 0
+    }
+
+    pub(super) fn now_ms(&self) -> i64 {
+        self.leadership.ruler.clock.now_ms()
+    }
+
+    /// Changes the tenant's notifications.
+    pub(super) fn with_notifications<T>(
+        &mut self,
+        change: impl FnOnce(&mut Notifications, Context<'_>) -> T,
+    ) -> T {
+        change(
+            &mut self.tenant.notifications,
+            self.leadership.ruler.context(&self.tenant.config, &self.url),
+        )
+    }
+
+    async fn step(&mut self) -> Result<(), ApiError> {
+        self.follow_labeling();
+        let notifications = &self.tenant.notifications;
+        let is_flush_due = notifications
+            .next_flush_ms()
+            .is_some_and(|at_ms| at_ms <= self.now_ms());
+        let is_large = std::mem::take(&mut self.uncommitted.is_large)
+            || self.backlog.len() > FEW
+            || (is_flush_due && notifications.alerts.len() > FEW);
+        let formats = self.leadership.log.formats();
+        let (bundles, mut attempts, rows) = off_worker(is_large, || {
+            let (slice, began) = (self.slice, Instant::now());
+            self.route_backlog(slice);
+            // The alerts of one evaluation go out together.
+            if !self.backlog.is_within_batch() {
+                self.with_notifications(|notifications, context| {
+                    notifications.flush_some(slice, context, &mut new_id)
+                });
+            }
+            self.slice = match began.elapsed() {
+                _ if !is_large => FEW,
+                took if took > SLICE_TIME => slice.div_ceil(2),
+                _ => SLICE.min(2 * slice),
+            };
+            let (bundles, attempts) = (self.take_due(), self.claim_attempts());
+            self.update_metrics();
+            (
+                bundles,
+                attempts,
+                rows::take_changes(&mut self.tenant, &self.name, formats),
+            )
+        });
+        if mutant!("told_before_commit") {
+            self.send(std::mem::take(&mut attempts));
+        }
+        self.leadership.committer.commit(rows).await?;
+        let uncommitted = std::mem::take(&mut self.uncommitted);
+        // A caller may have stopped waiting.
+        for (reply, answer) in uncommitted.answers {
+            let _ = reply.send(answer);
+        }
+        for noted in uncommitted.noted {
+            let _ = noted.send(());
+        }
+        self.send(attempts);
+        self.evaluate(bundles);
+        for alerts in uncommitted.rule_alerts {
+            self.leadership.evaluator.external.evaluated(alerts);
+        }
+        Ok(())
+    }
+
+    /// Waits until an input arrives or work is due.
+    async fn wait(&mut self, calls: &mut mpsc::Receiver<Call>) -> Option<Input> {
+        let now_ms = self.now_ms();
+        let flush_ms = self.tenant.notifications.next_flush_ms();
+        if self.backlog.len() > 0 || flush_ms.is_some_and(|at_ms| at_ms <= now_ms) {
+            tokio::task::yield_now().await;
+            return self.waiting(calls);
+        }
+        let next_ms = [
+            flush_ms,
+            self.evaluations.schedule.next_ms(),
+            self.outbox.next_ms(),
+        ];
+        let next_ms = next_ms.into_iter().flatten().min().unwrap_or(i64::MAX);
+        let until = u64::try_from(next_ms.saturating_sub(now_ms)).unwrap_or_default();
+        let mut handed_over = self.leadership.handed_over.subscribe();
+        tokio::select! {
+            Some(call) = calls.recv() => Some(Input::Call(call)),
+            Some(attempted) = self.outbox.results.recv() => Some(Input::AttemptResult(attempted)),
+            Some(evaluated) = self.evaluations.running.join_next() => Some(Input::Evaluated(evaluated)),
+            _ = handed_over.wait_for(|is_over| *is_over), if !self.outbox.held.is_empty() => None,
+            () = tokio::time::sleep(Duration::from_millis(until).clamp(PAUSE.0, PAUSE.1)) => None,
+        }
+    }
+
+    /// The next input that has arrived already.
+    fn waiting(&mut self, calls: &mut mpsc::Receiver<Call>) -> Option<Input> {
+        let attempted = self.outbox.results.try_recv().ok().map(Input::AttemptResult);
+        attempted
+            .or_else(|| self.evaluations.running.try_join_next().map(Input::Evaluated))
+            .or_else(|| calls.try_recv().ok().map(Input::Call))
+    }
+
+    fn take(&mut self, input: Input) -> Result<(), ApiError> {
+        match input {
+            Input::Call(Call { message, reply }) => {
+                let answer = self.answer(message);
+                self.uncommitted.answers.push((reply, answer));
+            }
+            Input::Evaluated(evaluated) => {
+                self.evaluated(
+                    evaluated.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?,
+                );
+            }
+            Input::AttemptResult(attempted) => self.attempted(attempted),
+        }
+        Ok(())
+    }
+
+    /// Reconciles after the external labels have changed, because that changes the identity of every alert of a rule.
+    fn follow_labeling(&mut self) {
+        let labeling = labeling(&self.leadership, &self.name);
+        let address =
+            |labeling: &Option<Arc<dyn AlertLabeling>>| labeling.as_ref().map(|one| Arc::as_ptr(one).addr());
+        if address(&labeling) != address(&self.labeling) {
+            self.labeling = labeling;
+            self.reconcile();
+        }
+    }
+}
+
+/// How the alerts of rules are labelled for the tenant's routes. A leader of an earlier release would never resolve an
+/// alert whose labels aren't its rule's.
+fn labeling(leadership: &Leadership, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
+    leadership
+        .evaluator
+        .external
+        .labeling(tenant)
+        .filter(|_| leadership.log.formats() == rows::Formats::Level6)
+}
+
+/// Refuses every call of a tenant whose rows can't be decoded. The rows stay, and other tenants are not affected.
+async fn refuse_all(
+    tenant: &str,
+    error: &rows::LoadError,
+    mut calls: mpsc::Receiver<Call>,
+) -> Result<(), ApiError> {
+    let what =
+        format!("the stored rules and alerts of tenant {tenant} can't be read by this version ({error})");
+    tracing::error!("{what}");
+    while let Some(call) = calls.recv().await {
+        let _ = call
+            .reply
+            .send(Err(ApiError::new(ErrorCode::Internal, what.clone())));
+    }
+    Ok(())
+}

@@ -1,0 +1,27 @@
+//! The rules group: one Raft group of the cluster owns rules, alerts and notifications. Its leader evaluates rules, and
+//! decides and sends notifications; any node answers questions.
+
+mod api;
+mod backend;
+mod budget;
+mod evaluate;
+mod group;
+mod leader;
+mod message;
+mod metrics;
+mod no_majority;
+mod plan;
+mod questions;
+mod record;
+mod rows;
+mod ruler;
+mod run;
+mod schedule;
+mod send;
+mod tenant;
+#[cfg(test)]
+mod tests;
+
+pub use group::{RULES_TABLE, group_kind};
+pub use metrics::RulerMetrics;
+pub use ruler::{Ruler, RulerOptions};

@@ -1,0 +1,104 @@
+//! The requests that nodes send to each other, and the encoding of their responses.
+
+use quorate_alerting::notify::{Delivery, IntentState};
+use quorate_api::ApiError;
+use quorate_ruler_api::{RulerRequest, RulerResponse};
+use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
+
+use crate::tenant::GroupName;
+
+/// A request to the ruler of this or another node. It is serialised by position, so variants are only appended.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Message {
+    /// A user's request.
+    Request { tenant: String, request: RulerRequest },
+    /// The outcome of an attempt that a previous leader made.
+    Outcome {
+        tenant: String,
+        intent: String,
+        attempts: u32,
+        /// `None` if the notification was delivered.
+        failure: Option<(IntentState, String)>,
+    },
+    /// Sent by a new leader. It succeeds if this node is not sending any notification.
+    IsQuiet,
+    /// From format level 6 on: the sender was the leader while these groups were evaluated, and is still alive.
+    Survived { tenant: String, groups: Vec<GroupName> },
+    /// From format level 6 on: a read whose response includes the deliveries and is compressed.
+    Packed { tenant: String, request: RulerRequest },
+}
+
+impl Message {
+    /// The tenant of the request.
+    pub(crate) fn tenant(&self) -> &str {
+        match self {
+            Message::Request { tenant, .. }
+            | Message::Outcome { tenant, .. }
+            | Message::Survived { tenant, .. }
+            | Message::Packed { tenant, .. } => tenant,
+            Message::IsQuiet => "",
+        }
+    }
+
+    /// The request, if it is a read, which any replica can answer.
+    pub(crate) fn as_read(&self) -> Option<&RulerRequest> {
+        match self {
+            Message::Request { request, .. } | Message::Packed { request, .. } => {
+                Some(request).filter(|one| is_read(one))
+            }
+            _ => None,
+        }
+    }
+
+    /// The bytes of the answer, for the node that asked.
+    pub(crate) fn encode_answer(&self, answer: &RulerResponse) -> Vec<u8> {
+        let Message::Packed { .. } = self else {
+            return postcard::to_allocvec(answer).unwrap_or_default();
+        };
+        let deliveries: Vec<&[Delivery]> = match answer {
+            RulerResponse::Alerts(alerts) => alerts.iter().map(|alert| alert.deliveries.as_slice()).collect(),
+            _ => Vec::new(),
+        };
+        let bytes = postcard::to_allocvec(&(answer, deliveries)).unwrap_or_default();
+        lz4_flex::block::compress_prepend_size(&bytes)
+    }
+
+    pub(crate) fn decode_answer(&self, bytes: &[u8]) -> Result<RulerResponse, DecodeError> {
+        let Message::Packed { .. } = self else {
+            return Ok(postcard::from_bytes(bytes)?);
+        };
+        let bytes = lz4_flex::block::decompress_size_prepended(bytes)?;
+        let (mut answer, deliveries): (RulerResponse, Vec<Vec<Delivery>>) = postcard::from_bytes(&bytes)?;
+        if let RulerResponse::Alerts(alerts) = &mut answer {
+            for (alert, deliveries) in alerts.iter_mut().zip(deliveries) {
+                alert.deliveries = deliveries;
+            }
+        }
+        Ok(answer)
+    }
+}
+
+/// Whether a request changes nothing.
+pub(crate) fn is_read(request: &RulerRequest) -> bool {
+    use RulerRequest::{Alerts, Config, Events, RuleGroups, Rules, Silences, Test};
+    matches!(
+        request,
+        Rules | RuleGroups | Alerts | Silences | Config | Events | Test { .. }
+    )
+}
+
+/// A change for the leader.
+pub(crate) struct Call {
+    pub(crate) message: Message,
+    pub(crate) reply: oneshot::Sender<Result<RulerResponse, ApiError>>,
+}
+
+/// Why the response of another node can't be decoded.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DecodeError {
+    #[error(transparent)]
+    Decompress(#[from] lz4_flex::block::DecompressError),
+    #[error(transparent)]
+    Deserialize(#[from] postcard::Error),
+}

@@ -1,0 +1,132 @@
+//! Alerts and notifications while leaders are killed, paused and cut off at every step, in virtual time. Rules, state
+//! and sending are those of a node; the log, the network, the stored series and the receiver are simulated
+//! (ALR-1, ALR-2, ALR-3).
+
+mod limits;
+mod moves;
+mod schedule;
+mod world;
+
+use std::collections::BTreeMap;
+
+use quorate_alerting::notify::show_time;
+use quorate_alerting::rules::{Reading, RuleGroup, read_rule_group};
+use world::{Delivery, Setting, Storage, Trouble, World};
+
+use crate::rows::Formats;
+
+/// How long a notification may be on its way.
+const LONGEST_ATTEMPT_MS: i64 = 10_000;
+/// Failures of leaders, unless `QUORATE_TEST_ROUNDS` says how many.
+const FAILURES: u64 = 150;
+
+/// A rule group from its YAML.
+pub(crate) fn group(text: &str) -> RuleGroup {
+    let reading = Reading {
+        features: quorate_query::Features::ALL,
+        ignores_unknown_keys: false,
+    };
+    read_rule_group(text, reading).unwrap()
+}
+
+fn worlds(trouble: Trouble) -> impl Iterator<Item = (u64, World)> {
+    let asked = std::env::var("QUORATE_TEST_ROUNDS").ok();
+    let failures = asked.and_then(|text| text.parse().ok()).unwrap_or(FAILURES);
+    (1..=failures.div_ceil(50)).map(move |seed| {
+        let usual = Setting {
+            trouble,
+            ..Setting::USUAL
+        };
+        let setting = match seed % 4 {
+            _ if trouble == Trouble::Kills => usual,
+            1 => Setting {
+                has_storm: true,
+                ..usual
+            },
+            2 => Setting {
+                storage: Storage::Silent,
+                ..usual
+            },
+            3 => Setting {
+                storage: Storage::Full,
+                formats: Formats::Level3,
+                ..usual
+            },
+            _ => usual,
+        };
+        (seed, World::run(seed, 50, setting))
+    })
+}
+
+#[test]
+fn everybody_is_told_once_whatever_leaders_do() {
+    for (seed, world) in worlds(Trouble::Any) {
+        judge(&world, seed);
+    }
+}
+
+/// A threshold is crossed at most one interval before the tick that sees it.
+#[test]
+fn the_message_follows_its_tick_within_two_seconds_though_leaders_die() {
+    let mut longest_ms = 0;
+    for (seed, world) in worlds(Trouble::Kills) {
+        judge(&world, seed);
+        let told = world.deliveries();
+        for (instance, tick_ms) in world.outages() {
+            let event = (instance, show_time(tick_ms), false);
+            let first = told.iter().find(|delivery| delivery.alerts.contains(&event));
+            longest_ms = longest_ms.max(first.unwrap().at_ms - tick_ms);
+            assert!(
+                longest_ms <= 2_000,
+                "seed {seed}: {event:?} was told after {longest_ms} ms"
+            );
+        }
+    }
+    println!("from a tick to its message: at most {longest_ms} ms");
+}
+
+/// Every outage has one message when it begins and one when it ends. Another may only follow if nobody could note that
+/// the receiver had the first, and has the same id.
+fn judge(world: &World, seed: u64) {
+    let told = world.deliveries();
+    let mut by_event: BTreeMap<(String, String, bool), Vec<&Delivery>> = BTreeMap::new();
+    for delivery in &told {
+        for (instance, began, is_over) in &delivery.alerts {
+            let event = (instance.clone(), began.clone(), *is_over);
+            by_event.entry(event).or_default().push(delivery);
+        }
+    }
+    for (instance, tick_ms) in &world.outages() {
+        let began = &show_time(*tick_ms);
+        for is_over in [false, true] {
+            let event = (instance.clone(), began.clone(), is_over);
+            let same = |delivery: &&Delivery| {
+                delivery
+                    .alerts
+                    .iter()
+                    .any(|alert| (&alert.0, &alert.1) == (instance, began))
+            };
+            assert!(
+                by_event.contains_key(&event),
+                "broken rule `untold`, seed {seed}: nobody was told of {event:?}
+but of {:#?}
+failures: {:?}",
+                told.iter().filter(same).collect::<Vec<_>>(),
+                world.failures(0, i64::MAX),
+            );
+        }
+    }
+    for (event, deliveries) in by_event {
+        for pair in deliveries.windows(2) {
+            let [before, after] = pair else { continue };
+            // Who was cut off may still finish what it had begun.
+            let in_doubt = before.is_unanswered
+                || world.failed_between(before.node, before.at_ms - LONGEST_ATTEMPT_MS, after.at_ms);
+            assert!(
+                before.id == after.id && in_doubt,
+                "broken rule `told_twice`, seed {seed}: {event:?} was told twice\n{pair:#?}\nfailures: {:?}",
+                world.failures(before.at_ms - 30_000, after.at_ms)
+            );
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! Reads samples from topics of Kafka.
+//!
+//! Each partition is a key of `Ownership`, and the node that owns the key reads it. Its offset is a replicated
+//! document, and moves only past samples that are stored. A message that is read again gives the same samples, which
+//! changes nothing. So no consumer group is needed, and the client needs only five kinds of request.
+
+mod client;
+mod consumer;
+mod messages;
+mod metrics;
+mod offset;
+mod partition;
+
+pub use consumer::start;
+pub use metrics::register_example_metrics;

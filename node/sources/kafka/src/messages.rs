@@ -1,0 +1,99 @@
+//! Decodes many messages into one batch. Each is decoded separately, so a malformed one doesn't affect the others.
+
+use quorate_api::{ApiError, BytesInFlight};
+use quorate_config::MessageFormat;
+use quorate_ingest::push::Context;
+use quorate_ingest::{Batch, decode_snappy_write_request, decode_write_request};
+use quorate_runtime::Encoding;
+
+use crate::client::RecordReader;
+
+/// Counts the outcomes of the messages in a batch.
+#[derive(Default)]
+pub(crate) struct Tally {
+    pub messages: u64,
+    pub skipped_values: u64,
+    pub unreadable: u64,
+    pub first_unreadable: Option<String>,
+}
+
+pub(crate) struct Batcher<'a> {
+    pub format: MessageFormat,
+    pub context: Context<'a>,
+    pub budget: &'a BytesInFlight,
+    pub all: &'a mut Batch,
+    pub one: Batch,
+    pub tally: &'a mut Tally,
+}
+
+impl Batcher<'_> {
+    /// Returns how many values were skipped because they are not numbers.
+    fn decode(&mut self, time_ms: i64, value: &[u8]) -> Result<u64, ApiError> {
+        // No uncompressed format begins with these magic numbers.
+        let encoding = match value {
+            [0x1f, 0x8b, ..] => Some(Encoding::Gzip),
+            [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Encoding::Zstd),
+            _ => None,
+        };
+        let limits = self.context.limits;
+        let unpacked = encoding
+            .map(|encoding| {
+                encoding.unpack(value, limits.max_decompressed_bytes, &mut self.budget.charge(0)?)
+            })
+            .transpose()?;
+        match (self.format, unpacked.as_deref()) {
+            (MessageFormat::RemoteWrite, None) => decode_snappy_write_request(value, limits, &mut self.one)?,
+            (MessageFormat::RemoteWrite, Some(plain)) => decode_write_request(plain, limits, &mut self.one)?,
+            (MessageFormat::Push(format), plain) => {
+                // By the node's clock, a message that is read again would give new samples.
+                let now_ms = if time_ms < 0 { self.context.now_ms } else { time_ms };
+                let context = Context {
+                    now_ms,
+                    ..self.context
+                };
+                return Ok(format
+                    .decode(plain.unwrap_or(value), &context, &mut self.one)?
+                    .skipped);
+            }
+        }
+        Ok(0)
+    }
+}
+
+impl RecordReader for Batcher<'_> {
+    fn message(&mut self, offset: i64, time_ms: i64, value: &[u8]) -> Result<bool, ApiError> {
+        // An empty message is a tombstone of a compacted topic.
+        if value.is_empty() {
+            return Ok(true);
+        }
+        match self.decode(time_ms, value) {
+            Ok(skipped) => {
+                if !self.all.append(&self.one) {
+                    return Ok(false);
+                }
+                self.tally.skipped_values += skipped;
+                match self
+                    .one
+                    .refused()
+                    .first()
+                    .filter(|_| self.one.is_empty())
+                    .cloned()
+                {
+                    Some(refused) => self.unreadable(offset, 1, &refused.first.detail),
+                    None => self.tally.messages += 1,
+                }
+            }
+            Err(error) if error.code.retryable() => return Err(error),
+            Err(error) => self.unreadable(offset, 1, &error.message),
+        }
+        Ok(true)
+    }
+
+    fn unreadable(&mut self, offset: i64, messages: u64, why: &str) {
+        self.tally.messages += messages;
+        self.tally.unreadable += messages;
+        self.tally
+            .first_unreadable
+            .get_or_insert_with(|| format!("offset {offset}: {why}"));
+    }
+}

@@ -1,0 +1,130 @@
+//! The cluster as the scraper's backend. A target belongs to the node that owns the series which claims its slots.
+
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_api::{Caller, RawParams, ReadLevel, ReadOptions};
+use quorate_cluster::WorkKey;
+use quorate_context::Context;
+use quorate_ingest::decode_write_request;
+use quorate_runtime::off_worker;
+use quorate_scrape::{Backend, Refusal, Stored, TargetKey};
+use quorate_series::{Labels, MatchOp, Matcher};
+use quorate_storage::RejectReason;
+use tokio::sync::watch;
+
+/// The label under which writes are counted.
+const PROTOCOL: &str = "scrape";
+/// The timeout of one attempt to read or write.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// Decoding a larger request takes milliseconds, so it leaves the async worker.
+const LARGE_BYTES: usize = 1 << 20;
+
+pub(crate) struct ClusterBackend(pub Context);
+
+fn caller(key: &TargetKey) -> Caller {
+    Caller {
+        tenant: key.tenant.clone(),
+        deadline: Instant::now() + TIMEOUT,
+    }
+}
+
+impl Backend for ClusterBackend {
+    fn now_ms(&self) -> i64 {
+        self.0.clock.now_ms()
+    }
+
+    fn term(&self, TargetKey { tenant, claim }: &TargetKey) -> Option<u64> {
+        self.0.ownership.term(WorkKey::Series {
+            tenant,
+            labels: claim,
+        })
+    }
+
+    fn changes(&self) -> watch::Receiver<()> {
+        self.0.ownership.subscribe()
+    }
+
+    fn stores_targets_whole(&self) -> bool {
+        self.0.ownership.keeps_targets_together()
+    }
+
+    fn admit(&self) -> Result<(), String> {
+        self.0.write.batch().map(drop).map_err(|error| error.message)
+    }
+
+    fn store<'a>(
+        &'a self,
+        key: &'a TargetKey,
+        request: &'a [u8],
+    ) -> BoxFuture<'a, Result<Option<Refusal>, String>> {
+        async move {
+            let mut batch = self.0.write.batch().map_err(|error| error.message)?;
+            let limits = self.0.write.decode_limits(&key.tenant);
+            if let Err(error) = off_worker(request.len() > LARGE_BYTES, || {
+                decode_write_request(request, &limits, &mut batch)
+            }) {
+                return Ok(Some(Refusal {
+                    is_conflict: false,
+                    why: error.to_string(),
+                }));
+            }
+            let outcome = self.0.write.store(PROTOCOL, &caller(key), &batch).await;
+            if let Some(error) = outcome.failure {
+                return Err(error.message);
+            }
+            Ok(outcome
+                .report
+                .rejections
+                .iter()
+                .find(|refused| refused.samples > 0)
+                .map(|refused| Refusal {
+                    is_conflict: refused.reason == RejectReason::DuplicateTimestamp.as_str(),
+                    why: format!(
+                        "{} samples were refused; the first: {}",
+                        refused.samples, refused.first
+                    ),
+                }))
+        }
+        .boxed()
+    }
+
+    fn read<'a>(
+        &'a self,
+        key: &'a TargetKey,
+        labels: &'a Labels,
+        (start_ms, end_ms): (i64, i64),
+    ) -> BoxFuture<'a, Result<Vec<Stored>, String>> {
+        async move {
+            let matchers: Result<_, _> = labels
+                .iter()
+                .map(|(name, value)| Matcher::new(MatchOp::Eq, name, value))
+                .collect();
+            let params = RawParams {
+                matchers: vec![matchers.map_err(|error| error.to_string())?],
+                start_ms,
+                end_ms,
+                read: ReadOptions {
+                    level: Some(ReadLevel::Linearizable),
+                    ..ReadOptions::default()
+                },
+            };
+            let answer = self
+                .0
+                .query
+                .raw(caller(key), params)
+                .await
+                .map_err(|error| error.message)?;
+            let stored = answer.value.into_iter().filter_map(|series| {
+                Some(Stored {
+                    time_ms: *series.samples.timestamps.last()?,
+                    value: *series.samples.values.last()?,
+                    labels: series.labels,
+                })
+            });
+            Ok(stored.collect())
+        }
+        .boxed()
+    }
+}

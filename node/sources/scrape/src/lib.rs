@@ -1,0 +1,36 @@
+//! Scrapes targets as Prometheus's `scrape_configs` say.
+//!
+//! Every node has a [`Scraper`] with the same [`ScrapeConfig`]s, and finds the same targets. Its [`Backend`] says which
+//! of them it owns, and stores their samples. `slots.rs` says how a target changes its owner without a gap.
+//!
+//! The file's section `alerting` is read here too, since Alertmanagers are found and reached as targets are.
+
+mod alertmanagers;
+mod backend;
+mod classic;
+mod config;
+mod discovery;
+mod error;
+mod fetch;
+mod http_client;
+mod keys;
+mod messages;
+mod metrics;
+mod pool;
+mod resolution;
+mod samples;
+mod scraper;
+mod slots;
+mod target;
+#[cfg(test)]
+mod tests;
+
+pub use alertmanagers::{AlertmanagerDiscovery, FoundAlertmanagers};
+pub use backend::{Backend, Refusal, ScrapeOptions, Stored, TargetKey};
+pub use config::{AlertingConfig, AlertmanagerSet, ScrapeConfig, hide_secrets, newer_feature};
+pub use http_client::HttpError;
+pub use keys::Reading;
+pub use messages::Requests;
+pub use metrics::ScrapeMetrics;
+pub use quorate_yaml::Diagnostic;
+pub use scraper::{Scraper, add_scrapes};

@@ -1,0 +1,209 @@
+//! From the labels that discovery found to what is scraped, and when.
+
+use quorate_query::parse::{format_duration, parse_duration};
+use quorate_series::{Labels, LabelsBuilder};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::config::{Job, shown};
+use crate::discovery::{ADDRESS, AddressError, check_address};
+use crate::http_client::{escape_path, with_query};
+
+pub(crate) const NAME: &str = "__name__";
+const PARAM: &str = "__param_";
+pub(crate) const SCHEME: &str = "__scheme__";
+const PATH: &str = "__metrics_path__";
+const INTERVAL: &str = "__scrape_interval__";
+const TIMEOUT: &str = "__scrape_timeout__";
+
+/// Why the labels of a target or an Alertmanager, after relabeling, name nothing that can be reached.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TargetError {
+    #[error(transparent)]
+    Address(#[from] AddressError),
+    #[error("{address}: {label} is {found:?}; expected {expected}")]
+    Label {
+        address: String,
+        label: &'static str,
+        found: String,
+        expected: &'static str,
+    },
+    #[error("{address}: {TIMEOUT} is longer than {INTERVAL}")]
+    TimeoutExceedsInterval { address: String },
+}
+
+impl TargetError {
+    fn label(address: &str, label: &'static str, found: &str, expected: &'static str) -> TargetError {
+        TargetError::Label {
+            address: address.to_owned(),
+            label,
+            found: found.to_owned(),
+            expected,
+        }
+    }
+}
+
+/// The scheme in lower case, if it is `http` or `https`.
+pub(crate) fn checked_scheme(address: &str, scheme: &str) -> Result<String, TargetError> {
+    let scheme = scheme.to_ascii_lowercase();
+    if scheme != "http" && scheme != "https" {
+        return Err(TargetError::label(address, SCHEME, &scheme, "http or https"));
+    }
+    Ok(scheme)
+}
+
+/// An endpoint to scrape.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Target {
+    pub url: String,
+    /// The URL with masked values for parameters that look like secrets.
+    pub shown_url: String,
+    /// The target labels, which are added to its series.
+    pub labels: Labels,
+    /// The external labels, which are added last to series that lack them.
+    external_labels: Labels,
+    pub interval_ms: i64,
+    pub timeout_ms: i64,
+    pub histograms: HistogramLabels,
+}
+
+/// What labels of a target say in place of its job's keys. Each label is the key between `__`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct HistogramLabels {
+    pub native: Option<bool>,
+    pub classic_too: Option<bool>,
+    pub convert: Option<bool>,
+}
+
+impl HistogramLabels {
+    fn read(address: &str, labels: &Labels) -> Result<HistogramLabels, TargetError> {
+        let flag = |name| {
+            let parse = |text: &str| match text.to_ascii_lowercase().as_str() {
+                "true" | "t" | "1" => Ok(true),
+                "false" | "f" | "0" => Ok(false),
+                _ => Err(TargetError::label(address, name, text, "true or false")),
+            };
+            labels.get(name).map(parse).transpose()
+        };
+        Ok(HistogramLabels {
+            native: flag("__scrape_native_histograms__")?,
+            classic_too: flag("__always_scrape_classic_histograms__")?,
+            convert: flag("__convert_classic_histograms_to_nhcb__")?,
+        })
+    }
+}
+
+/// The discovered labels, with the job's defaults for those that are missing.
+pub(crate) fn before_relabelling(job: &Job, found: &Labels) -> LabelsBuilder {
+    let mut labels = LabelsBuilder::from(found);
+    let mut suggest = |name: &str, value: &str| {
+        if labels.get(name).is_none() {
+            labels.set(name, value);
+        }
+    };
+    suggest("job", &job.name);
+    suggest(SCHEME, job.scheme);
+    suggest(PATH, &job.metrics_path);
+    suggest(INTERVAL, &format_duration(job.settings.interval_ms()));
+    suggest(TIMEOUT, &format_duration(job.settings.timeout_ms()));
+    for (name, values) in &job.params {
+        suggest(
+            &format!("{PARAM}{name}"),
+            values.first().map_or("", String::as_str),
+        );
+    }
+    labels
+}
+
+/// The labels for display, with secret parameters masked.
+pub(crate) fn show_labels(labels: &Labels) -> std::collections::HashMap<String, String> {
+    let pairs = labels.iter().map(|(name, value)| {
+        let value = name
+            .strip_prefix(PARAM)
+            .map_or(value, |param| shown(param, value));
+        (name.to_owned(), value.to_owned())
+    });
+    pairs.collect()
+}
+
+impl Target {
+    /// `None`: relabelling drops it.
+    pub(crate) fn new(job: &Job, found: &Labels) -> Result<Option<Target>, TargetError> {
+        let mut labels = before_relabelling(job, found);
+        if !job.relabelling.apply(&mut labels) {
+            return Ok(None);
+        }
+        let address = labels.get(ADDRESS).unwrap_or_default().to_owned();
+        check_address(&address)?;
+        if labels.get("instance").is_none() {
+            labels.set("instance", &address);
+        }
+        let labels = labels.build();
+        let get = |name| labels.get(name).unwrap_or_default();
+        let duration_ms = |name| {
+            let ms = parse_duration(get(name)).ok().filter(|ms| *ms > 0);
+            ms.ok_or_else(|| TargetError::label(&address, name, get(name), "a duration like 15s"))
+        };
+        let (interval_ms, timeout_ms) = (duration_ms(INTERVAL)?, duration_ms(TIMEOUT)?);
+        if timeout_ms > interval_ms {
+            return Err(TargetError::TimeoutExceedsInterval { address });
+        }
+        let (scheme, path) = (checked_scheme(&address, get(SCHEME))?, get(PATH));
+        let mut params = job.params.clone();
+        for (name, value) in &labels {
+            if let Some(name) = name.strip_prefix(PARAM) {
+                let values = params.entry(name.to_owned()).or_default();
+                values.splice(..values.len().min(1), [value.to_owned()]);
+            }
+        }
+        let pairs = params
+            .iter()
+            .flat_map(|(name, values)| values.iter().map(move |value| (&**name, &**value)));
+        let base = format!(
+            "{scheme}://{address}/{}",
+            escape_path(path.strip_prefix('/').unwrap_or(path))
+        );
+        Ok(Some(Target {
+            url: with_query(&base, pairs.clone()),
+            shown_url: with_query(&base, pairs.map(|(name, value)| (name, shown(name, value)))),
+            labels: labels.filter(|name| !name.starts_with(b"__")),
+            external_labels: job.settings.external_labels.clone(),
+            interval_ms,
+            timeout_ms,
+            histograms: HistogramLabels::read(&address, &labels)?,
+        }))
+    }
+
+    /// A hash that is the same on all nodes and in all versions, because the slots are derived from it.
+    pub(crate) fn id(&self) -> u64 {
+        xxh3_64(&[self.labels.as_bytes(), self.shown_url.as_bytes()].concat())
+    }
+
+    /// When the slot began that holds this time. Targets are spread over the interval.
+    pub(crate) fn slot_ms(&self, time_ms: i64) -> i64 {
+        let offset_ms = (self.id() % self.interval_ms.unsigned_abs()).cast_signed();
+        time_ms - (time_ms - offset_ms).rem_euclid(self.interval_ms)
+    }
+
+    /// The series of this name that has only the target's labels.
+    pub(crate) fn series(&self, name: &str) -> Labels {
+        self.with_external_labels(LabelsBuilder::from(&self.labels).set(NAME, name).build())
+    }
+
+    pub(crate) fn with_external_labels(&self, series: Labels) -> Labels {
+        if self.external_labels.is_empty() || series.is_empty() {
+            return series;
+        }
+        let mut all = LabelsBuilder::from(&self.external_labels);
+        for (name, value) in &series {
+            all.set(name, value);
+        }
+        all.build()
+    }
+
+    /// Whether a series has this target's `job` and `instance`. `honor_labels` and relabeling can change them.
+    pub(crate) fn is_origin_of(&self, series: &Labels) -> bool {
+        ["job", "instance"]
+            .iter()
+            .all(|name| series.get(name) == self.labels.get(name))
+    }
+}

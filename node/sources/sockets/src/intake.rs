@@ -1,0 +1,168 @@
+//! What all ports share: the check of a client's address, and the call of the node's intake with retries.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use quorate_api::{ApiError, Caller, WriteApi, WriteReport, hold};
+use quorate_config::{Config, SocketProtocol};
+use quorate_ingest::Batch;
+use quorate_ingest::push::statsd::Gathered;
+use quorate_ingest::push::{Context, Decoded, Format, Naming};
+use quorate_intake::{Options, Received, Request};
+use quorate_metrics::Metrics;
+use quorate_runtime::Clock;
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+
+use crate::metrics::{SocketMetrics, name};
+
+/// The pause after a socket has failed, for example because there are too many open files.
+const FAILURE_PAUSE: Duration = Duration::from_millis(100);
+
+/// The result of storing what a client has sent.
+pub(crate) type Outcome = Result<(WriteReport, Decoded), ApiError>;
+
+pub(crate) struct Intake {
+    pub(crate) config: Arc<Config>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) socket_metrics: SocketMetrics,
+    /// Each open connection holds one permit.
+    pub(crate) connection_permits: Arc<Semaphore>,
+    pub(crate) statsd: Mutex<Gathered>,
+    pub(crate) stop: CancellationToken,
+    write: Arc<dyn WriteApi>,
+    naming: Naming,
+}
+
+impl Intake {
+    pub(crate) fn new(
+        config: Arc<Config>,
+        write: Arc<dyn WriteApi>,
+        clock: Arc<dyn Clock>,
+        metrics: Arc<Metrics>,
+        stop: CancellationToken,
+    ) -> Intake {
+        Intake {
+            socket_metrics: SocketMetrics::new(&metrics),
+            connection_permits: Arc::new(Semaphore::new(config.sockets.max_connections as usize)),
+            statsd: Mutex::new(Gathered::new(config.sockets.statsd_max_bytes.bytes())),
+            naming: config.naming(),
+            config,
+            clock,
+            metrics,
+            stop,
+            write,
+        }
+    }
+
+    /// Returns a connection or a datagram if its source address is allowed.
+    pub(crate) async fn admit<T>(
+        &self,
+        protocol: SocketProtocol,
+        came: io::Result<(T, SocketAddr)>,
+    ) -> Option<(T, SocketAddr)> {
+        match came {
+            Ok((what, from)) if self.config.sockets.allows(from.ip()) => return Some((what, from)),
+            Ok((_, from)) => self.socket_metrics.dropped(
+                protocol,
+                "forbidden",
+                format_args!("{from} is not in sockets.allow_from"),
+            ),
+            Err(error) => {
+                self.socket_metrics.log(protocol, "socket", error);
+                tokio::time::sleep(FAILURE_PAUSE).await;
+            }
+        }
+        None
+    }
+
+    /// Waits for something from a sender. `None` if that is idle for too long, or the node stops.
+    pub(crate) async fn unless_idle<T>(&self, wait: impl Future<Output = T>) -> Option<T> {
+        let wait = tokio::time::timeout(self.config.sockets.idle_timeout, wait);
+        self.stop.run_until_cancelled(wait).await?.ok()
+    }
+
+    /// The time until which data that arrives now is retried.
+    pub(crate) fn hold_until(&self, protocol: SocketProtocol) -> Instant {
+        let patience = match protocol {
+            // Agents wait for seconds only, and send again themselves.
+            SocketProtocol::Zabbix => self.config.write.request_timeout,
+            _ => self.config.sockets.hold_timeout,
+        };
+        Instant::now() + patience
+    }
+
+    /// Stores whole lines, or one message, that arrived at `now_ms`.
+    pub(crate) async fn receive(&self, protocol: SocketProtocol, bytes: &[u8], now_ms: i64) -> Outcome {
+        let decode = |context: &Context<'_>, batch: &mut Batch| {
+            let format = match protocol {
+                SocketProtocol::Graphite => Format::Graphite,
+                SocketProtocol::GraphitePickle => Format::GraphitePickle,
+                SocketProtocol::Influx => Format::Influx,
+                SocketProtocol::OpenTsdb => Format::OpenTsdb,
+                SocketProtocol::Zabbix => Format::Zabbix,
+                SocketProtocol::Statsd => return Ok(self.statsd.lock().add(bytes, context, batch)?),
+            };
+            let _tree = self
+                .metrics
+                .bytes_in_flight()
+                .charge(format.tree_bytes(bytes.len()) as u64)?;
+            Ok(format.decode(bytes, context, batch)?)
+        };
+        self.store(protocol, now_ms, bytes.len(), decode).await
+    }
+
+    /// Stores what `decode` puts into a batch from `encoded_bytes` of input. Logs and counts what is not stored.
+    pub(crate) async fn store(
+        &self,
+        protocol: SocketProtocol,
+        now_ms: i64,
+        encoded_bytes: usize,
+        decode: impl Fn(&Context<'_>, &mut Batch) -> Result<Decoded, ApiError>,
+    ) -> Outcome {
+        // Each attempt decodes again, so that only the bytes wait. They give the same samples at the same times.
+        let attempt = || async {
+            let caller = Caller {
+                tenant: self.config.sockets.tenant.as_str().into(),
+                deadline: Instant::now() + self.config.write.request_timeout,
+            };
+            let request = Request {
+                protocol: name(protocol),
+                caller: &caller,
+                charge: self.metrics.bytes_in_flight().charge(0)?,
+                // A retry would aggregate lines of StatsD twice.
+                options: Options {
+                    encoded_bytes,
+                    empty_batch_succeeds: true,
+                    ..Options::default()
+                },
+            };
+            let received =
+                quorate_intake::receive(&*self.write, &self.metrics, request, |limits, batch, _| {
+                    let context = Context {
+                        now_ms,
+                        limits,
+                        naming: &self.naming,
+                        parameters: &[],
+                    };
+                    decode(&context, batch).map(Some)
+                });
+            let Received { outcome, decoded } = received.await?;
+            outcome.failure.map_or(Ok((outcome.report, decoded)), Err)
+        };
+        let outcome = hold(self.hold_until(protocol), attempt).await;
+        match &outcome {
+            Ok((report, _)) => {
+                if let Some(why) = report.refusals() {
+                    self.socket_metrics.log(protocol, "rejected", why);
+                }
+            }
+            Err(error) => self.socket_metrics.dropped(protocol, error.code.name(), error),
+        }
+        outcome
+    }
+}

@@ -1,0 +1,182 @@
+//! The frontend for protocols with ports of their own: Graphite, Influx, OpenTSDB, StatsD and Zabbix.
+//!
+//! They have no credentials, so addresses decide who may send. All but Zabbix have no acknowledgement either: while
+//! the cluster can't store, their samples are held and their connections aren't read.
+
+mod frames;
+mod intake;
+mod lines;
+mod metrics;
+mod statsd;
+#[cfg(test)]
+mod tests;
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use quorate_api::WriteApi;
+use quorate_config::{Config, SocketProtocol};
+use quorate_metrics::Metrics;
+use quorate_runtime::Clock;
+use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use self::intake::Intake;
+
+/// How long a stopping node tries to store what it has read.
+const LAST_WRITES: Duration = Duration::from_secs(3);
+
+/// The ports that the configuration names, bound.
+pub struct Sockets {
+    config: Arc<Config>,
+    ports: Vec<Port>,
+}
+
+struct Port {
+    protocol: SocketProtocol,
+    address: SocketAddr,
+    tcp: TcpListener,
+    udp: Option<UdpSocket>,
+    /// Where its connections go that speak HTTP.
+    http: Option<mpsc::Sender<TcpStream>>,
+}
+
+impl Sockets {
+    /// Binds all ports. What comes before [`Sockets::serve`] waits in the kernel.
+    ///
+    /// # Errors
+    /// Names the address that can't be bound, and its key.
+    pub async fn bind(config: Arc<Config>) -> io::Result<Sockets> {
+        let mut ports = Vec::new();
+        for (protocol, key, address) in config.sockets.listeners() {
+            let named = |error| io::Error::other(format!("can't listen on {address} ({key}): {error}"));
+            let port = Port::bind(protocol, address).await.map_err(named)?;
+            tracing::info!(key, address = %port.address, "listening");
+            ports.push(port);
+        }
+        Ok(Sockets { config, ports })
+    }
+
+    /// Makes OpenTSDB's port pass the connections that speak HTTP to `server`.
+    pub fn pass_http_to(&mut self, server: mpsc::Sender<TcpStream>) {
+        if let Some(port) = self
+            .ports
+            .iter_mut()
+            .find(|port| port.protocol == SocketProtocol::OpenTsdb)
+        {
+            port.http = Some(server);
+        }
+    }
+
+    /// Stores what arrives through `write`, until `stop` is cancelled.
+    pub fn serve(
+        self,
+        write: Arc<dyn WriteApi>,
+        clock: Arc<dyn Clock>,
+        metrics: Arc<Metrics>,
+        stop: CancellationToken,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let intake = Arc::new(Intake::new(self.config, write, clock, metrics, stop.clone()));
+            let mut readers = JoinSet::new();
+            for port in self.ports {
+                intake.socket_metrics.listening(port.protocol, port.address);
+                readers.spawn(accept(intake.clone(), port.protocol, port.tcp, port.http));
+                if let Some(udp) = port.udp {
+                    readers.spawn(lines::datagrams(intake.clone(), port.protocol, udp));
+                }
+            }
+            let out_of_time = async {
+                stop.cancelled().await;
+                tokio::time::sleep(LAST_WRITES).await;
+            };
+            tokio::select! {
+                () = statsd::flush_until(&intake, readers.join_all()) => {}
+                () = out_of_time => tracing::warn!("samples that came by sockets were not stored before the node stopped"),
+            }
+        })
+    }
+}
+
+impl Port {
+    async fn bind(protocol: SocketProtocol, wanted: SocketAddr) -> io::Result<Port> {
+        loop {
+            let tcp = TcpListener::bind(wanted).await?;
+            let address = tcp.local_addr()?;
+            let udp = match protocol {
+                SocketProtocol::GraphitePickle | SocketProtocol::Zabbix => None,
+                _ => match UdpSocket::bind(address).await {
+                    // The kernel has chosen a port that is free only for TCP.
+                    Err(error) if wanted.port() == 0 && error.kind() == io::ErrorKind::AddrInUse => continue,
+                    bound => Some(bound?),
+                },
+            };
+            return Ok(Port {
+                protocol,
+                address,
+                tcp,
+                udp,
+                http: None,
+            });
+        }
+    }
+}
+
+/// Serves the connections of a port. Unlike those of HTTP, idle ones aren't closed to make room: their senders would
+/// notice it only after they have lost samples.
+async fn accept(
+    intake: Arc<Intake>,
+    protocol: SocketProtocol,
+    listener: TcpListener,
+    http: Option<mpsc::Sender<TcpStream>>,
+) {
+    let mut connections = JoinSet::new();
+    while let Some(accepted) = intake.stop.run_until_cancelled(listener.accept()).await {
+        while connections.try_join_next().is_some() {}
+        let Some((stream, from)) = intake.admit(protocol, accepted).await else {
+            continue;
+        };
+        let Ok(permit) = intake.connection_permits.clone().try_acquire_owned() else {
+            intake.socket_metrics.dropped(
+                protocol,
+                "too_many_connections",
+                format_args!("{from} is beyond sockets.max_connections"),
+            );
+            continue;
+        };
+        let (intake, http) = (intake.clone(), http.clone());
+        connections.spawn(async move {
+            if let Some(http) = http {
+                let mut first = [0];
+                if intake.unless_idle(stream.peek(&mut first)).await.is_none() {
+                    return;
+                }
+                // A method, or a handshake of TLS. OpenTSDB's commands are in lower case.
+                if matches!(first, [b'A'..=b'Z' | 0x16]) {
+                    let _stopped = http.send(stream).await;
+                    return;
+                }
+            }
+            intake.socket_metrics.connections.inc();
+            let ended = match protocol {
+                SocketProtocol::GraphitePickle => frames::pickles(&intake, stream).await,
+                SocketProtocol::Zabbix => frames::zabbix(&intake, stream).await,
+                _ => lines::connection(&intake, protocol, stream).await,
+            };
+            if let Err(error) = ended {
+                intake
+                    .socket_metrics
+                    .dropped(protocol, "broken_connection", format_args!("{from}: {error}"));
+            }
+            drop(permit);
+            intake.socket_metrics.connections.dec();
+        });
+    }
+    drop(listener);
+    connections.join_all().await;
+}

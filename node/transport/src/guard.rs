@@ -1,0 +1,120 @@
+//! Lets only nodes of the cluster call the internal services.
+//!
+//! Enforces ACC-2.
+
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use futures_util::future::BoxFuture;
+use http::{HeaderMap, Request, Response};
+use quorate_access::{Remote, Tls};
+use quorate_cluster::Callers;
+use quorate_proto::{ErrorCode, NODE_ID_HEADER, PASS_HEADER, status};
+use tonic::Status;
+use tonic::body::Body;
+use tower::{Layer, Service};
+
+/// The internal services. Methods that are added to them are guarded too.
+const INTERNAL: &str = "/quorate.internal.";
+/// Answers with nothing but yes or no, and has to be asked before the caller is known.
+const VOUCH: &str = "/quorate.internal.v1.Peer/Vouch";
+
+/// Authenticates the nodes of the cluster, by certificate or by their pass.
+#[derive(Clone)]
+pub(super) struct Guard {
+    pub tls: Arc<Tls>,
+    pub callers: Arc<Callers>,
+}
+
+impl Guard {
+    async fn check(&self, headers: Headers, remote: Option<Arc<Remote>>) -> Result<(), Status> {
+        match self.tls.is_node(
+            remote.as_ref().and_then(|remote| remote.holder.as_ref()),
+            headers.node,
+        ) {
+            Some(true) => Ok(()),
+            Some(false) => Err(status(
+                ErrorCode::UnknownCaller,
+                "only nodes of this cluster may call this, with the certificate of the node that they say they are",
+            )),
+            None => self.callers.check(headers.node, headers.pass).await,
+        }
+    }
+}
+
+/// What a caller says of itself.
+struct Headers {
+    node: Option<u64>,
+    pass: Option<u128>,
+}
+
+impl Headers {
+    fn of(headers: &HeaderMap) -> Headers {
+        let text = |name| headers.get(name)?.to_str().ok();
+        Headers {
+            node: text(NODE_ID_HEADER).and_then(|node| node.parse().ok()),
+            pass: text(PASS_HEADER).and_then(|pass| u128::from_str_radix(pass, 16).ok()),
+        }
+    }
+}
+
+impl<S> Layer<S> for Guard {
+    type Service = Guarded<S>;
+
+    fn layer(&self, inner: S) -> Guarded<S> {
+        Guarded {
+            guard: self.clone(),
+            inner,
+        }
+    }
+}
+
+/// The services behind a [`Guard`].
+#[derive(Clone)]
+pub(super) struct Guarded<S> {
+    guard: Guard,
+    inner: S,
+}
+
+impl<S> Service<Request<Body>> for Guarded<S>
+where
+    S: Service<Request<Body>, Response = Response<Body>> + Clone + Send + 'static,
+    S::Future: Send + 'static,
+{
+    type Response = Response<Body>;
+    type Error = S::Error;
+    type Future = BoxFuture<'static, Result<Response<Body>, S::Error>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
+        self.inner.poll_ready(context)
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        let path = request.uri().path();
+        // With certificates, no pass has to be checked.
+        let is_free = path == VOUCH && self.guard.tls.is_node(None, None).is_none();
+        if !path.starts_with(INTERNAL) || is_free {
+            return Box::pin(self.inner.call(request));
+        }
+        let headers = Headers::of(request.headers());
+        let remote = request.extensions().get::<Arc<Remote>>().cloned();
+        // The one that is ready is called; the next call gets another.
+        let next = self.inner.clone();
+        let mut inner = std::mem::replace(&mut self.inner, next);
+        let guard = self.guard.clone();
+        Box::pin(async move {
+            let from = remote.as_ref().and_then(|remote| remote.address);
+            match guard.check(headers, remote).await {
+                Ok(()) => inner.call(request).await,
+                Err(refused) => {
+                    let what = format!("gRPC {}", request.uri().path());
+                    guard
+                        .tls
+                        .refusals()
+                        .note(from, "", &what, "it hasn't proved to be that node");
+                    Ok(refused.into_http())
+                }
+            }
+        })
+    }
+}

@@ -1,0 +1,152 @@
+//! Confirms leadership for a read index with a quorum of votes.
+//!
+//! Before a leader gives out a read index, it must know that no other leader was elected before the read began
+//! (RDS-1). It learns from the voters which leader they follow. A majority that follows it, itself included, is
+//! enough:
+//!
+//! - **What an answer proves.** A replica that followed the leader of a term when it was asked had not voted in a later
+//!   one until then: the terms of its votes only rise, and it sends no vote before [`LogView::vote`] shows it (RFT-2).
+//!   A leader of a later term has the votes of a majority, and two majorities share a voter. So there was no such
+//!   leader, and every acknowledged write was committed by this leader or an earlier one.
+//! - **Every question is asked after the read began.** An answer says nothing about votes given after it, so one to an
+//!   earlier question, which may come late, proves nothing for this read. Each answer therefore belongs to one
+//!   question. openraft's own confirmation is not used because it doesn't keep to that: it counts the answer to entries
+//!   for a later message that ends at the same entry, too. A replica that asks for a read index sends its last vote
+//!   with the request, so the leader need not ask it.
+//! - **While voters change**, a leader is elected by a majority of the old and one of the new voters, so both have to
+//!   follow. The sets are those of the newest membership in the leader's log at some moment after the read began. Another
+//!   leader's newest is the same or one next to it, of which each majority shares a voter with this one's.
+//! - **A leader that restarted** has forgotten what it committed, though all may still follow it, itself included. It
+//!   leads no more until it is elected again.
+//! - **A new leader** does not know how much was committed in earlier terms. It does once an entry of its own term is
+//!   committed, and it answers no sooner.
+//! - **A single voter** is its own majority. **Learners** don't vote, so what they say does not count.
+//!
+//! No clock and no lease is needed.
+//!
+//! The answer is the newest entry that the leader knows to be committed, applied or not. Another replica may have
+//! applied it already and shown it to a reader. A later reader must not see less (RDS-6).
+//!
+//! [`LogView::vote`]: crate::log::LogView
+
+use openraft::async_runtime::WatchReceiver;
+use openraft::{AsyncRuntime, Instant, ServerState};
+use quorate_fault::mutant;
+
+use super::{Group, Role};
+use crate::position::ReplicaId;
+use crate::type_config::Membership;
+
+/// The last vote that a replica cast, which names the leader that it follows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+pub struct LastVote {
+    /// The replica.
+    pub replica: ReplicaId,
+    /// The term that it voted in.
+    pub term: u64,
+    /// The replica that it voted for.
+    pub leader: ReplicaId,
+}
+
+/// The term in which a replica leads, and the voters that have to confirm it.
+pub(super) struct Leadership {
+    pub(super) term: u64,
+    /// One set of voters, or two while they are being changed.
+    pub(super) voters: Vec<Vec<ReplicaId>>,
+}
+
+impl Leadership {
+    pub(super) fn new(term: u64, membership: &Membership) -> Self {
+        let sets = membership.get_joint_config().iter();
+        Self {
+            term,
+            voters: sets.map(|voters| voters.iter().copied().collect()).collect(),
+        }
+    }
+}
+
+impl<R: AsyncRuntime> Group<R> {
+    /// This replica's last vote; `None` if it never voted.
+    pub fn last_vote(&self) -> Option<LastVote> {
+        let vote = self.inner.view.vote()?;
+        Some(LastVote {
+            replica: self.replica(),
+            term: vote.term,
+            leader: vote.voted_for,
+        })
+    }
+
+    /// The leader's [`Group::read_index`] for a read that began before `others` were reported. `None` if this replica
+    /// does not lead, or if those votes and its own are no majority; then more voters have to be asked.
+    pub fn read_index_with(&self, others: &[LastVote]) -> Option<u64> {
+        if let Some(index) = self.planted_read_index() {
+            return Some(index);
+        }
+        if self.inner.is_stalled() {
+            return None;
+        }
+        self.confirmed_read_index(&self.leadership_in_metrics()?, others)
+    }
+
+    /// The read index, if these answers and its own vote confirm that this replica leads.
+    pub(super) fn confirmed_read_index(&self, lead: &Leadership, answers: &[LastVote]) -> Option<u64> {
+        let own = self.last_vote()?;
+        if (own.term, own.leader) != (lead.term, own.replica) || lead.voters.is_empty() {
+            return None;
+        }
+        let follows = |voter: &ReplicaId| {
+            let mut all = std::iter::once(&own).chain(answers);
+            all.any(|one| one.replica == *voter && (one.term, one.leader) == (own.term, own.leader))
+        };
+        let is_majority =
+            |voters: &Vec<ReplicaId>| voters.iter().filter(|voter| follows(voter)).count() * 2 > voters.len();
+        match lead.voters.iter().all(is_majority) {
+            true => self.committed_in(lead.term),
+            false => None,
+        }
+    }
+
+    /// Index of the newest entry that this leader knows to be committed, if it is of its own term.
+    pub(super) fn committed_in(&self, term: u64) -> Option<u64> {
+        // openraft sends a commit index to followers before it updates the log's view.
+        let mut newest = self.inner.view.committed().max(self.inner.peers.told.newest());
+        if mutant!("read_index_of_applied") {
+            newest = self.applied();
+        }
+        newest.filter(|at| at.term == term).map(|at| at.index)
+    }
+
+    /// This replica's leadership according to openraft's metrics. `None` if it does not lead, and briefly after a
+    /// membership change, which reaches the metrics a little after the log.
+    fn leadership_in_metrics(&self) -> Option<Leadership> {
+        let metrics = self.inner.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let shown = &metrics.membership_config;
+        let index = shown.log_id().as_ref().map(|id| id.index);
+        let is_newest = self.inner.view.has_no_members_after(index);
+        (metrics.state == ServerState::Leader && is_newest)
+            .then(|| Leadership::new(metrics.current_term, shown.membership()))
+    }
+
+    /// The read index that a leader with a planted bug returns.
+    pub(super) fn planted_read_index(&self) -> Option<u64> {
+        if mutant!("read_without_read_index") {
+            let status = self.status();
+            return (status.role == Role::Leader).then(|| status.applied.map_or(0, |applied| applied.index));
+        }
+        // The maximum age of an earlier acknowledgement that the bug accepts as confirmation of this read.
+        let mut oldest = None;
+        if mutant!("no_vote_guard") {
+            oldest = Some(self.inner.config.election_timeout_max());
+        }
+        if mutant!("old_answer_confirms") {
+            oldest = Some(std::time::Duration::MAX);
+        }
+        let oldest = oldest?;
+        let metrics = self.inner.raft.metrics().borrow_watched().clone();
+        let answered = metrics.last_quorum_acked.as_ref()?.elapsed() < oldest;
+        (metrics.state == ServerState::Leader && answered)
+            .then(|| self.committed_in(metrics.current_term))
+            .flatten()
+    }
+}

@@ -1,0 +1,170 @@
+// Requests to the node that serves the web UI. They carry the user's credential, can be aborted, and at most five run
+// at once.
+
+import { Store } from './store';
+import { urlState } from './url_state';
+
+/** Browsers open about six connections to a server. One is left free for navigation. */
+const MAX_CONCURRENT = 5;
+
+export type Labels = Record<string, string>;
+
+export class ApiError extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+    /** The API's `errorType`, such as `bad_data` or `timeout`, or `proxy` if a proxy sent the response. */
+    readonly kind = '',
+  ) {
+    super(message);
+  }
+
+  get needsLogin(): boolean {
+    return (this.status === 401 || this.status === 403) && this.kind !== 'proxy';
+  }
+}
+
+/** The reason why a login is required. The login dialog is open while this is set. */
+export const loginPrompt = new Store<string | undefined>(undefined);
+
+/** Incrementing this repeats every request of the current view. */
+export const refreshCount = new Store(0);
+
+const CREDENTIAL = 'quorate-authorization';
+
+/** Stores the credential until this tab is closed. */
+export function logIn(authorization: string) {
+  sessionStorage.setItem(CREDENTIAL, authorization);
+  loginPrompt.set(undefined);
+  refreshCount.set(refreshCount.get() + 1);
+}
+
+export function logOut() {
+  sessionStorage.removeItem(CREDENTIAL);
+}
+
+export function isLoggedIn(): boolean {
+  return sessionStorage.getItem(CREDENTIAL) !== null;
+}
+
+let running = 0;
+const waiting: (() => void)[] = [];
+
+async function turn(signal: AbortSignal | undefined) {
+  while (running >= MAX_CONCURRENT) {
+    await new Promise<void>((resolve) => waiting.push(resolve));
+    if (signal?.aborted) {
+      // Pass the free slot on to the next request in the queue.
+      waiting.shift()?.();
+      signal.throwIfAborted();
+    }
+  }
+  running++;
+}
+
+function done() {
+  running--;
+  waiting.shift()?.();
+}
+
+export interface RequestOptions {
+  signal?: AbortSignal | undefined;
+  method?: 'GET' | 'POST' | 'DELETE';
+  /** Sent as JSON. */
+  body?: unknown;
+  /** Sent as a form. */
+  form?: URLSearchParams;
+  /** Overrides the tenant of the URL. */
+  tenant?: string;
+}
+
+function headers({ body, tenant }: RequestOptions): Headers {
+  // Other origins can't send `Quorate-Page`, so the node recognises the web UI by it.
+  const found = new Headers({ 'Quorate-Page': '1', Accept: 'application/json' });
+  const credential = sessionStorage.getItem(CREDENTIAL);
+  if (credential) found.set('Authorization', credential);
+  const scope = tenant ?? urlState().params.get('tenant');
+  if (scope) found.set('X-Scope-OrgID', scope);
+  if (body !== undefined) found.set('Content-Type', 'application/json');
+  return found;
+}
+
+/** Recognises a proxy's own response: the API never redirects and never responds with HTML or 502. */
+function proxyError({ type, status, headers }: Response): ApiError | undefined {
+  const isHtml = headers.get('Content-Type')?.startsWith('text/html');
+  if (type !== 'opaqueredirect' && status !== 502 && !isHtml) return undefined;
+  let what = `rejected the request (${status}). Check its log.`;
+  if (status < 400 || status === 401) what = 'requires a login. Reload the page.';
+  if (status >= 502) what = `can’t reach the node (${status}). Check that the node is running.`;
+  // A redirect hides its status.
+  return new ApiError(status || 302, `A proxy in front of Quorate ${what}`, 'proxy');
+}
+
+async function failure(response: Response, credential: string | null): Promise<ApiError> {
+  // The node's message explains HTTP headers, which only helps authors of clients.
+  if (response.status === 401 && !credential) return new ApiError(401, 'This cluster requires a login.');
+  const text = await response.text();
+  let message = text.trim() || `the node responded with status ${response.status}`;
+  let kind = '';
+  try {
+    const response = JSON.parse(text);
+    message = response.error ?? response.message ?? message;
+    kind = response.errorType ?? '';
+  } catch {
+    // The body is plain text.
+  }
+  return new ApiError(response.status, message.replace(/ by X-Scope-OrgID.*/, ' on the overview'), kind);
+}
+
+/** Sends a request. Throws an `ApiError` unless the response is a success. */
+export async function request(url: string, options: RequestOptions = {}): Promise<Response> {
+  const { signal, method = 'GET', body, form } = options;
+  await turn(signal);
+  try {
+    const credential = sessionStorage.getItem(CREDENTIAL);
+    const response = await fetch(url, {
+      method,
+      headers: headers(options),
+      signal: signal ?? null,
+      redirect: 'manual',
+      body: form ?? (body === undefined ? null : JSON.stringify(body)),
+    }).catch((error) => {
+      signal?.throwIfAborted();
+      throw new ApiError(0, `this node is unreachable (${error.message})`);
+    });
+    const foreign = proxyError(response);
+    if (foreign) throw foreign;
+    if (response.ok) return response;
+    const error = await failure(response, credential);
+    // The user may have logged in while the request was running.
+    if (error.status === 401 && credential === sessionStorage.getItem(CREDENTIAL))
+      loginPrompt.set(error.message);
+    throw error;
+  } finally {
+    done();
+  }
+}
+
+export type Params = Record<string, string | number | string[] | undefined>;
+
+export function withParams(path: string, params: Params): string {
+  const search = new URLSearchParams();
+  for (const [name, value] of Object.entries(params)) {
+    for (const one of Array.isArray(value) ? value : value === undefined ? [] : [value])
+      search.append(name, String(one));
+  }
+  return `./api/v1/${path}?${search}`;
+}
+
+export interface ApiResponse<T> {
+  data: T;
+  warnings?: string[];
+  infos?: string[];
+}
+
+/** Returns the `data` field of a response of the Prometheus API. */
+export async function get<T>(path: string, params: Params = {}, options: RequestOptions = {}): Promise<T> {
+  const response = await request(withParams(path, params), options);
+  if (response.status === 204) throw new ApiError(204, 'the response is empty');
+  return ((await response.json()) as ApiResponse<T>).data;
+}

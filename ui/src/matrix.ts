@@ -1,0 +1,215 @@
+// Converts the response of a range query into the data of a chart and its table. Large responses are converted in a
+// worker.
+
+import type { Labels } from './api';
+import { isDrawn, isListed, type SeriesSelection } from './selection';
+
+/** The steps of a range query, in seconds. */
+export interface Grid {
+  start: number;
+  step: number;
+  count: number;
+}
+
+/** A value that is not finite, and the index of its step. */
+export interface NonFinite {
+  at: number;
+  value: 'NaN' | '+Inf' | '-Inf';
+}
+
+export interface Line {
+  labels: Labels;
+  /** By step; null where there is no sample, or none that can be drawn. */
+  values: (number | null)[];
+  nonFinite: NonFinite[];
+}
+
+/** The summary statistics of a series. They are NaN if it has no finite value. */
+export interface Row {
+  labels: Labels;
+  last: number;
+  min: number;
+  mean: number;
+  max: number;
+  /** The series' index in `lines`, if it is drawn. */
+  line?: number;
+}
+
+/** The number of observations in each bucket at each step. */
+export interface Heatmap {
+  /** Upper bounds of the rows, in order. */
+  bounds: number[];
+  /** By row, then by step. */
+  cells: (number | null)[][];
+}
+
+export interface Matrix {
+  grid: Grid;
+  lines: Line[];
+  rows: Row[];
+  /** The minimum and maximum of the series that are not drawn. */
+  rest?: { min: (number | null)[]; max: (number | null)[] };
+  heat?: Heatmap;
+  notes: string[];
+  /** How far the replicas that were read may be behind their leaders. */
+  staleMs?: number;
+}
+
+type Sample = [number, string];
+interface NativeHistogram {
+  count: string;
+  sum: string;
+  buckets?: [number, string, string, string][];
+}
+export interface Series {
+  metric: Labels;
+  values?: Sample[];
+  histograms?: [number, NativeHistogram][];
+}
+
+interface Full extends Line, Row {
+  peak: number;
+}
+
+/** With more points than this, a chart redraws too slowly to follow the pointer. */
+const MAX_POINTS = 100_000;
+
+function read(series: Series, grid: Grid): Full {
+  const values: (number | null)[] = new Array(grid.count).fill(null);
+  const nonFinite: NonFinite[] = [];
+  let [min, max, sum, numbers, last] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, 0, 0, Number.NaN];
+  // Lines and tables show the count of a native histogram.
+  const counts = (series.histograms ?? []).map(([time, { count }]): Sample => [time, count]);
+  for (const [time, text] of series.values ?? counts) {
+    const at = Math.round((time - grid.start) / grid.step);
+    if (at < 0 || at >= grid.count) continue;
+    const value =
+      text === '+Inf' ? Number.POSITIVE_INFINITY : text === '-Inf' ? Number.NEGATIVE_INFINITY : Number(text);
+    last = value;
+    if (!Number.isFinite(value)) {
+      nonFinite.push({ at, value: Number.isNaN(value) ? 'NaN' : value > 0 ? '+Inf' : '-Inf' });
+      continue;
+    }
+    values[at] = value;
+    numbers++;
+    sum += value;
+    if (value < min) min = value;
+    if (value > max) max = value;
+  }
+  const known = numbers > 0;
+  return {
+    labels: series.metric,
+    values,
+    nonFinite,
+    last,
+    min: known ? min : Number.NaN,
+    mean: known ? sum / numbers : Number.NaN,
+    max: known ? max : Number.NaN,
+    peak: known ? max : Number.NEGATIVE_INFINITY,
+  };
+}
+
+/** The lowest and highest value of many series at each step. */
+function band(lines: Line[], count: number): NonNullable<Matrix['rest']> {
+  const min: (number | null)[] = new Array(count).fill(null);
+  const max: (number | null)[] = new Array(count).fill(null);
+  for (const { values } of lines) {
+    for (let at = 0; at < count; at++) {
+      const value = values[at] ?? null;
+      if (value === null) continue;
+      const [low, high] = [min[at] ?? null, max[at] ?? null];
+      if (low === null || value < low) min[at] = value;
+      if (high === null || value > high) max[at] = value;
+    }
+  }
+  return { min, max };
+}
+
+/** Builds a heatmap from a classic histogram: cumulative series that differ only in `le`. */
+function classicHeatmap(lines: Line[], count: number): Heatmap | undefined {
+  if (lines.length < 3) return undefined;
+  const rest = ({ le: _, ...others }: Labels) => JSON.stringify(Object.entries(others).sort());
+  const first = rest(lines[0]?.labels ?? {});
+  if (!lines.every((line) => line.labels['le'] !== undefined && rest(line.labels) === first))
+    return undefined;
+  const bound = (line: Line) =>
+    line.labels['le'] === '+Inf' ? Number.POSITIVE_INFINITY : Number(line.labels['le']);
+  const sorted = [...lines].sort((a, b) => bound(a) - bound(b));
+  const cells = sorted.map((line, row) => {
+    const below = sorted[row - 1]?.values;
+    return Array.from({ length: count }, (_, at) => {
+      const value = line.values[at] ?? null;
+      return value === null ? null : Math.max(0, value - (below?.[at] ?? 0));
+    });
+  });
+  return { bounds: sorted.map(bound), cells };
+}
+
+/** Builds a heatmap from the sum of all native histograms. */
+function nativeHeatmap(all: Series[], grid: Grid): Heatmap | undefined {
+  const rows = new Map<number, (number | null)[]>();
+  for (const series of all) {
+    for (const [time, { buckets }] of series.histograms ?? []) {
+      const at = Math.round((time - grid.start) / grid.step);
+      if (at < 0 || at >= grid.count) continue;
+      for (const [, , upper, count] of buckets ?? []) {
+        const bound = Number(upper.replace('Inf', 'Infinity'));
+        const row = rows.get(bound) ?? new Array(grid.count).fill(null);
+        rows.set(bound, row);
+        row[at] = (row[at] ?? 0) + Number(count);
+      }
+    }
+  }
+  if (rows.size === 0) return undefined;
+  const sorted = [...rows].sort(([a], [b]) => a - b);
+  return { bounds: sorted.map(([bound]) => bound), cells: sorted.map(([, row]) => row) };
+}
+
+export interface MatrixOptions extends SeriesSelection {
+  /** The maximum number of series to draw. Those with the highest peaks are chosen. */
+  max: number;
+}
+
+function reduce(result: Series[], grid: Grid, notes: string[], wanted: MatrixOptions): Matrix {
+  const listed = result.filter(({ metric }) => isListed(metric, wanted));
+  const all = listed.map((series) => read(series, grid));
+  const heat =
+    nativeHeatmap(
+      listed.filter(({ metric }) => isDrawn(metric, wanted)),
+      grid,
+    ) ?? classicHeatmap(all, grid.count);
+  const drawable = Math.max(1, Math.min(wanted.max, Math.floor(MAX_POINTS / grid.count)));
+  if (all.length > drawable) all.sort((a, b) => b.peak - a.peak);
+  const selection = all.filter(({ labels }) => isDrawn(labels, wanted));
+  const drawn = new Set(selection.slice(0, drawable));
+  // Hidden lines keep their index, so that the others keep their colours.
+  const lines = all.filter((line, at) => at < drawable || drawn.has(line));
+  const rows = all.map((line): Row => {
+    const { labels, last, min, mean, max } = line;
+    return { labels, last, min, mean, max, ...(drawn.has(line) ? { line: lines.indexOf(line) } : {}) };
+  });
+  return {
+    grid,
+    lines: lines.map((line) => (drawn.has(line) ? line : { labels: line.labels, values: [], nonFinite: [] })),
+    rows,
+    notes,
+    ...(selection.length > drawable ? { rest: band(selection.slice(drawable), grid.count) } : {}),
+    ...(heat ? { heat } : {}),
+  };
+}
+
+interface RangeResponse {
+  data: { result: Series[] };
+  warnings?: string[];
+  infos?: string[];
+}
+
+export function fromText(text: string, grid: Grid, wanted: MatrixOptions): Matrix {
+  const response = JSON.parse(text) as RangeResponse;
+  return reduce(
+    response.data.result,
+    grid,
+    [...(response.warnings ?? []), ...(response.infos ?? [])],
+    wanted,
+  );
+}

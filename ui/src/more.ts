@@ -1,0 +1,15 @@
+// The chunk with everything that the first load doesn't need.
+
+import type { FunctionComponent } from 'preact';
+import type { View } from './routes';
+
+export { Explain } from './views/explore/explain';
+export { TenantOverview } from './views/overview/tenant';
+
+const files = import.meta.glob<FunctionComponent>(
+  ['./views/*.tsx', '!./views/overview.tsx', '!./views/explore.tsx'],
+  { eager: true, import: 'default' },
+);
+
+/** The component of a view. The build checks that every view has its file. */
+export const componentOf = (view: View) => files[`./views/${view}.tsx`];

@@ -1,0 +1,92 @@
+// The Explore view: runs any PromQL query.
+
+import { useRef } from 'preact/hooks';
+import { Icon, IconButton } from '../components';
+import { Expression } from '../expression';
+import { addToHistory } from '../query_history';
+import { type TimeRange, useTimeRange } from '../time';
+import { now, setParams, useUrlState } from '../url_state';
+import { CHOICES, paramOf, Result } from './explore/result';
+import { Suggestions } from './explore/suggestions';
+
+interface QueryEditorProps {
+  index: number;
+  of: number;
+  executed: string;
+  time: TimeRange;
+  onExecute: (text: string) => void;
+  onRemove: () => void;
+}
+
+function QueryEditor({ index, of, executed, time, onExecute, onRemove }: QueryEditorProps) {
+  const text = useRef(executed);
+  const run = () => {
+    const query = text.current.trim();
+    if (query) addToHistory(query);
+    now.set(Date.now());
+    onExecute(query);
+  };
+  const label = of > 1 ? `Query ${index + 1}` : 'Query';
+  return (
+    <section class="query" aria-label={label}>
+      <div class="query-bar">
+        <Expression
+          value={executed}
+          label={label}
+          onChange={(typed) => (text.current = typed)}
+          onRun={run}
+          focused={!executed && index === 0}
+        />
+        <button type="button" class="main" onClick={run}>
+          Execute
+        </button>
+        {of > 1 && <IconButton icon="close" label={`Remove query ${index + 1}`} onClick={onRemove} />}
+      </div>
+      {executed && <Result key={executed} expression={executed} index={index} time={time} />}
+    </section>
+  );
+}
+
+export default function Explore() {
+  const { params } = useUrlState();
+  const time = useTimeRange();
+  const executed = params.getAll('q');
+  const shown = executed.length > 0 ? executed : [''];
+  const set = (index: number, text: string | undefined) => {
+    const next = shown.flatMap((old, at) => (at !== index ? [old] : text === undefined ? [] : [text]));
+    const changes: Record<string, string[]> = { q: next.some(Boolean) ? next : [] };
+    for (const choice of CHOICES) {
+      // When a query is removed, the options of later queries move up with them. When it is edited, its series
+      // selection is reset.
+      if (text === undefined) {
+        for (let at = index; at < shown.length; at++)
+          changes[paramOf(choice, at)] = params.getAll(paramOf(choice, at + 1));
+      } else if (text !== shown[index] && choice !== 'shape') changes[paramOf(choice, index)] = [];
+    }
+    setParams(changes);
+  };
+  return (
+    <>
+      <h1 class="unseen">Explore</h1>
+      {shown.map((text, index) => (
+        <QueryEditor
+          key={index}
+          {...{ index, time }}
+          of={shown.length}
+          executed={text}
+          onExecute={(next) => set(index, next)}
+          onRemove={() => set(index, undefined)}
+        />
+      ))}
+      {executed.some(Boolean) ? (
+        <p>
+          <button type="button" onClick={() => setParams({ q: [...executed, ''] })}>
+            <Icon name="plus" /> Add query
+          </button>
+        </p>
+      ) : (
+        <Suggestions />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,249 @@
+// The Hosts view: the built-in dashboards for hosts, containers, services and processes, busiest first.
+
+import { useMemo } from 'preact/hooks';
+import { get, type Labels } from '../api';
+import { Sparkline } from '../chart';
+import { Empty, ErrorMessage, Placeholder, Search } from '../components';
+import { DASHBOARDS, type Dashboard, type Detail, detailQuery, type Indicator } from '../dashboards';
+import type { Line } from '../matrix';
+import { Panel } from '../panel';
+import { gridOf, LOCAL, queryRange, useRequest } from '../query';
+import { shortened } from '../series';
+import { Split, useSplit } from '../split';
+import { type Column, Table } from '../table';
+import { type TimeRange, useTimeRange } from '../time';
+import { formatValue } from '../units';
+import { setParams, urlOf, useUrlState } from '../url_state';
+
+interface Item {
+  labels: Labels;
+  name: string;
+  /** One line for each column of the dashboard. */
+  lines: (Line | undefined)[];
+}
+
+/** The dashboards whose marker metric exists. */
+function useAvailableDashboards() {
+  const markers = DASHBOARDS.map(({ marker }) => marker).join('|');
+  return useRequest('markers', async (signal) => {
+    const match = `{__name__=~"${markers}"}`;
+    const names = await get<string[]>('label/__name__/values', { 'match[]': match, ...LOCAL }, { signal });
+    return DASHBOARDS.filter(({ marker }) => names.includes(marker));
+  });
+}
+
+const last = (line: Line | undefined): number => {
+  const values = line?.values ?? [];
+  // The newest step may have no sample yet.
+  for (let at = values.length - 1; at >= 0 && at >= values.length - 4; at--) {
+    const value = values[at];
+    if (value !== null && value !== undefined) return value;
+  }
+  return Number.NaN;
+};
+
+/** The highest utilisation among a row's columns, from 0 to 1. */
+function utilisation(item: Item, indicators: Indicator[]): number {
+  const shares = indicators.map(({ full }, at) => (full ? last(item.lines[at]) / full : 0));
+  return Math.max(0, ...shares.filter((share) => !Number.isNaN(share)));
+}
+
+function useItems(dashboard: Dashboard, time: TimeRange) {
+  const grid = useMemo(() => gridOf(time, 60, 15), [time.fromMs, time.toMs]);
+  const { params } = useUrlState();
+  return useRequest(JSON.stringify([dashboard.id, grid, params.get('tenant')]), async (signal) => {
+    const requested = dashboard.indicators.map(({ query }) =>
+      queryRange(query, grid, { signal, with: LOCAL, max: 1_000 }),
+    );
+    const responses = await Promise.all(requested);
+    const items = new Map<string, Item>();
+    for (const [at, { lines }] of responses.entries()) {
+      for (const line of lines) {
+        const values = dashboard.by.map((label) => line.labels[label] ?? '');
+        const key = JSON.stringify(values);
+        const name = values.filter(Boolean).join(' · ') || 'unnamed';
+        const item = items.get(key) ?? { labels: line.labels, name, lines: [] };
+        item.lines[at] = line;
+        items.set(key, item);
+      }
+    }
+    return [...items.values()];
+  });
+}
+
+function columnsOf(dashboard: Dashboard, items: Item[]): Column<Item>[] {
+  const name: Column<Item> = {
+    title: 'Name',
+    cell: ({ name, labels, lines }) => (
+      <a href={urlOf('hosts', { kind: dashboard.id, ...chosenBy(dashboard, labels) })}>
+        <bdi>{shortened(name, 60)}</bdi>
+        {lines.every((line) => Number.isNaN(last(line))) && (
+          <span class="faint"> (no recent data, may be down)</span>
+        )}
+      </a>
+    ),
+    by: (item) => item.name,
+  };
+  const indicators = dashboard.indicators.map((indicator, at): Column<Item> => {
+    const max =
+      indicator.full ??
+      Math.max(
+        ...items.map((item) => Math.max(0, ...(item.lines[at]?.values ?? []).map((value) => value ?? 0))),
+      );
+    return {
+      title: indicator.title,
+      figures: true,
+      wide: at > 2,
+      by: (item) => last(item.lines[at]),
+      cell: (item) => {
+        const value = last(item.lines[at]);
+        const text = Number.isNaN(value) ? '–' : formatValue(value, indicator.unit);
+        const high = indicator.high !== undefined && value >= indicator.high;
+        return (
+          <span class={`figure ${high ? 'high' : ''}`}>
+            <Sparkline
+              values={item.lines[at]?.values ?? []}
+              max={max}
+              label={`${indicator.title} over time`}
+            />
+            <span>
+              {high && <span class="unseen">high: </span>}
+              {text}
+            </span>
+          </span>
+        );
+      },
+    };
+  });
+  return [name, ...indicators];
+}
+
+const chosenBy = ({ by }: Dashboard, labels: Labels): Record<string, string> =>
+  Object.fromEntries(by.map((label) => [`l.${label}`, labels[label] ?? '']));
+
+function List({ dashboard, time }: { dashboard: Dashboard; time: TimeRange }) {
+  const { data: items, error } = useItems(dashboard, time);
+  const search = useUrlState().params.get('search') ?? '';
+  const found = useMemo(() => {
+    const wanted = (items ?? []).filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
+    const first = (item: Item) => last(item.lines[0]) || 0;
+    return wanted.sort(
+      (a, b) =>
+        utilisation(b, dashboard.indicators) - utilisation(a, dashboard.indicators) || first(b) - first(a),
+    );
+  }, [items, search, dashboard]);
+  if (error && !items) return <ErrorMessage error={error} />;
+  if (!items) return <Placeholder height={240} />;
+  return (
+    <>
+      {(items.length > 8 || search) && <Search param="search" label={`Search ${items.length} names`} />}
+      <Table
+        caption={`${dashboard.title}, busiest first`}
+        columns={columnsOf(dashboard, items)}
+        rows={found}
+        maxHeight={580}
+      />
+      <div class={`panels ${dashboard.indicators.length === 4 ? 'four' : ''}`}>
+        {dashboard.indicators.map(({ title, id, query, unit }) => (
+          <Panel key={title} {...{ title, id, query, unit, time }} with={LOCAL} />
+        ))}
+      </div>
+    </>
+  );
+}
+
+function DetailPanel({ detail, matchers, time }: { detail: Detail; matchers: string; time: TimeRange }) {
+  const wanted = useSplit(detail.title);
+  const split = detail.split?.find((label) => label === wanted);
+  const query = detailQuery(detail, matchers, split);
+  return (
+    <Panel
+      title={detail.title}
+      id={detail.id}
+      query={query}
+      unit={detail.unit}
+      time={time}
+      with={LOCAL}
+      empty="No data for this metric."
+    >
+      <Split title={detail.title} labels={detail.split ?? []} by={/^\w+ by \((\w+)\)/.exec(query)?.[1]} />
+    </Panel>
+  );
+}
+
+function RowDetails({
+  dashboard,
+  labels,
+  time,
+}: {
+  dashboard: Dashboard;
+  labels: [string, string][];
+  time: TimeRange;
+}) {
+  const matchers = labels.map(([name, value]) => `${name}=${JSON.stringify(value)}`).join(', ');
+  return (
+    <>
+      <p>
+        <a href={urlOf('hosts', { kind: dashboard.id })}>← All {dashboard.title.toLowerCase()}</a>
+      </p>
+      <h1>
+        <bdi>
+          {labels
+            .map(([, value]) => value)
+            .filter(Boolean)
+            .join(' · ')}
+        </bdi>
+      </h1>
+      <div class="panels">
+        {dashboard.details.map((detail) => (
+          <DetailPanel key={detail.title} detail={detail} matchers={matchers} time={time} />
+        ))}
+      </div>
+    </>
+  );
+}
+
+export default function Hosts() {
+  const { params } = useUrlState();
+  const time = useTimeRange();
+  const { data: available, error } = useAvailableDashboards();
+  if (error) return <ErrorMessage error={error} />;
+  if (!available) return <Placeholder height={240} />;
+  const dashboard = available.find(({ id }) => id === params.get('kind')) ?? available[0];
+  if (!dashboard) {
+    return (
+      <Empty>
+        <h1>No hosts yet</h1>
+        <p>
+          Hosts appear here as soon as their metrics arrive. Run node_exporter on them, and have Prometheus or
+          an agent remote-write its metrics to <code>{location.origin}/api/v1/write</code>.
+        </p>
+      </Empty>
+    );
+  }
+  const chosen = dashboard.by.flatMap((label): [string, string][] => {
+    const value = params.get(`l.${label}`);
+    return value === null ? [] : [[label, value]];
+  });
+  if (chosen.length > 0) return <RowDetails dashboard={dashboard} labels={chosen} time={time} />;
+  return (
+    <>
+      <h1>{dashboard.title}</h1>
+      {available.length > 1 && (
+        <div class="choice">
+          {available.map(({ id, title }) => (
+            <button
+              key={id}
+              type="button"
+              aria-pressed={id === dashboard.id}
+              onClick={() => setParams({ kind: id, search: undefined })}
+            >
+              {title}
+            </button>
+          ))}
+        </div>
+      )}
+      <List key={dashboard.id} dashboard={dashboard} time={time} />
+    </>
+  );
+}

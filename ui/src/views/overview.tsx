@@ -1,0 +1,223 @@
+// The overview: whether the cluster is healthy, and what to do if it is not.
+
+import { alertProblems } from '../alert_status';
+import {
+  type Group,
+  type Health,
+  healthOf,
+  type Issue,
+  leaderOf,
+  type Node,
+  type Starting,
+} from '../cluster';
+import { styleColourOf } from '../colours';
+import { ErrorMessage, Placeholder, StatusIcon } from '../components';
+import { Lazy } from '../lazy';
+import { Panel } from '../panel';
+import { useCounts, useStatus } from '../polling';
+import { LOCAL } from '../query';
+import { useTimeRange } from '../time';
+import { count } from '../units';
+import { urlOf } from '../url_state';
+import { NodeCards } from './overview/nodes';
+import { Shards } from './overview/shards';
+
+function Waiting({ starting }: { starting: Starting }) {
+  const reasons = starting.waitsFor.filter((reason) => reason !== 'starting');
+  return (
+    <section class="health warn">
+      <StatusIcon state="warn" />
+      <div>
+        <h1>Node {starting.node} is starting.</h1>
+        {reasons.length > 0 && (
+          <>
+            <p>It is waiting for:</p>
+            <ul>
+              {reasons.map((reason) => (
+                <li key={reason}>{reason}</li>
+              ))}
+            </ul>
+          </>
+        )}
+        <p class="faint">This view updates automatically.</p>
+      </div>
+    </section>
+  );
+}
+
+function Issues({ issues }: { issues: Issue[] }) {
+  if (issues.length === 0) return null;
+  return (
+    <section class="issues" aria-label="What to do">
+      <h2>What to do</h2>
+      <ul>
+        {issues.map(({ state, what, advice, command }) => (
+          <li key={what}>
+            <StatusIcon state={state} />
+            <div>
+              <b>{what}</b>
+              <p>
+                {advice} {command && <code>{command}</code>}
+              </p>
+            </div>
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
+function Ring({ groups, nodes }: { groups: Group[]; nodes: Node[] }) {
+  const shards = groups
+    .filter(({ slots }) => slots > 0)
+    .map((group) => ({ ...group, leaderNode: leaderOf(group) ?? null }));
+  const all = shards.reduce((sum, { slots }) => sum + slots, 0);
+  const least = Math.min(...shards.map(({ slots }) => slots));
+  const max = Math.max(...shards.map(({ slots }) => slots));
+  const percent = (slots: number) => `${((slots / all) * 100).toFixed(1)} %`;
+  const range = percent(least) === percent(max) ? percent(max) : `${percent(least)} to ${percent(max)}`;
+  const colour = (node: number | null) =>
+    node === null ? 'var(--bad)' : styleColourOf(nodes.findIndex(({ id }) => id === node));
+  return (
+    <section class="ring">
+      <h2>Shard distribution</h2>
+      <p class="faint">
+        {shards.length === 1
+          ? 'One shard owns all series.'
+          : `${count(shards.length)} shards each own ${range} of the hash ring.`}
+      </p>
+      <div class="bar" role="img" aria-label={`Each shard owns ${range}`}>
+        {shards.map(({ group, slots, leaderNode }) => (
+          <div
+            key={group}
+            title={`Shard ${group}: ${percent(slots)}, ${leaderNode === null ? 'no leader' : `led by node ${leaderNode}`}`}
+            style={{
+              flexGrow: slots,
+              background: colour(leaderNode),
+            }}
+          >
+            {shards.length <= 32 && <span>{group}</span>}
+          </div>
+        ))}
+      </div>
+      <ul class="legend">
+        {[...nodes.map(({ id }) => id), null].map((id) => {
+          const slots = shards.reduce((sum, shard) => sum + (shard.leaderNode === id ? shard.slots : 0), 0);
+          return (
+            slots > 0 && (
+              <li key={id}>
+                <i class="swatch" style={{ background: colour(id) }} />
+                {id === null ? 'No leader' : `Node ${id} leads`} <b>{percent(slots)}</b>
+              </li>
+            )
+          );
+        })}
+      </ul>
+    </section>
+  );
+}
+
+/** If the nodes are also scraped, their series exist twice with different labels. `max` counts them once. */
+const OWN = '{job="quorate"}';
+const CHARTS = [
+  {
+    title: 'Samples received',
+    query: `sum by (instance) (max by (instance, protocol) (rate(quorate_received_samples_total${OWN}[1m])))`,
+    unit: '/s',
+  },
+  {
+    title: 'Samples rejected',
+    id: 'Samples refused',
+    query: `sum by (reason) (max by (instance, reason) (rate(quorate_rejected_samples_total${OWN}[1m])))`,
+    unit: '/s',
+    empty: 'No samples were rejected in this time range.',
+  },
+  {
+    title: 'Log sync latency, p99',
+    id: 'Log sync, slowest 1 %',
+    query: `histogram_quantile(0.99, sum by (instance, le) (rate(quorate_log_sync_seconds_bucket${OWN}[1m])))`,
+    unit: 'seconds',
+  },
+  {
+    title: 'Query latency, p99',
+    id: 'Queries, slowest 1 %',
+    query: `histogram_quantile(0.99, sum by (instance, le) (rate(quorate_http_request_duration_seconds_bucket{job="quorate", handler=~"query|query_range"}[1m]))) >= 0`,
+    unit: 'seconds',
+    empty: 'No queries in this time range.',
+  },
+] as const;
+
+function Charts({ nodes }: { nodes: Node[] | undefined }) {
+  const time = useTimeRange();
+  const why = 'No data yet. Nodes store their own metrics every own_metrics_interval, unless it is 0.';
+  return (
+    <section aria-label="Charts">
+      <div class="panels four">
+        {CHARTS.map((chart) => (
+          // Nodes write their own metrics to the default tenant, whichever tenant is selected.
+          <Panel
+            key={chart.title}
+            {...chart}
+            empty={'empty' in chart ? chart.empty : why}
+            time={time}
+            instances={nodes?.map(({ id, http }) => [http, `Node ${id}`])}
+            with={LOCAL}
+            tenant="default"
+          />
+        ))}
+      </div>
+    </section>
+  );
+}
+
+/** Adds the state of the alerts. The overview is green only if they could be read and show no problem. */
+function withAlerts(health: Health, { data, error }: ReturnType<typeof useCounts>): Health {
+  const isGood = health.state === 'good';
+
+  if (error && isGood)
+    return { ...health, state: 'warn', summary: `Failed to load alerts: ${error.message}` };
+  if (error || !data) return health;
+  const problems = alertProblems(data);
+  if (problems.length === 0)
+    return isGood ? { ...health, summary: `${health.summary} No critical alerts.` } : health;
+  return { ...health, state: 'bad', summary: (isGood ? problems : [health.summary, ...problems]).join(' ') };
+}
+
+export default function Overview() {
+  const { response, seen } = useStatus();
+  const counts = useCounts(seen !== undefined);
+  const { data, error } = response;
+  // This login may not read the cluster status.
+  if (error?.needsLogin && error.status === 403) return <Lazy render={(more) => <more.TenantOverview />} />;
+  if (error && (!seen || error.status !== 0)) return <ErrorMessage error={error} />;
+  if (data && !data.nodes) return <Waiting starting={data} />;
+  const { state, summary, issues } = seen
+    ? withAlerts(healthOf(seen.status), counts)
+    : { state: 'unknown' as const, summary: '', issues: [] };
+  const here = seen?.status.node;
+  return (
+    <>
+      {seen ? (
+        <section class={`health ${error ? 'bad' : state}`} role="status">
+          <StatusIcon state={error ? 'bad' : state} />
+          <h1>
+            {error
+              ? `Node ${here}, which serves this web UI, is unreachable. Open the web UI of another node.`
+              : summary}
+          </h1>
+          {!error && counts.data && alertProblems(counts.data).length > 0 && (
+            <a href={urlOf('alerts')}>View alerts</a>
+          )}
+        </section>
+      ) : (
+        <Placeholder height={304}>Loading cluster status…</Placeholder>
+      )}
+      <Issues issues={issues} />
+      {seen && <NodeCards seen={seen} />}
+      {/* The charts load without waiting for the status. */}
+      <Charts key="charts" nodes={seen?.status.nodes} />
+      {seen && <Shards status={seen.status} />}
+      {seen && <Ring groups={seen.status.groups} nodes={seen.status.nodes} />}
+    </>
+  );
+}
