@@ -1,5 +1,5 @@
-//! The shape of the workspace, as `docs/internals/architecture.md` promises it: which crate may depend on which, who
-//! may know of consensus, the disk, the runtime and the wire, and what licences everything linked has.
+//! The shape of the workspace, as `docs/internals/architecture.md` promises it: which crate may depend on which, and
+//! who may know of consensus, the disk, the runtime and the wire.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ const PREFIX: &str = "quorate-";
 
 /// Which of our crates each of them depends on, in code, tests and build scripts alike: these and no others. Each
 /// row names only crates above it.
-const IMPORTS: &[(&str, &[&str])] = &[
+pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("yaml", &[]),
     ("fault", &[]),
     ("series", &[]),
@@ -435,20 +435,6 @@ const RUNTIMES: &[&str] = &["tokio", "mio", "async-std", "smol", "hyper", "tonic
 /// Names that say nothing about what is inside.
 const VAGUE: &[&str] = &["common", "types", "util", "utils", "misc", "helpers"];
 
-/// Licences that Apache-2.0 software may link, as SPDX ids. The same list stands in `deny.toml`.
-const LICENCES: &[&str] = &[
-    "0BSD",
-    "Apache-2.0",
-    "Apache-2.0 WITH LLVM-exception",
-    "BSD-2-Clause",
-    "BSD-3-Clause",
-    "BSL-1.0",
-    "ISC",
-    "MIT",
-    "Unicode-3.0",
-    "Zlib",
-];
-
 /// The folder of the crate with this name.
 fn folder_of(name: &str) -> PathBuf {
     let nested = NESTED.iter().find(|(crate_name, _)| *crate_name == name);
@@ -456,7 +442,7 @@ fn folder_of(name: &str) -> PathBuf {
 }
 
 /// What `cargo metadata` says of the workspace and everything it depends on, on this platform.
-fn metadata() -> Value {
+pub(crate) fn metadata() -> Value {
     let rustc = std::env::var("RUSTC").unwrap_or_else(|_| "rustc".into());
     let version = Command::new(rustc).arg("-vV").output().unwrap();
     let version = String::from_utf8(version.stdout).unwrap();
@@ -467,20 +453,20 @@ fn metadata() -> Value {
     cargo_metadata(&["--filter-platform", host])
 }
 
-fn items<'a>(value: &'a Value, key: &str) -> &'a [Value] {
+pub(crate) fn items<'a>(value: &'a Value, key: &str) -> &'a [Value] {
     value[key]
         .as_array()
         .unwrap_or_else(|| panic!("cargo metadata has no list `{key}`"))
 }
 
-fn text<'a>(value: &'a Value, key: &str) -> &'a str {
+pub(crate) fn text<'a>(value: &'a Value, key: &str) -> &'a str {
     value[key]
         .as_str()
         .unwrap_or_else(|| panic!("cargo metadata has no `{key}`: {value}"))
 }
 
 /// Our packages by folder.
-fn members(metadata: &Value) -> BTreeMap<&str, &Value> {
+pub(crate) fn members(metadata: &Value) -> BTreeMap<&str, &Value> {
     let ids: BTreeSet<&str> = items(metadata, "workspace_members")
         .iter()
         .filter_map(Value::as_str)
@@ -634,79 +620,6 @@ fn synchronous_crates_link_no_runtime() {
         }
         assert!(seen.len() > 1, "nothing was looked at for {folder}");
     }
-}
-
-/// Is an SPDX expression satisfied by the list? `A/B` is an old way to write `A OR B`.
-fn allowed_licence(expression: &str) -> bool {
-    let expression = expression.replace('/', " OR ").replace(['(', ')'], " ");
-    let known = |id: &str| LICENCES.contains(&id.split_whitespace().collect::<Vec<_>>().join(" ").as_str());
-    // Every expression in use is a conjunction of choices, so the brackets may go.
-    expression
-        .split(" AND ")
-        .all(|choice| choice.split(" OR ").any(known))
-}
-
-#[test]
-fn licences_allow_what_we_do() {
-    let metadata = metadata();
-    let packages = items(&metadata, "packages");
-    assert!(packages.len() > IMPORTS.len());
-    for package in packages {
-        let name = text(package, "name");
-        let licence = package["license"].as_str().unwrap_or("none");
-        assert!(allowed_licence(licence), "{name} has the licence {licence}");
-    }
-    for (folder, package) in members(&metadata) {
-        assert_eq!(package["license"], "Apache-2.0", "{folder}");
-        assert_eq!(
-            package["publish"],
-            Value::Array(Vec::new()),
-            "{folder} could be published"
-        );
-    }
-}
-
-#[test]
-fn licence_expressions_are_understood() {
-    for good in [
-        "MIT",
-        "MIT OR GPL-3.0",
-        "GPL-2.0/MIT",
-        "(MIT OR Apache-2.0) AND Unicode-3.0",
-    ] {
-        assert!(allowed_licence(good), "{good}");
-    }
-    for good in ["Apache-2.0 WITH LLVM-exception OR MIT", "Apache-2.0 / MIT"] {
-        assert!(allowed_licence(good), "{good}");
-    }
-    for bad in [
-        "",
-        "none",
-        "GPL-3.0",
-        "MIT AND GPL-3.0",
-        "(MIT OR Apache-2.0) AND AGPL-3.0",
-        "MITX",
-    ] {
-        assert!(!allowed_licence(bad), "{bad}");
-    }
-}
-
-#[test]
-fn deny_toml_has_the_same_licences() {
-    let deny = std::fs::read_to_string(root().join("deny.toml")).unwrap();
-    let list = deny
-        .split_once("[licenses]\nallow = [")
-        .unwrap()
-        .1
-        .split_once(']')
-        .unwrap()
-        .0;
-    let listed: Vec<&str> = list
-        .split(',')
-        .map(|item| item.trim().trim_matches('"'))
-        .collect();
-    let listed: Vec<&str> = listed.into_iter().filter(|item| !item.is_empty()).collect();
-    assert_eq!(listed, LICENCES);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 mod architecture;
 mod cycles;
 mod documentation;
+mod licences;
 mod modules;
 mod repository;
 mod shared_target;
