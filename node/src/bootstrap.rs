@@ -83,14 +83,7 @@ fn describe(config: &Config, identity: &Identity) -> anyhow::Result<Cluster> {
         .map(|&(node, replica)| ReplicaInfo { replica, node })
         .collect();
     let founder = nodes.iter().map(|n| n.id).min().context("peers is empty")?;
-    groups.insert(
-        META_GROUP,
-        GroupInfo {
-            replicas: meta.clone(),
-            preferred_leader: founder,
-            founders: meta,
-        },
-    );
+    groups.insert(META_GROUP, GroupInfo::founded(meta, founder));
     for (shard, holders) in &placement.assignments {
         let replicas: Vec<ReplicaInfo> = holders
             .iter()
@@ -99,14 +92,7 @@ fn describe(config: &Config, identity: &Identity) -> anyhow::Result<Cluster> {
             .collect();
         next_replica += replicas.len() as u64;
         let preferred_leader = *holders.first().context("a shard without replicas")?;
-        groups.insert(
-            *shard,
-            GroupInfo {
-                founders: replicas.clone(),
-                replicas,
-                preferred_leader,
-            },
-        );
+        groups.insert(*shard, GroupInfo::founded(replicas, preferred_leader));
     }
     let limits = ClusterLimits::new(|limit| config.limits.get(limit));
     Ok(Cluster {
@@ -123,6 +109,7 @@ fn describe(config: &Config, identity: &Identity) -> anyhow::Result<Cluster> {
         access: Arc::default(),
         scraping: Arc::default(),
         documents: Arc::default(),
+        members: Arc::default(),
     })
 }
 

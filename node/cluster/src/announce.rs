@@ -25,9 +25,10 @@ pub async fn announce(
             () = stop.cancelled() => return,
             () = next_round(ROUND) => {}
         }
-        let known = view.get().and_then(|view| view.nodes.get(&own.id).cloned());
+        let Some(view) = view.get() else { continue };
+        let wanted = view.members.overridden(own.clone());
         // A node that the meta state lacks has to be admitted first.
-        let Some(known) = known.filter(|known| *known != own) else {
+        let Some(known) = view.nodes.get(&own.id).filter(|known| **known != wanted) else {
             continue;
         };
         let command = Command::UpsertNode(own.clone());

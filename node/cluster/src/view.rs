@@ -14,7 +14,7 @@ use quorate_storage::TenantRetentions;
 use tokio::sync::watch;
 
 use super::meta::{
-    Access, Cluster, ClusterLimits, Documents, GroupInfo, NodeInfo, ScrapeTexts, Tenants, is_shard,
+    Access, Cluster, ClusterLimits, Documents, GroupInfo, Members, NodeInfo, ScrapeTexts, Tenants, is_shard,
 };
 
 /// Ring, placement and limits of one meta state.
@@ -30,6 +30,8 @@ pub struct View {
     pub replication_factor: u32,
     /// Nodes by id.
     pub nodes: BTreeMap<u64, NodeInfo>,
+    /// The states of nodes, and how replicas are moved.
+    pub members: Arc<Members>,
     /// What is stored and refused.
     pub limits: ClusterLimits,
     /// The limits and quotas of single tenants.
@@ -55,6 +57,7 @@ impl View {
             groups: cluster.groups.clone(),
             replication_factor: cluster.replication_factor,
             nodes: cluster.nodes.clone(),
+            members: cluster.members.clone(),
             limits: cluster.limits,
             tenants: cluster.tenants.clone(),
             retentions: cluster.tenants.retentions(&cluster.limits),

@@ -42,11 +42,7 @@ fn key(replica: ReplicaId) -> LogKey {
 /// A group whose one replica was founded on node 1.
 fn group(replica: ReplicaId) -> GroupInfo {
     let replicas = vec![ReplicaInfo { replica, node: 1 }];
-    GroupInfo {
-        founders: replicas.clone(),
-        replicas,
-        preferred_leader: 1,
-    }
+    GroupInfo::founded(replicas, 1)
 }
 
 /// One node with its replica of the meta group, and a shard that `founder` founded.
@@ -81,6 +77,7 @@ fn cluster(own: &NodeInfo, meta: ReplicaId, founder: ReplicaId) -> Cluster {
         access: Arc::default(),
         scraping: Arc::default(),
         documents: Arc::default(),
+        members: Arc::default(),
     }
 }
 

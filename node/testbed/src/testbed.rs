@@ -173,11 +173,7 @@ async fn publish(
 /// A cluster whose placement has only the meta group.
 fn cluster(nodes: Vec<NodeInfo>) -> Cluster {
     let replicas = Vec::from_iter((1..=NODES).map(|node| ReplicaInfo { replica: node, node }));
-    let meta = GroupInfo {
-        founders: replicas.clone(),
-        replicas,
-        preferred_leader: 1,
-    };
+    let meta = GroupInfo::founded(replicas, 1);
     let shard = ShardWeight {
         shard: 1,
         weight: 1.0,
@@ -208,5 +204,6 @@ fn cluster(nodes: Vec<NodeInfo>) -> Cluster {
         access: Arc::default(),
         scraping: Arc::default(),
         documents: Arc::default(),
+        members: Arc::default(),
     }
 }

@@ -1,27 +1,37 @@
 //! The meta group: nodes, ring, placement and limits, replicated like any shard.
 
 mod access;
+mod cluster;
 mod documents;
 mod limits;
 mod machine;
+mod membership;
+mod moves;
+mod nodes;
+mod placement;
 mod row;
 mod scraping;
 mod state;
 
 pub use access::{Access, StoredChange, StoredToken, StoredUser};
+pub use cluster::Cluster;
 pub use documents::{
     Document, DocumentBody, DocumentChange, DocumentKind, DocumentOutcome, Documents, DocumentsByName,
 };
 pub use limits::{ClusterLimits, LeaseRequest, QuotaReturn, Tenants};
 pub use machine::{MetaMachine, column_family, decode_command, decode_reply, encode_command};
 pub(crate) use machine::{key as row_key, stored_replicas};
+pub use membership::{MemberCommand, Setting};
+pub use moves::MoveCommand;
+pub use nodes::{ClusterSettings, Members, NodeInfo, NodeSettings, NodeState};
+pub use placement::{
+    FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, Move, MoveReason, MoveStep, RULES_GROUP, ReplicaInfo,
+    ReplicaRole, SHARD_GROUPS, is_shard,
+};
 pub use scraping::{ScrapeText, ScrapeTexts};
 pub(crate) use state::UNFINISHED;
 #[cfg(test)]
 pub(crate) use state::tests::cluster as test_cluster;
-pub use state::{
-    Cluster, Command, FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, MetaState, NodeInfo, RULES_GROUP,
-    ReplicaInfo, Reply, SHARD_GROUPS, is_shard,
-};
+pub use state::{Command, MetaState, Reply};
 
 pub use crate::db::META_CF;

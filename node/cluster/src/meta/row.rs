@@ -1,11 +1,15 @@
 //! The durable row of the meta group, which is also the one chunk of its snapshots.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_raft_log::LogPosition;
+use quorate_raft_log::{GroupId, LogPosition};
 use serde::{Deserialize, Serialize};
 
 use super::access::Access;
+use super::cluster::Cluster;
+use super::nodes::Members;
+use super::placement::{Move, ReplicaInfo};
 use super::state::MetaState;
 use crate::{framed, level};
 
@@ -18,7 +22,7 @@ const VERSION_3: u8 = 3;
 const VERSION_4: u8 = 4;
 /// As before, and behind it the documents.
 const VERSION_5: u8 = 5;
-/// As before, and behind it the quotas that shards have returned.
+/// As before, and behind it the quotas that shards have returned and [`Since6`].
 const VERSION_6: u8 = 6;
 
 /// A state, and how far in the log it is.
@@ -35,6 +39,37 @@ pub(super) struct Row {
 struct Since3 {
     level: u32,
     access: Arc<Access>,
+}
+
+/// The states of nodes, and the replicas that aren't voters.
+#[derive(Debug, Serialize, Deserialize)]
+struct Since6 {
+    members: Arc<Members>,
+    groups: BTreeMap<GroupId, (Vec<ReplicaInfo>, Option<Move>)>,
+}
+
+impl Since6 {
+    fn of(cluster: &Cluster) -> Since6 {
+        let groups = cluster.groups.iter();
+        Since6 {
+            members: cluster.members.clone(),
+            groups: groups
+                .filter(|(_, info)| !info.learners.is_empty() || info.moving.is_some())
+                .map(|(&group, info)| (group, (info.learners.clone(), info.moving.clone())))
+                .collect(),
+        }
+    }
+
+    fn restore(self, cluster: &mut Cluster) -> Result<(), RowError> {
+        cluster.members = self.members;
+        for (group, rest) in self.groups {
+            let missing =
+                || RowError::Damaged(format!("it has replicas of group {group}, but not that group"));
+            let info = cluster.groups.get_mut(&group).ok_or_else(missing)?;
+            (info.learners, info.moving) = rest;
+        }
+        Ok(())
+    }
 }
 
 /// Why a row can't be read. Only damage is a reason to give the data up.
@@ -65,7 +100,7 @@ impl Row {
                 match cluster.level {
                     level::ACTIVE_SERIES.. => {
                         let since_4 = (&cluster.scraping, &cluster.documents, &cluster.tenants.returned);
-                        framed::encode(MAGIC, VERSION_6, &(self, since_3, since_4))
+                        framed::encode(MAGIC, VERSION_6, &(self, since_3, since_4, Since6::of(cluster)))
                     }
                     level::DOCUMENTS => framed::encode(
                         MAGIC,
@@ -98,8 +133,14 @@ impl Row {
                         (cluster.scraping, cluster.documents) =
                             postcard::from_bytes(rest).map_err(damaged)?;
                     } else if version == VERSION_6 {
-                        (cluster.scraping, cluster.documents, cluster.tenants.returned) =
-                            postcard::from_bytes(rest).map_err(damaged)?;
+                        let since_6: Since6;
+                        (
+                            cluster.scraping,
+                            cluster.documents,
+                            cluster.tenants.returned,
+                            since_6,
+                        ) = postcard::from_bytes(rest).map_err(damaged)?;
+                        since_6.restore(cluster)?;
                     }
                 }
                 Ok(row)

@@ -2,8 +2,6 @@
 //!
 //! Enforces ACC-6.
 
-use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use quorate_raft_log::{GroupId, ReplicaId};
@@ -11,115 +9,17 @@ use quorate_ring::Ring;
 use serde::{Deserialize, Serialize};
 
 use super::access::{Access, StoredChange, StoredToken, StoredUser};
-use super::documents::{DocumentChange, DocumentOutcome, Documents};
-use super::limits::{self, ClusterLimits, Lease, LeaseRequest, LimitError, QuotaReturn, Tenants};
-use super::scraping::{self, ScrapeText, ScrapeTexts};
+use super::cluster::Cluster;
+use super::documents::{DocumentChange, DocumentOutcome};
+use super::limits::{self, Lease, LeaseRequest, LimitError, QuotaReturn};
+use super::membership::{self, MemberCommand};
+use super::moves::{self, MoveCommand};
+use super::nodes::NodeInfo;
+use super::placement::{GroupInfo, LAST_SHARD, META_GROUP, ReplicaInfo, is_shard};
+use super::scraping::{self, ScrapeText};
 use crate::level;
 
-/// The meta group's id.
-pub const META_GROUP: GroupId = 0;
-const LAST_SHARD: GroupId = 0xffff;
-/// The ids of shards. Every later kind of group gets a range of its own above them.
-pub const SHARD_GROUPS: RangeInclusive<GroupId> = META_GROUP + 1..=LAST_SHARD;
-/// The group that holds rules, alerts and notifications.
-pub const RULES_GROUP: GroupId = 0x1_0000;
-
-/// Whether a group is a shard of series.
-pub fn is_shard(group: GroupId) -> bool {
-    SHARD_GROUPS.contains(&group)
-}
-
-/// Replica ids below this are given out at founding, by the position of the node.
-pub const FIRST_ALLOTTED_REPLICA: ReplicaId = 1_000;
-
 pub(crate) const UNFINISHED: &str = "an upgrade isn't finished; run `quorate cluster finalize` first";
-
-/// A node as its peers know it.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct NodeInfo {
-    /// Never reused.
-    pub id: u64,
-    /// `host:port` that peers and clients dial.
-    pub grpc: String,
-    /// `host:port` of the HTTP frontend.
-    pub http: String,
-    /// Replicas of a shard prefer distinct zones.
-    pub zone: String,
-    /// Share of shards and leaders, relative to the other nodes.
-    pub weight: f64,
-}
-
-/// A replica of a group and where it lives.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReplicaInfo {
-    /// Never reused, not even on the same node.
-    pub replica: ReplicaId,
-    /// The node that holds it.
-    pub node: u64,
-}
-
-/// A Raft group and the nodes that should hold it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GroupInfo {
-    /// The wanted replicas. Raft's own membership follows through the reconciler.
-    pub replicas: Vec<ReplicaInfo>,
-    /// The node that should lead while it can.
-    pub preferred_leader: u64,
-    /// The replicas that the group was founded with: only they may initialize it.
-    pub founders: Vec<ReplicaInfo>,
-}
-
-impl GroupInfo {
-    /// The replica on `node`, if it holds one.
-    pub fn on(&self, node: u64) -> Option<ReplicaId> {
-        self.replicas.iter().find(|r| r.node == node).map(|r| r.replica)
-    }
-
-    /// The node of `replica`, if the group has it.
-    pub fn node_of(&self, replica: ReplicaId) -> Option<u64> {
-        let mut all = self.replicas.iter().chain(&self.founders);
-        all.find(|r| r.replica == replica).map(|r| r.node)
-    }
-}
-
-/// The cluster, once bootstrapped.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Cluster {
-    /// Random id made by the founder.
-    pub id: String,
-    /// The encoded ring, see `quorate_ring::Ring::encode`.
-    pub ring: Vec<u8>,
-    /// Copies of every shard.
-    pub replication_factor: u32,
-    /// What is stored and refused.
-    pub limits: ClusterLimits,
-    /// Nodes by id.
-    pub nodes: BTreeMap<u64, NodeInfo>,
-    /// Groups by id, the meta group included.
-    pub groups: BTreeMap<GroupId, GroupInfo>,
-    /// The next replica id to allot.
-    pub next_replica: ReplicaId,
-    /// The last join of each node, so that a repeated request gets the same answer.
-    pub joins: BTreeMap<u64, u64>,
-    /// The limits and quotas of single tenants.
-    pub tenants: Tenants,
-    /// The formats that nodes may write, see [`level`]. Stored behind the rest, as the first release lacks it.
-    #[serde(skip, default = "first_level")]
-    pub level: u32,
-    /// Tokens, users and the audit log. Stored behind the rest, like the level.
-    #[serde(skip)]
-    pub access: Arc<Access>,
-    /// What is scraped. Stored behind the rest too.
-    #[serde(skip)]
-    pub scraping: Arc<ScrapeTexts>,
-    /// Small documents of tenants. Stored last.
-    #[serde(skip)]
-    pub documents: Arc<Documents>,
-}
-
-fn first_level() -> u32 {
-    level::FIRST
-}
 
 /// A change of the meta state. Discriminants are the order of this list: append only.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -201,6 +101,10 @@ pub enum Command {
     },
     /// A shard has returned quota. Not to be proposed below [`level::ACTIVE_SERIES`]: it would stop older nodes.
     ReturnQuota(QuotaReturn),
+    /// Changes nodes or settings. Not to be proposed below [`level::MEMBERS`]: it would stop older nodes.
+    Members(MemberCommand),
+    /// Changes where a group's replicas are. Not to be proposed below [`level::MEMBERS`] either.
+    Move(GroupId, MoveCommand),
 }
 
 /// The answer to a [`Command`].
@@ -283,6 +187,16 @@ impl MetaState {
                 Ok(())
             }),
             (Command::AddReplicas { group, nodes }, Some(cluster)) => cluster.add_replicas(group, &nodes),
+            (Command::Members(_) | Command::Move(..), Some(cluster)) if cluster.level < level::MEMBERS => {
+                Reply::Refused(UNFINISHED.into())
+            }
+            (Command::Members(command), Some(cluster)) => membership::apply(cluster, command)
+                .map_or_else(|error| Reply::Refused(error.to_string()), |()| Reply::Done),
+            (Command::Move(group, command), Some(cluster)) => moves::apply(cluster, group, command)
+                .map_or_else(
+                    |error| Reply::Refused(format!("group {group}: {error}")),
+                    |()| Reply::Done,
+                ),
             (Command::SetScraping { tenant, text }, Some(cluster)) => cluster.set_scraping(tenant, text),
             (Command::SetDocument(change), Some(cluster)) => match cluster.level >= level::DOCUMENTS {
                 true => Reply::Document(Arc::make_mut(&mut cluster.documents).change(change)),
@@ -352,7 +266,7 @@ impl Cluster {
     fn upsert(&mut self, node: NodeInfo) -> Reply {
         match self.nodes.get_mut(&node.id) {
             Some(known) => {
-                *known = node;
+                *known = self.members.overridden(node);
                 Reply::Done
             }
             None => Reply::Refused(format!("node {} is not a member", node.id)),
@@ -380,12 +294,8 @@ impl Cluster {
             .map(|(&node, replica)| ReplicaInfo { replica, node })
             .collect();
         self.next_replica += replicas.len() as u64;
-        let info = GroupInfo {
-            founders: replicas.clone(),
-            replicas,
-            preferred_leader,
-        };
-        self.groups.insert(group, info);
+        self.groups
+            .insert(group, GroupInfo::founded(replicas, preferred_leader));
         Reply::Done
     }
 
@@ -412,21 +322,21 @@ impl Cluster {
         }
         if self.joins.get(&id) != Some(&nonce) {
             for group in self.groups.values_mut() {
-                for held in group.replicas.iter_mut().filter(|r| r.node == id) {
+                for held in group.staying_mut().filter(|r| r.node == id) {
                     held.replica = self.next_replica;
                     self.next_replica += 1;
                 }
             }
             self.joins.insert(id, nonce);
-            self.nodes.insert(id, node);
+            self.nodes.insert(id, self.members.overridden(node));
         }
         let Some(meta) = self.groups.get(&META_GROUP) else {
             return Reply::Refused("the cluster has no meta group".into());
         };
-        match meta.on(id) {
-            Some(meta_replica) => Reply::Joined {
+        match meta.held_by(id) {
+            Some((meta_replica, _)) => Reply::Joined {
                 meta_replica,
-                meta_replicas: meta.replicas.iter().map(|r| (r.node, r.replica)).collect(),
+                meta_replicas: meta.members().map(|(r, _)| (r.node, r.replica)).collect(),
             },
             None => Reply::Refused(format!("node {id} holds no replica of the meta group")),
         }
@@ -435,8 +345,13 @@ impl Cluster {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use super::*;
+    use std::collections::BTreeMap;
+
     use quorate_ring::ShardWeight;
+
+    use super::*;
+    use crate::meta::limits::{ClusterLimits, Tenants};
+    use crate::meta::placement::FIRST_ALLOTTED_REPLICA;
 
     fn node(id: u64) -> NodeInfo {
         NodeInfo {
@@ -460,11 +375,7 @@ pub(crate) mod tests {
         )
         .unwrap();
         let replicas: Vec<_> = (1..=3).map(|n| ReplicaInfo { replica: n, node: n }).collect();
-        let group = GroupInfo {
-            replicas: replicas.clone(),
-            preferred_leader: 1,
-            founders: replicas,
-        };
+        let group = GroupInfo::founded(replicas, 1);
         Cluster {
             id: "c".into(),
             ring: ring.encode(),
@@ -491,6 +402,7 @@ pub(crate) mod tests {
             access: Arc::default(),
             scraping: Arc::default(),
             documents: Arc::default(),
+            members: Arc::default(),
         }
     }
 

@@ -258,11 +258,7 @@ mod tests {
 
     fn on_node_1(replica: ReplicaId) -> GroupInfo {
         let replicas = vec![ReplicaInfo { replica, node: 1 }];
-        GroupInfo {
-            founders: replicas.clone(),
-            replicas,
-            preferred_leader: 1,
-        }
+        GroupInfo::founded(replicas, 1)
     }
 
     #[test]

@@ -1,0 +1,57 @@
+//! The state of a cluster that has been founded.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_raft_log::{GroupId, ReplicaId};
+use serde::{Deserialize, Serialize};
+
+use super::access::Access;
+use super::documents::Documents;
+use super::limits::{ClusterLimits, Tenants};
+use super::nodes::{Members, NodeInfo};
+use super::placement::GroupInfo;
+use super::scraping::ScrapeTexts;
+use crate::level;
+
+/// The cluster, once bootstrapped.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Cluster {
+    /// Random id made by the founder.
+    pub id: String,
+    /// The encoded ring, see `quorate_ring::Ring::encode`.
+    pub ring: Vec<u8>,
+    /// Copies of every shard.
+    pub replication_factor: u32,
+    /// What is stored and refused.
+    pub limits: ClusterLimits,
+    /// Nodes by id.
+    pub nodes: BTreeMap<u64, NodeInfo>,
+    /// Groups by id, the meta group included.
+    pub groups: BTreeMap<GroupId, GroupInfo>,
+    /// The next replica id to allot.
+    pub next_replica: ReplicaId,
+    /// The last join of each node, so that a repeated request gets the same answer.
+    pub joins: BTreeMap<u64, u64>,
+    /// The limits and quotas of single tenants.
+    pub tenants: Tenants,
+    /// The formats that nodes may write, see [`level`]. Stored behind the rest, as the first release lacks it.
+    #[serde(skip, default = "first_level")]
+    pub level: u32,
+    /// Tokens, users and the audit log. Stored behind the rest, like the level.
+    #[serde(skip)]
+    pub access: Arc<Access>,
+    /// What is scraped. Stored behind the rest too.
+    #[serde(skip)]
+    pub scraping: Arc<ScrapeTexts>,
+    /// Small documents of tenants. Stored behind the rest too.
+    #[serde(skip)]
+    pub documents: Arc<Documents>,
+    /// The states of nodes, and how replicas are moved. Stored last.
+    #[serde(skip)]
+    pub members: Arc<Members>,
+}
+
+fn first_level() -> u32 {
+    level::FIRST
+}

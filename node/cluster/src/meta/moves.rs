@@ -1,0 +1,222 @@
+//! The commands that change where a group's replicas are. Each may be repeated, and a late one changes nothing.
+
+use std::sync::Arc;
+
+use quorate_raft_log::{GroupId, ReplicaId};
+use serde::{Deserialize, Serialize};
+
+use super::cluster::Cluster;
+use super::nodes::{Members, NodeState};
+use super::placement::{GroupInfo, META_GROUP, Move, MoveReason, MoveStep, ReplicaInfo, ReplicaRole};
+
+/// A change of one group's placement. Stored by position: append only.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MoveCommand {
+    /// Begins a move. The planner proposes it.
+    Begin {
+        /// The voters that the plan was made for. With others, the command is refused.
+        voters: Vec<ReplicaId>,
+        /// The nodes that get a voter. One that has a learner keeps that replica.
+        add: Vec<u64>,
+        /// The nodes whose voters leave.
+        remove: Vec<u64>,
+        /// Why.
+        reason: MoveReason,
+        /// The time by the proposer's clock, in milliseconds since 1970.
+        now_ms: i64,
+    },
+    /// Makes the joining replicas voters, and those that they replace leaving. The group's leader proposes it.
+    Promote {
+        /// The move.
+        id: u64,
+        /// The replicas that have caught up. They must be all joining ones.
+        caught_up: Vec<ReplicaId>,
+    },
+    /// Ends a move after Raft has committed the new membership. The group's leader proposes it.
+    Finish {
+        /// The move.
+        id: u64,
+    },
+    /// Ends a move that hasn't been promoted.
+    Cancel {
+        /// The move.
+        id: u64,
+    },
+    /// Gives a group learners on exactly these nodes, as far as they hold no other replica. Every node keeps its replica of
+    /// the meta group.
+    SetLearners(Vec<u64>),
+    /// Names the voter's node that should lead.
+    PreferLeader(u64),
+}
+
+/// Why a [`MoveCommand`] is refused.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(super) enum MoveError {
+    #[error("the group doesn't exist")]
+    NoGroup,
+    #[error("another move is under way")]
+    Busy,
+    #[error("its replicas have changed since the command was made")]
+    Outdated,
+    #[error("node {0} is not an active member")]
+    NotActive(u64),
+    #[error("node {0} holds a voter already")]
+    HasVoter(u64),
+    #[error("node {0} holds no voter")]
+    NoVoter(u64),
+    #[error("the move would change nothing, or leave no voter")]
+    Pointless,
+    #[error("the new replicas are voters already, so the move can't be cancelled")]
+    Promoted,
+    #[error("every node holds a replica of the meta group")]
+    MetaLearners,
+}
+
+/// Applies a command for `group`. After an error, nothing has changed.
+pub(super) fn apply(cluster: &mut Cluster, group: GroupId, command: MoveCommand) -> Result<(), MoveError> {
+    let mut info = cluster.groups.get(&group).ok_or(MoveError::NoGroup)?.clone();
+    match command {
+        MoveCommand::Begin {
+            voters,
+            add,
+            remove,
+            reason,
+            now_ms,
+        } => {
+            check_begin(cluster, &info, &voters, &add, &remove)?;
+            let joining = add.iter().map(|&node| take_learner(cluster, &mut info, node));
+            let step = MoveStep::CatchingUp {
+                joining: joining.collect(),
+                replaced: remove,
+            };
+            let members = Arc::make_mut(&mut cluster.members);
+            members.last_move += 1;
+            info.moving = Some(Move {
+                id: members.last_move,
+                reason,
+                started_ms: now_ms,
+                step,
+            });
+        }
+        MoveCommand::Promote { id, caught_up } => promote(&mut info, id, &caught_up)?,
+        MoveCommand::Finish { id } => match step_of(&info, id) {
+            Some(MoveStep::Switching { leaving }) => end(group, &mut info, leaving),
+            Some(MoveStep::CatchingUp { .. }) => return Err(MoveError::Outdated),
+            None => {}
+        },
+        MoveCommand::Cancel { id } => match step_of(&info, id) {
+            Some(MoveStep::CatchingUp { joining, .. }) => end(group, &mut info, joining),
+            Some(MoveStep::Switching { .. }) => return Err(MoveError::Promoted),
+            None => {}
+        },
+        MoveCommand::SetLearners(_) if group == META_GROUP => return Err(MoveError::MetaLearners),
+        MoveCommand::SetLearners(nodes) => {
+            check_active(cluster, &nodes)?;
+            info.learners.retain(|learner| nodes.contains(&learner.node));
+            for node in nodes {
+                if info.held_by(node).is_none() {
+                    info.learners.push(allot(cluster, node));
+                }
+            }
+        }
+        MoveCommand::PreferLeader(node) => {
+            info.on(node).ok_or(MoveError::NoVoter(node))?;
+            info.preferred_leader = node;
+        }
+    }
+    cluster.groups.insert(group, info);
+    Ok(())
+}
+
+fn check_begin(
+    cluster: &Cluster,
+    info: &GroupInfo,
+    voters: &[ReplicaId],
+    add: &[u64],
+    remove: &[u64],
+) -> Result<(), MoveError> {
+    if info.moving.is_some() {
+        return Err(MoveError::Busy);
+    }
+    if !are_same(&info.replicas, voters) {
+        return Err(MoveError::Outdated);
+    }
+    check_active(cluster, add)?;
+    for (index, &node) in add.iter().enumerate() {
+        if matches!(info.held_by(node), Some((_, ReplicaRole::Voter))) || add[..index].contains(&node) {
+            return Err(MoveError::HasVoter(node));
+        }
+    }
+    if let Some(&node) = remove.iter().find(|&&node| info.on(node).is_none()) {
+        return Err(MoveError::NoVoter(node));
+    }
+    let one_stays = info.replicas.iter().any(|voter| !remove.contains(&voter.node));
+    match add.is_empty() && (remove.is_empty() || !one_stays) {
+        true => Err(MoveError::Pointless),
+        false => Ok(()),
+    }
+}
+
+fn check_active(cluster: &Cluster, nodes: &[u64]) -> Result<(), MoveError> {
+    let members: &Members = &cluster.members;
+    let is_active = |node: u64| cluster.nodes.contains_key(&node) && members.state(node) == NodeState::Active;
+    match nodes.iter().find(|&&node| !is_active(node)) {
+        Some(&node) => Err(MoveError::NotActive(node)),
+        None => Ok(()),
+    }
+}
+
+fn are_same(replicas: &[ReplicaInfo], ids: &[ReplicaId]) -> bool {
+    replicas.len() == ids.len() && replicas.iter().all(|replica| ids.contains(&replica.replica))
+}
+
+/// A new replica for `node`.
+pub(super) fn allot(cluster: &mut Cluster, node: u64) -> ReplicaInfo {
+    let replica = cluster.next_replica;
+    cluster.next_replica += 1;
+    ReplicaInfo { replica, node }
+}
+
+/// The learner on `node`, or else a new replica.
+fn take_learner(cluster: &mut Cluster, info: &mut GroupInfo, node: u64) -> ReplicaInfo {
+    match info.learners.iter().position(|learner| learner.node == node) {
+        Some(index) => info.learners.remove(index),
+        None => allot(cluster, node),
+    }
+}
+
+fn step_of(info: &GroupInfo, id: u64) -> Option<MoveStep> {
+    let moving = info.moving.as_ref().filter(|moving| moving.id == id);
+    moving.map(|moving| moving.step.clone())
+}
+
+fn promote(info: &mut GroupInfo, id: u64, caught_up: &[ReplicaId]) -> Result<(), MoveError> {
+    let (joining, replaced) = match step_of(info, id).ok_or(MoveError::Outdated)? {
+        MoveStep::Switching { .. } => return Ok(()),
+        MoveStep::CatchingUp { joining, replaced } => (joining, replaced),
+    };
+    // A node that lost its data meanwhile has a new replica, which hasn't caught up.
+    if !are_same(&joining, caught_up) {
+        return Err(MoveError::Outdated);
+    }
+    let (leaving, staying) = info.replicas.iter().partition(|r| replaced.contains(&r.node));
+    info.replicas = staying;
+    info.replicas.extend(&joining);
+    if info.on(info.preferred_leader).is_none()
+        && let Some(successor) = joining.first().or(info.replicas.first())
+    {
+        info.preferred_leader = successor.node;
+    }
+    if let Some(moving) = &mut info.moving {
+        moving.step = MoveStep::Switching { leaving };
+    }
+    Ok(())
+}
+
+/// Ends the move. Its `rest` is dropped, except in the meta group, of which every node keeps a replica.
+fn end(group: GroupId, info: &mut GroupInfo, rest: Vec<ReplicaInfo>) {
+    info.moving = None;
+    if group == META_GROUP {
+        info.learners.extend(rest);
+    }
+}

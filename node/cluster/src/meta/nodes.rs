@@ -1,0 +1,98 @@
+//! The nodes of a cluster, and what operators have decided about them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+/// A node as its peers know it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct NodeInfo {
+    /// Never reused.
+    pub id: u64,
+    /// `host:port` that peers and clients dial.
+    pub grpc: String,
+    /// `host:port` of the HTTP frontend.
+    pub http: String,
+    /// Replicas of a shard prefer distinct zones.
+    pub zone: String,
+    /// Share of shards and leaders, relative to the other nodes.
+    pub weight: f64,
+}
+
+/// Whether a node should hold replicas. Stored by position: append only.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum NodeState {
+    /// It holds its share.
+    #[default]
+    Active,
+    /// Its replicas move to other nodes, and it stays a member.
+    Draining,
+    /// Its replicas move to other nodes, and then it is removed.
+    Removing,
+}
+
+/// What an operator has decided about one node.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct NodeSettings {
+    /// Whether it should hold replicas.
+    pub state: NodeState,
+    /// Until this time, in milliseconds since 1970, its replicas aren't rebuilt elsewhere when it is down.
+    pub maintenance_until_ms: Option<i64>,
+    /// Takes precedence over the zone in the node's configuration.
+    pub zone: Option<String>,
+    /// Takes precedence over the weight in the node's configuration.
+    pub weight: Option<f64>,
+}
+
+/// How the cluster moves replicas.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterSettings {
+    /// How long a node may be down before its replicas are rebuilt elsewhere; 0 for never.
+    pub replace_after_ms: u64,
+    /// Whether replicas and leaders move without a request, to even out the nodes.
+    pub rebalance: bool,
+}
+
+impl Default for ClusterSettings {
+    fn default() -> ClusterSettings {
+        ClusterSettings {
+            replace_after_ms: 10 * 60 * 1_000,
+            rebalance: true,
+        }
+    }
+}
+
+/// What the meta state knows of the nodes apart from their [`NodeInfo`].
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Members {
+    /// By node; a node without an entry has the defaults.
+    pub nodes: BTreeMap<u64, NodeSettings>,
+    /// The nodes that were removed. Their calls are refused.
+    pub removed: BTreeSet<u64>,
+    /// How replicas are moved.
+    pub settings: ClusterSettings,
+    /// The id of the last move that was begun.
+    pub last_move: u64,
+}
+
+impl Members {
+    /// Whether a node should hold replicas.
+    pub fn state(&self, node: u64) -> NodeState {
+        self.nodes.get(&node).map(|node| node.state).unwrap_or_default()
+    }
+
+    /// Whether a node is in a maintenance window at `now_ms`.
+    pub fn is_in_maintenance(&self, node: u64, now_ms: i64) -> bool {
+        let until = self.nodes.get(&node).and_then(|node| node.maintenance_until_ms);
+        until.is_some_and(|until| now_ms < until)
+    }
+
+    /// `node` as it announces itself, with the zone and weight that an operator has set.
+    pub fn overridden(&self, mut node: NodeInfo) -> NodeInfo {
+        if let Some(settings) = self.nodes.get(&node.id) {
+            node.zone = settings.zone.clone().unwrap_or(node.zone);
+            node.weight = settings.weight.unwrap_or(node.weight);
+        }
+        node
+    }
+}

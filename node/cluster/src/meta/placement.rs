@@ -1,0 +1,172 @@
+//! Which nodes hold the replicas of a group, and in which role.
+
+use std::ops::RangeInclusive;
+
+use quorate_raft_log::{GroupId, ReplicaId};
+use serde::{Deserialize, Serialize};
+
+/// The meta group's id.
+pub const META_GROUP: GroupId = 0;
+pub(super) const LAST_SHARD: GroupId = 0xffff;
+/// The ids of shards. Every later kind of group gets a range of its own above them.
+pub const SHARD_GROUPS: RangeInclusive<GroupId> = META_GROUP + 1..=LAST_SHARD;
+/// The group that holds rules, alerts and notifications.
+pub const RULES_GROUP: GroupId = 0x1_0000;
+
+/// Whether a group is a shard of series.
+pub fn is_shard(group: GroupId) -> bool {
+    SHARD_GROUPS.contains(&group)
+}
+
+/// Replica ids below this are given out at founding, by the position of the node.
+pub const FIRST_ALLOTTED_REPLICA: ReplicaId = 1_000;
+
+/// A replica of a group and where it lives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplicaInfo {
+    /// Never reused, not even on the same node.
+    pub replica: ReplicaId,
+    /// The node that holds it.
+    pub node: u64,
+}
+
+/// What a replica is to its group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReplicaRole {
+    /// It votes and serves requests.
+    Voter,
+    /// It is catching up to become a voter, and serves no requests.
+    Joining,
+    /// It votes until the group has committed a membership without it.
+    Leaving,
+    /// It receives the log, and no change is under way to make it a voter.
+    Learner,
+}
+
+/// Why the voters of a group change. Stored by position: append only.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum MoveReason {
+    /// A replica is lost.
+    Repair,
+    /// A node is being drained.
+    Drain,
+    /// The group has more or fewer voters than it should.
+    ReplicationFactor,
+    /// Nodes or zones hold unequal shares.
+    Balance,
+}
+
+/// How far a [`Move`] is. Stored by position: append only.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MoveStep {
+    /// New replicas are catching up. The move can still be cancelled.
+    CatchingUp {
+        /// The future voters.
+        joining: Vec<ReplicaInfo>,
+        /// The nodes whose voters will leave.
+        replaced: Vec<u64>,
+    },
+    /// [`GroupInfo::replicas`] has the new voters, and Raft's membership is changing to them.
+    Switching {
+        /// The former voters.
+        leaving: Vec<ReplicaInfo>,
+    },
+}
+
+/// A change of a group's voters. A group has at most one at a time.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Move {
+    /// Never reused, so that a late command can't act on a later move.
+    pub id: u64,
+    /// Why it was begun.
+    pub reason: MoveReason,
+    /// When it was begun, in milliseconds since 1970 by the clock of the node that proposed it.
+    pub started_ms: i64,
+    /// How far it is.
+    pub step: MoveStep,
+}
+
+/// A Raft group and the nodes that should hold it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupInfo {
+    /// The wanted voters. Raft's own membership follows through the reconciler.
+    pub replicas: Vec<ReplicaInfo>,
+    /// The node that should lead while it can.
+    pub preferred_leader: u64,
+    /// The replicas that the group was founded with: only they may initialize it.
+    pub founders: Vec<ReplicaInfo>,
+    /// The replicas that don't vote. Stored behind the rest of the meta state, as earlier releases lack them.
+    #[serde(skip)]
+    pub learners: Vec<ReplicaInfo>,
+    /// The move that is under way. Stored like the learners.
+    #[serde(skip)]
+    pub moving: Option<Move>,
+}
+
+impl GroupInfo {
+    /// A new group, whose voters are its founders.
+    pub fn founded(replicas: Vec<ReplicaInfo>, preferred_leader: u64) -> GroupInfo {
+        GroupInfo {
+            founders: replicas.clone(),
+            replicas,
+            preferred_leader,
+            learners: Vec::new(),
+            moving: None,
+        }
+    }
+
+    /// The voter on `node`, if it holds one.
+    pub fn on(&self, node: u64) -> Option<ReplicaId> {
+        self.replicas.iter().find(|r| r.node == node).map(|r| r.replica)
+    }
+
+    /// The replicas that are catching up to become voters.
+    pub fn joining(&self) -> &[ReplicaInfo] {
+        match self.moving.as_ref().map(|moving| &moving.step) {
+            Some(MoveStep::CatchingUp { joining, .. }) => joining,
+            _ => &[],
+        }
+    }
+
+    /// The former voters that Raft's membership may still have.
+    pub fn leaving(&self) -> &[ReplicaInfo] {
+        match self.moving.as_ref().map(|moving| &moving.step) {
+            Some(MoveStep::Switching { leaving }) => leaving,
+            _ => &[],
+        }
+    }
+
+    /// All replicas with their roles, the voters first. A node holds at most one of them.
+    pub fn members(&self) -> impl Iterator<Item = (ReplicaInfo, ReplicaRole)> + '_ {
+        [
+            (self.replicas.as_slice(), ReplicaRole::Voter),
+            (self.leaving(), ReplicaRole::Leaving),
+            (self.joining(), ReplicaRole::Joining),
+            (self.learners.as_slice(), ReplicaRole::Learner),
+        ]
+        .into_iter()
+        .flat_map(|(replicas, role)| replicas.iter().map(move |replica| (*replica, role)))
+    }
+
+    /// The replica that `node` holds, in any role.
+    pub fn held_by(&self, node: u64) -> Option<(ReplicaId, ReplicaRole)> {
+        let held = self.members().find(|(member, _)| member.node == node);
+        held.map(|(member, role)| (member.replica, role))
+    }
+
+    /// The node of `replica`, if the group has it or was founded with it.
+    pub fn node_of(&self, replica: ReplicaId) -> Option<u64> {
+        let members = self.members().map(|(member, _)| member);
+        let mut all = members.chain(self.founders.iter().copied());
+        all.find(|r| r.replica == replica).map(|r| r.node)
+    }
+
+    /// The replicas that a node has to hold anew after it has lost its data. A leaving one isn't needed any more.
+    pub(super) fn staying_mut(&mut self) -> impl Iterator<Item = &mut ReplicaInfo> {
+        let joining = match self.moving.as_mut().map(|moving| &mut moving.step) {
+            Some(MoveStep::CatchingUp { joining, .. }) => joining.as_mut_slice(),
+            _ => &mut [],
+        };
+        self.replicas.iter_mut().chain(joining).chain(&mut self.learners)
+    }
+}
