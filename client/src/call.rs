@@ -7,6 +7,7 @@ use crate::token::Bearer;
 use quorate_proto::v1::alerts_client::AlertsClient;
 use quorate_proto::v1::cleaning_client::CleaningClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
+use quorate_proto::v1::membership_client::MembershipClient;
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::scrape_client::ScrapeClient;
 use quorate_proto::{BACKFILL_HEADER, ErrorCode, TENANT_HEADER};
@@ -81,6 +82,10 @@ impl Attempt {
 
     pub(crate) fn cleaning(&self) -> CleaningClient<Channel> {
         CleaningClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
+    }
+
+    pub(crate) fn membership(&self) -> MembershipClient<Channel> {
+        MembershipClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
     }
 
     pub(crate) fn scrape(&self) -> ScrapeClient<Channel> {

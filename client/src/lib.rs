@@ -26,6 +26,7 @@ mod encoded;
 mod endpoints;
 mod error;
 mod extras;
+mod membership;
 mod options;
 mod query;
 mod report;
@@ -53,6 +54,10 @@ pub use quorate_proto::v1::{
     Exemplar, GroupChecksum, GroupStatus, Histogram, Label, LimitValue, LimitsResponse, MetricMetadata,
     NamedCount, NodeStatus, Percentiles, ReplicaStatus, RuleGroupStatus, SeriesMemory, Silence, SpanChurn,
     StatusResponse, Token, ToldAlert, User, histogram,
+};
+pub use quorate_proto::v1::{
+    BlockedMove, GroupPlacement, Healing, LeaderMove, Member, MembershipSettings, MembershipStatus,
+    PlanMovesRequest, ReplicaMove, SetNodeRequest, SetSettingsRequest, healing, member, replica_move,
 };
 pub use quorate_proto::v1::{ElectedReplica, GetCleaningResponse};
 pub use quorate_proto::v1::{LastScrape, ListTargetsResponse, ScrapeJob, ScrapeTarget};

@@ -38,6 +38,12 @@ fn need(path: &str) -> Option<Need> {
             "ApplyRules" | "ApplyRuleFiles" | "PutSilence" | "ExpireSilence" | "GetConfig" | "ApplyConfig"
             | "ApplyConfigFiles" | "TestReceiver" | "FindRoutes" | "RenderTemplate",
         ) => Need::Tenant(Role::Rules),
+        ("quorate.v1.Membership", "ListEndpoints") => Need::Login,
+        ("quorate.v1.Membership", "GetMembership" | "PlanMoves") => Need::Cluster(Role::Read),
+        (
+            "quorate.v1.Membership",
+            "DrainNodes" | "UndrainNodes" | "RemoveNodes" | "SetMaintenance" | "SetNode" | "SetSettings",
+        ) => Need::Cluster(Role::Admin),
         ("quorate.v1.Cleaning", "GetCleaning") => Need::Tenant(Role::Admin),
         // Rules spend the time and memory of nodes, which all tenants share.
         ("quorate.v1.Cleaning", "ApplyCleaning") => Need::Cluster(Role::Admin),

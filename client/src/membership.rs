@@ -1,0 +1,127 @@
+//! Draining and removing nodes, and the moves of replicas between them.
+
+use std::time::Duration;
+
+use crate::call::{AttemptLimit, Client};
+use crate::error::ClientError;
+use quorate_proto::v1;
+
+/// A change requires the role `admin@*`, and returns before any replica has moved. Its result is an index of the meta
+/// group's log: a status whose `meta_index` is at least as high reflects the change.
+impl Client {
+    /// The nodes, the placement of replicas, and the moves, as one node sees them.
+    pub async fn membership(&self) -> Result<v1::MembershipStatus, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let request = self.request(v1::GetMembershipRequest {}, Some(attempt.timeout));
+            let reply = attempt.membership().get_membership(request).await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
+        })
+        .await
+    }
+
+    /// The status as it would be after a change, which isn't made. Fails if the change would be refused.
+    pub async fn plan_moves(
+        &self,
+        change: &v1::PlanMovesRequest,
+    ) -> Result<v1::MembershipStatus, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let request = self.request(change.clone(), Some(attempt.timeout));
+            let reply = attempt.membership().plan_moves(request).await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
+        })
+        .await
+    }
+
+    /// Moves all replicas off nodes, which stay members. Fails if a replica has nowhere to go.
+    pub async fn drain_nodes(&self, nodes: &[u64]) -> Result<u64, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let message = v1::DrainNodesRequest {
+                nodes: nodes.to_vec(),
+            };
+            let request = self.request(message, Some(attempt.timeout));
+            let reply = attempt.membership().drain_nodes(request).await;
+            Ok(reply
+                .map_err(|status| attempt.error(&status))?
+                .get_ref()
+                .meta_index)
+        })
+        .await
+    }
+
+    /// Lets nodes hold replicas again. This also cancels a removal that isn't finished.
+    pub async fn undrain_nodes(&self, nodes: &[u64]) -> Result<u64, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let message = v1::UndrainNodesRequest {
+                nodes: nodes.to_vec(),
+            };
+            let request = self.request(message, Some(attempt.timeout));
+            let reply = attempt.membership().undrain_nodes(request).await;
+            Ok(reply
+                .map_err(|status| attempt.error(&status))?
+                .get_ref()
+                .meta_index)
+        })
+        .await
+    }
+
+    /// Drains nodes, and then removes them for good. They may be down.
+    pub async fn remove_nodes(&self, nodes: &[u64]) -> Result<u64, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let message = v1::RemoveNodesRequest {
+                nodes: nodes.to_vec(),
+            };
+            let request = self.request(message, Some(attempt.timeout));
+            let reply = attempt.membership().remove_nodes(request).await;
+            Ok(reply
+                .map_err(|status| attempt.error(&status))?
+                .get_ref()
+                .meta_index)
+        })
+        .await
+    }
+
+    /// For `duration` from now, the node's replicas aren't rebuilt elsewhere when it is down. Zero ends the window.
+    pub async fn set_maintenance(&self, node: u64, duration: Duration) -> Result<u64, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let message = v1::SetMaintenanceRequest {
+                node,
+                duration_ms: u64::try_from(duration.as_millis()).unwrap_or(u64::MAX),
+            };
+            let request = self.request(message, Some(attempt.timeout));
+            let reply = attempt.membership().set_maintenance(request).await;
+            Ok(reply
+                .map_err(|status| attempt.error(&status))?
+                .get_ref()
+                .meta_index)
+        })
+        .await
+    }
+
+    /// Overrides the zone or weight in a node's configuration.
+    pub async fn set_node(&self, change: &v1::SetNodeRequest) -> Result<u64, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let message = change.clone();
+            let request = self.request(message, Some(attempt.timeout));
+            let reply = attempt.membership().set_node(request).await;
+            Ok(reply
+                .map_err(|status| attempt.error(&status))?
+                .get_ref()
+                .meta_index)
+        })
+        .await
+    }
+
+    /// Changes the replication factor, or how replicas move.
+    pub async fn set_settings(&self, change: v1::SetSettingsRequest) -> Result<u64, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let message = change;
+            let request = self.request(message, Some(attempt.timeout));
+            let reply = attempt.membership().set_settings(request).await;
+            Ok(reply
+                .map_err(|status| attempt.error(&status))?
+                .get_ref()
+                .meta_index)
+        })
+        .await
+    }
+}
