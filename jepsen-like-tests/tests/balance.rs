@@ -50,6 +50,8 @@ fn start(
     for server in &mut servers {
         server.config = Some(file.clone());
         server.settings.push(("read.balance".into(), policy.into()));
+        // A hedged read would be counted at two replicas.
+        server.settings.push(("read.hedge".into(), "false".into()));
     }
     let processes = start_all(&servers, HEAL)?;
     Ok((servers, processes))
@@ -121,6 +123,13 @@ async fn weighted_gives_every_replica_its_share() -> Result<()> {
     let answered = spread("weighted", [2, 1, 1]).await?;
     say(format_args!("balance: weighted 2:1:1 {answered:?}"));
     within_two_percent(&answered, [2, 1, 1])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
+async fn random_gives_every_replica_its_share() -> Result<()> {
+    let _turn = turn::take()?;
+    within_two_percent(&spread("random", [2, 1, 1]).await?, [2, 1, 1])
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,7 +10,7 @@ use quorate_ingest::DecodeLimits;
 use quorate_query::source::CURSOR_BYTES;
 use quorate_raft_log::{GroupConfig, LogOptions};
 use quorate_read::{QueryLimits, QueryMemory, ReaderOptions, ReplicaPolicy};
-use quorate_ring::balance::Policy;
+use quorate_ring::balance::Strategy;
 use quorate_ruler::RulerOptions;
 use quorate_ruler_files::seed;
 use quorate_storage::SelectLimits;
@@ -110,16 +110,20 @@ pub(crate) fn log_options(config: &Config) -> LogOptions {
 pub(crate) fn replica_policy(config: &Config) -> ReplicaPolicy {
     match config.read.balance {
         ReadBalance::LocalFirst => ReplicaPolicy::LocalFirst,
-        ReadBalance::RoundRobin => ReplicaPolicy::RoundRobin,
-        ReadBalance::Weighted => ReplicaPolicy::Weighted,
+        ReadBalance::RoundRobin => ReplicaPolicy::Balanced(Strategy::RoundRobin),
+        ReadBalance::Weighted => ReplicaPolicy::Balanced(Strategy::Weighted),
+        ReadBalance::Random => ReplicaPolicy::Balanced(Strategy::Random),
+        ReadBalance::LeastLoaded => ReplicaPolicy::Balanced(Strategy::LeastLoaded),
     }
 }
 
 /// How a write is forwarded if the leader of its shard is unknown.
-pub(crate) fn forward_policy(config: &Config) -> Policy {
+pub(crate) fn forward_policy(config: &Config) -> Strategy {
     match config.write.balance {
-        Balance::RoundRobin => Policy::RoundRobin,
-        Balance::Weighted => Policy::Weighted,
+        Balance::RoundRobin => Strategy::RoundRobin,
+        Balance::Weighted => Strategy::Weighted,
+        Balance::Random => Strategy::Random,
+        Balance::LeastLoaded => Strategy::LeastLoaded,
     }
 }
 
@@ -177,6 +181,7 @@ pub(crate) fn reader_options(config: &Config, budget: &Arc<MemoryBudget>) -> Rea
     let per_query_bytes = config.read.memory_bytes_per_query(budget.bytes());
     ReaderOptions {
         policy: replica_policy(config),
+        hedge: config.read.hedge,
         select: SelectLimits {
             max_series: per_query_bytes / CURSOR_BYTES as u64,
             max_head_bytes: per_query_bytes,

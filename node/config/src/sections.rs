@@ -255,6 +255,9 @@ section! {
         /// How a node chooses among the replicas that may serve a read. If every node holds every shard, as
         /// with three nodes, `local_first` avoids sending samples over the network.
         pub balance: ReadBalance = ReadBalance::LocalFirst,
+        /// Sends a read to a second replica too if one on another node takes longer than 95 % of recent reads. At
+        /// most 5 % of the reads are sent twice.
+        pub hedge: bool = true,
         /// Evaluates rates, aggregations and similar parts of a query on the nodes that hold the series, so
         /// that results are sent instead of samples. It matters only if not every node holds every shard, and
         /// doesn't change results.

@@ -163,7 +163,7 @@ limits:
             "q.yaml:8:11: peers[0].grpc: expected an address that others can dial, like quorate-1.example.com:7401 or 10.0.0.1:7401, found `0.0.0.0:7401`: 0.0.0.0 is every address, nobody can dial it",
             "q.yaml:9:5: peers[1].grpc: missing, expected an address that others can dial, like quorate-1.example.com:7401 or 10.0.0.1:7401",
             "q.yaml:12:5: peers[2].port: unknown key, expected id, grpc, http, zone or weight",
-            "q.yaml:14:12: write.balance: expected round_robin or weighted, found `fair`",
+            "q.yaml:14:12: write.balance: expected round_robin, weighted, random or least_loaded, found `fair`",
             "q.yaml:15:3: write.linger: expected write.linger to be less than write.request_timeout, found 30s (q.yaml:15:3) and 10s (default)",
             "q.yaml:16:22: write.max_request_bytes: expected a size like 64MiB, 1GiB or 500MB, found `32 apples`",
             "q.yaml:17:7: raft: expected a mapping of keys, found a single value",

@@ -266,22 +266,30 @@ macro_rules! choice {
 
 choice! {
     /// How a node chooses among peers that could all serve.
-    Balance, "round_robin or weighted",
+    Balance, "round_robin, weighted, random or least_loaded",
     /// Each in turn.
     RoundRobin = "round_robin",
     /// In proportion to the nodes' weights.
     Weighted = "weighted",
+    /// In proportion to the nodes' weights, in random order.
+    Random = "random",
+    /// The less loaded of two random nodes.
+    LeastLoaded = "least_loaded",
 }
 
 choice! {
     /// How a node chooses among replicas that may serve a read.
-    ReadBalance, "local_first, round_robin or weighted",
+    ReadBalance, "local_first, round_robin, weighted, random or least_loaded",
     /// This node's own replica while it can keep the read's promise, else the others in turn.
     LocalFirst = "local_first",
     /// Each in turn.
     RoundRobin = "round_robin",
     /// In proportion to the nodes' weights.
     Weighted = "weighted",
+    /// In proportion to the nodes' weights, in random order.
+    Random = "random",
+    /// The less loaded of two random nodes.
+    LeastLoaded = "least_loaded",
 }
 
 choice! {

@@ -9,6 +9,7 @@ use quorate_proto::{ErrorCode, code_of};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::routing::Target;
 use super::session::{Level, Session};
 
 /// The fields that every request has.
@@ -26,17 +27,18 @@ pub(super) struct Asked<'a> {
     session: &'a Session,
     level: Level,
     shard: u32,
-    node: u64,
+    target: Target,
 }
 
-/// Asks the replica of a shard on `node`. `question` completes the head, and `call` sends it.
+/// Asks the replica of a shard at `target`. `question` completes the head, and `call` sends it.
 pub(super) async fn ask_replica<'a, Q, A, F: Future<Output = Result<Response<A>, Status>>>(
     peers: &'a Peers,
     session: &'a Session,
-    (shard, node): (u32, u64),
+    (shard, target): (u32, Target),
     question: impl FnOnce(Head) -> Q,
     call: impl FnOnce(PeerClient<Channel>, Request<Q>) -> F,
 ) -> Result<(Asked<'a>, A), ApiError> {
+    let node = target.node;
     let remaining = session.remaining()?;
     let level = session.level_of(shard);
     let question = question(Head {
@@ -58,7 +60,7 @@ pub(super) async fn ask_replica<'a, Q, A, F: Future<Output = Result<Response<A>,
         session,
         level,
         shard,
-        node,
+        target,
     };
     Ok((asked, answer.map_err(failed)?.into_inner()))
 }
@@ -66,19 +68,19 @@ pub(super) async fn ask_replica<'a, Q, A, F: Future<Output = Result<Response<A>,
 impl Asked<'_> {
     /// The next message of a response that is not complete yet.
     pub(super) async fn next<M>(&self, answer: &mut Streaming<M>) -> Result<M, ApiError> {
-        let message = answer.message().await.map_err(|e| failed(self.node, &e))?;
-        message.ok_or_else(|| {
-            let what = format!("node {} broke off its answer", self.node);
+        let message = answer.message().await.map_err(|e| failed(self.target.node, &e))?;
+        message.inspect(|_| self.target.responds()).ok_or_else(|| {
+            let what = format!("node {} broke off its answer", self.target.node);
             ApiError::new(ErrorCode::NoLeader, what)
         })
     }
 
     /// Notes what was read, once the whole answer is here: the indexes applied before and after, and the age.
     pub(super) fn note(&self, (applied_before, applied_after): (u64, u64), staleness_ms: Option<u64>) {
-        self.peers.answered(self.node);
+        self.peers.answered(self.target.node);
         self.session.note(ShardRead {
             shard: self.shard,
-            node: self.node,
+            node: self.target.node,
             applied_before,
             applied_after,
             staleness_ms: match self.level {
@@ -100,7 +102,11 @@ pub(super) fn level_asked(max_staleness_ms: Option<u64>, min_applied: u64) -> Le
 
 /// Converts a peer's status. A query error keeps the text that it would have locally; any other names the node.
 fn failed(node: u64, status: &Status) -> ApiError {
-    let code = code_of(status);
+    let code = match code_of(status) {
+        // The table of peers has forgotten a removed node, or doesn't have a new one yet.
+        ErrorCode::NotFound => ErrorCode::StaleRing,
+        code => code,
+    };
     let message = match code {
         ErrorCode::Execution | ErrorCode::QueryLimit | ErrorCode::BadData => status.message().to_owned(),
         _ => format!("read at node {node}: {}", status.message()),
@@ -120,5 +126,10 @@ mod tests {
         assert_eq!(message(ErrorCode::TooStale), "read at node 2: why");
         assert_eq!(message(ErrorCode::QueryLimit), "why");
         assert_eq!(failed(2, &Status::unavailable("gone")).code, ErrorCode::NoLeader);
+        assert!(
+            failed(2, &status(ErrorCode::NotFound, "no peer"))
+                .code
+                .retryable()
+        );
     }
 }

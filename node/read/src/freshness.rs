@@ -69,7 +69,9 @@ impl ShardPolls {
     /// The highest possible age of a replica that has applied up to `applied`.
     fn age(mut self, applied: u64, now: Duration) -> Option<Duration> {
         self.settle(applied);
-        self.reached.map(|poll| now.saturating_sub(poll.sent))
+        // The poll may have been reached by an earlier replica of the shard on this node.
+        let reached = self.reached.filter(|poll| poll.index <= applied);
+        reached.map(|poll| now.saturating_sub(poll.sent))
     }
 }
 
@@ -167,6 +169,7 @@ mod tests {
         assert_eq!(polls.reached.map(|p| p.index), Some(30));
         let now = Duration::from_millis(5);
         assert_eq!(polls.age(40, now), Some(Duration::from_millis(3)));
+        assert_eq!(polls.age(29, now), None, "a new replica inherits nothing");
         polls.polled(poll(3, 50), 40);
         assert_eq!(polls.age(40, now), Some(Duration::from_millis(3)));
         assert_eq!(polls.age(50, now), Some(Duration::from_millis(2)));

@@ -1,4 +1,4 @@
-//! Chooses a replica for each read of a shard, and goes on to the next when one fails.
+//! The reads of a shard, each at this node's replica or at another node's.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
+use prometheus_client::registry::Registry;
 use quorate_api::{ApiError, ShardRead};
 use quorate_cluster::groups::ReadIndexes;
 use quorate_cluster::{CurrentView, Peers, View};
@@ -13,7 +14,6 @@ use quorate_proto::ErrorCode;
 use quorate_query::part::PartAnswer;
 use quorate_query::source::SeriesCursor;
 use quorate_replica::{ShardReplica, Shards};
-use quorate_ring::balance::{BackoffOptions, Balancer, Policy};
 use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::{Changed, SelectLimits};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -26,24 +26,16 @@ use super::parts::{self, Part, ReplicaSource};
 use super::remote;
 use super::remote_changes;
 use super::remote_extras;
+use super::routing::{self, Holders, Read, ReadKind, ReplicaPolicy, Router, Target};
 use super::session::{Level, Session, ShardQuery};
-
-/// How the replica of a read is chosen among those that are there.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReplicaPolicy {
-    /// This node's own replica while it satisfies the read level, else round robin.
-    LocalFirst,
-    /// All replicas in turn.
-    RoundRobin,
-    /// All replicas in proportion to the weights of their nodes.
-    Weighted,
-}
 
 /// How a [`Reader`] reads.
 #[derive(Debug)]
 pub struct ReaderOptions {
     /// How replicas are chosen.
     pub policy: ReplicaPolicy,
+    /// Whether a slow read of a replica on another node is sent to a second one too.
+    pub hedge: bool,
     /// Bounds of one selection at a replica.
     pub select: SelectLimits,
     /// The memory of all queries.
@@ -63,13 +55,12 @@ pub struct Reader {
     peers: Arc<Peers>,
     indexes: Arc<ReadIndexes>,
     freshness: Arc<Freshness>,
-    balancer: Mutex<Balancer<u64>>,
+    router: Router,
     options: ReaderOptions,
     /// Slots for parts, separate from those of queries. With shared slots, nodes that wait for each other would
     /// deadlock.
     part_slots: Arc<Semaphore>,
     received_bytes: Counter,
-    started: Instant,
 }
 
 impl Reader {
@@ -82,12 +73,7 @@ impl Reader {
         freshness: Arc<Freshness>,
         options: ReaderOptions,
     ) -> Arc<Reader> {
-        let balancing = match options.policy {
-            ReplicaPolicy::Weighted => Policy::Weighted,
-            ReplicaPolicy::LocalFirst | ReplicaPolicy::RoundRobin => Policy::RoundRobin,
-        };
-        let mut balancer = Balancer::new(balancing, BackoffOptions::default());
-        balancer.set_targets(peers.nodes().iter().map(|n| (n.id, n.weight)));
+        let router = Router::new(peers.own(), options.policy, options.hedge, rand::random());
         let part_slots = Arc::new(Semaphore::new(options.max_concurrent as usize));
         Arc::new(Reader {
             shards,
@@ -95,12 +81,20 @@ impl Reader {
             peers,
             indexes,
             freshness,
-            balancer: Mutex::new(balancer),
+            router,
             options,
             part_slots,
             received_bytes: Counter::default(),
-            started: Instant::now(),
         })
+    }
+
+    pub(super) fn register(&self, registry: &mut Registry) {
+        self.router.register(registry);
+        registry.register(
+            "quorate_read_received_bytes",
+            "Bytes of series and partial results that other nodes sent for queries of this node",
+            self.received_bytes.clone(),
+        );
     }
 
     /// Asks leaders for read indexes.
@@ -116,11 +110,6 @@ impl Reader {
     /// The current ring and placement.
     pub fn view(&self) -> Result<Arc<View>, ApiError> {
         self.view.known()
-    }
-
-    /// The local replicas.
-    pub fn shards(&self) -> &Arc<Shards> {
-        &self.shards
     }
 
     /// Ages of the local replicas.
@@ -139,28 +128,32 @@ impl Reader {
     }
 
     /// Reads series of one shard from a replica that satisfies the session's read level. Each replica is tried
-    /// once. It is tried again if it only has to catch up, or if no replica knows its age before the leader is
-    /// asked.
+    /// once. It is tried again if it only has to catch up, if no replica knows its age before the leader is asked,
+    /// or if the shard is moving.
     pub async fn read(
         &self,
         session: &Session,
         query: ShardQuery<'_>,
     ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
-        self.at_a_replica(session, query.shard, async |node| {
-            match node == self.peers.own() {
+        self.at_a_replica(session, query.shard, ReadKind::Series, |target| async move {
+            match target.node == self.peers.own() {
                 true => self.read_local(session, query).await,
-                false => self.read_remote(session, query, node).await,
+                false => self.read_remote(session, query, target).await,
             }
         })
         .await
     }
 
+    /// Whether this node's own replica of a shard is read if it can be. It depends on `view` alone, so that a query
+    /// decides alike from its start to its end, also while the shard moves.
+    pub(super) fn reads_here(&self, view: &View, shard: u32) -> bool {
+        let is_preferred = |group| routing::is_preferred(group, &view.members, self.peers.own());
+        self.options.policy == ReplicaPolicy::LocalFirst && view.groups.get(&shard).is_some_and(is_preferred)
+    }
+
     /// Whether parts of a query over these shards are better evaluated where the shards are: not if all are here.
-    pub(super) fn pushes_down(&self, shards: &[u32]) -> bool {
-        let is_read_here = |shard: &u32| {
-            self.options.policy == ReplicaPolicy::LocalFirst && self.shards.get(*shard).is_some()
-        };
-        self.options.push_down && !shards.iter().all(is_read_here)
+    pub(super) fn pushes_down(&self, view: &View, shards: &[u32]) -> bool {
+        self.options.push_down && !shards.iter().all(|shard| self.reads_here(view, *shard))
     }
 
     /// Evaluates a part of a query over one shard. Replicas are chosen as for [`Reader::read`]. `None` if the
@@ -171,14 +164,16 @@ impl Reader {
         shard: u32,
         part: &Arc<Part>,
     ) -> Result<Option<PartAnswer>, ApiError> {
-        self.at_a_replica(session, shard, async |node| match node == self.peers.own() {
-            true => {
-                let (level, min_applied) = (session.level_of(shard), session.min_applied(shard));
-                let tenant = session.tenant.clone();
-                let source = self.replica_source(shard, tenant, level, min_applied, session.deadline);
-                parts::here(session, source.await?, part).await
+        self.at_a_replica(session, shard, ReadKind::Part, |target| async move {
+            match target.node == self.peers.own() {
+                true => {
+                    let (level, min_applied) = (session.level_of(shard), session.min_applied(shard));
+                    let tenant = session.tenant.clone();
+                    let source = self.replica_source(shard, tenant, level, min_applied, session.deadline);
+                    parts::here(session, source.await?, part).await
+                }
+                false => parts::at_node(&self.peers, session, shard, part, target).await,
             }
-            false => parts::at_node(&self.peers, session, shard, part, node).await,
         })
         .await
     }
@@ -242,94 +237,52 @@ impl Reader {
         shard: u32,
         query: &ExtrasQuery,
     ) -> Result<FoundExtras, ApiError> {
-        self.at_a_replica(session, shard, async |node| match node == self.peers.own() {
-            true => self.read_extras_local(session, shard, query).await,
-            false => remote_extras::read(&self.peers, session, shard, query, node).await,
+        self.at_a_replica(session, shard, ReadKind::Extras, |target| async move {
+            match target.node == self.peers.own() {
+                true => self.read_extras_local(session, shard, query).await,
+                false => remote_extras::read(&self.peers, session, shard, query, target).await,
+            }
         })
         .await
     }
 
     /// Reads at one replica after the other until one answers.
-    async fn at_a_replica<T>(
+    async fn at_a_replica<T, F: Future<Output = Result<T, ApiError>>>(
         &self,
         session: &Session,
         shard: u32,
-        read_at: impl AsyncFn(u64) -> Result<T, ApiError>,
+        kind: ReadKind,
+        read_at: impl Fn(Target) -> F,
     ) -> Result<T, ApiError> {
-        let view = self.view()?;
-        let group = view
-            .groups
-            .get(&shard)
-            .ok_or_else(|| ApiError::new(ErrorCode::Internal, format!("shard {shard} is not placed")))?;
-        let all = || group.replicas.iter().map(|r| r.node).collect();
-        let mut left: Vec<u64> = all();
-        let mut lagging = false;
-        let mut failure = None;
-        let mut local_first = self.options.policy == ReplicaPolicy::LocalFirst;
-        while !left.is_empty() {
-            let own = self.peers.own();
-            let pick = match local_first && left.contains(&own) {
-                true => None,
-                false => self
-                    .balancer
-                    .lock()
-                    .pick_among(self.now_ms(), |node| left.contains(node)),
-            };
-            local_first = false;
-            let node = pick.as_ref().map_or(own, |p| p.target);
-            left.retain(|n| *n != node);
-            let result = read_at(node).await;
-            if let Some(pick) = &pick {
-                let mut balancer = self.balancer.lock();
-                match &result {
-                    Ok(_) => balancer.succeeded(pick),
-                    Err(e) if e.code.retryable() => {
-                        balancer.failed(pick, self.now_ms(), rand::random());
-                    }
-                    Err(_) => balancer.inconclusive(pick),
-                }
+        let read = Read {
+            shard,
+            kind,
+            deadline: session.deadline.into(),
+        };
+        let holders = || self.view().and_then(|view| Holders::of(&view, shard));
+        let may_catch_up = || async move {
+            match session.level_of(shard) {
+                Level::Linearizable => true,
+                // If the leader doesn't answer either, the replicas' error stands.
+                Level::Bounded(_) => session.strengthen(&self.indexes, shard).await.unwrap_or(false),
+                Level::Local => false,
             }
-            match result {
-                Ok(found) => return Ok(found),
-                Err(e) if e.code.retryable() => {
-                    lagging |= e.code == ErrorCode::TooStale;
-                    failure.get_or_insert(e);
-                }
-                Err(e) => return Err(e),
-            }
-            session.remaining()?;
-            if left.is_empty() && std::mem::take(&mut lagging) {
-                let again = match session.level_of(shard) {
-                    Level::Linearizable => true,
-                    // The leader doesn't answer either, so the replicas' error stands.
-                    Level::Bounded(_) => session.strengthen(&self.indexes, shard).await.unwrap_or(false),
-                    Level::Local => false,
-                };
-                if again {
-                    left = all();
-                }
-            }
-        }
-        Err(failure.unwrap_or_else(|| {
-            ApiError::new(
-                ErrorCode::TooStale,
-                format!("shard {shard} has no replica to read"),
-            )
-        }))
+        };
+        self.router.read(read, holders, may_catch_up, read_at).await
     }
 
     async fn read_remote(
         &self,
         session: &Session,
         query: ShardQuery<'_>,
-        node: u64,
+        target: Target,
     ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
         let memory = self.memory().lease(Purpose::Received, session.deadline);
         remote::read(
             &self.peers,
             session,
             query,
-            node,
+            target,
             self.options.max_samples,
             &memory,
         )
@@ -380,9 +333,9 @@ impl Reader {
         (shard, entry): (u32, u64),
         window_ms: (i64, i64),
     ) -> Result<Changed, ApiError> {
-        self.at_a_replica(session, shard, async |node| {
-            if node != self.peers.own() {
-                return remote_changes::read(&self.peers, session, (shard, entry), window_ms, node).await;
+        self.at_a_replica(session, shard, ReadKind::Changes, |target| async move {
+            if target.node != self.peers.own() {
+                return remote_changes::read(&self.peers, session, (shard, entry), window_ms, target).await;
             }
             let (replica, level) = self.own_replica(session, shard).await?;
             let (changed, read) = self.own_changes(&replica, level, &session.tenant, entry, window_ms)?;
@@ -425,8 +378,15 @@ impl Reader {
         Ok((replica, level))
     }
 
+    /// This node's replica of a shard, if its role lets it answer reads.
     fn open_replica(&self, shard: u32) -> Result<Arc<ShardReplica>, ApiError> {
-        self.shards.get(shard).ok_or_else(|| {
+        let (view, own) = (self.view()?, self.peers.own());
+        let held = view.groups.get(&shard).and_then(|group| group.held_by(own));
+        let Some((replica, _)) = held.filter(|(_, role)| routing::serves(*role)) else {
+            let message = format!("node {own} holds no voter of shard {shard}, which is moving; retry");
+            return Err(ApiError::new(ErrorCode::StaleRing, message));
+        };
+        self.shards.replica(shard, replica).ok_or_else(|| {
             ApiError::new(
                 ErrorCode::Starting,
                 format!("the replica of shard {shard} is not open yet"),
@@ -456,9 +416,10 @@ impl Reader {
         query: ShardQuery<'_>,
         name: Option<&str>,
     ) -> Result<Vec<String>, ApiError> {
-        self.at_a_replica(session, query.shard, async |node| {
+        self.at_a_replica(session, query.shard, ReadKind::Series, |target| async move {
+            let node = target.node;
             if node != self.peers.own() {
-                let series = self.read_remote(session, query, node).await?;
+                let series = self.read_remote(session, query, target).await?;
                 let labels = series.iter().map(|series| series.labels());
                 let texts: BTreeSet<&str> = match name {
                     Some(name) => labels.filter_map(|labels| labels.get(name)).collect(),
@@ -480,10 +441,6 @@ impl Reader {
             Ok(texts)
         })
         .await
-    }
-
-    fn now_ms(&self) -> u64 {
-        u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 }
 

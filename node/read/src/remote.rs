@@ -12,6 +12,7 @@ use quorate_series::Labels;
 use super::ask::{Head, ask_replica};
 use super::columns::{Packer, Unpacker, pack_histogram, samples_bytes, unpack_histogram};
 use super::memory::Lease;
+use super::routing::Target;
 use super::session::{Session, ShardQuery};
 
 /// A series that came from another node.
@@ -37,15 +38,16 @@ impl SeriesCursor for RemoteCursor {
     }
 }
 
-/// Asks `node` for series of its replica. At most `max_samples` are taken.
+/// Asks `target` for series of its replica. At most `max_samples` are taken.
 pub(super) async fn read(
     peers: &Peers,
     session: &Session,
     query: ShardQuery<'_>,
-    node: u64,
+    target: Target,
     max_samples: u64,
     memory: &Lease,
 ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
+    let node = target.node;
     let question = |head: Head| ReadShardRequest {
         shard: head.shard,
         tenant: head.tenant,
@@ -58,7 +60,7 @@ pub(super) async fn read(
         samples: query.samples,
     };
     let call = |mut client: PeerClient<_>, request| async move { client.read_shard(request).await };
-    let (asked, mut answer) = ask_replica(peers, session, (query.shard, node), question, call).await?;
+    let (asked, mut answer) = ask_replica(peers, session, (query.shard, target), question, call).await?;
     let mut series: Vec<Box<dyn SeriesCursor>> = Vec::new();
     let (mut samples, mut bytes) = (0u64, 0);
     let mut unpacker = Unpacker::default();

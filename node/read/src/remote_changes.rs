@@ -8,16 +8,18 @@ use quorate_proto::internal::peer_client::PeerClient;
 use quorate_storage::Changed;
 
 use super::ask::{Head, ask_replica};
+use super::routing::Target;
 use super::session::Session;
 
-/// Asks `node` for what has changed in its replica after an entry.
+/// Asks `target` for what has changed in its replica after an entry.
 pub(super) async fn read(
     peers: &Peers,
     session: &Session,
     (shard, entry): (u32, u64),
     window_ms: (i64, i64),
-    node: u64,
+    target: Target,
 ) -> Result<Changed, ApiError> {
+    let node = target.node;
     let question = |head: Head| ReadChangesRequest {
         shard: head.shard,
         tenant: head.tenant,
@@ -29,7 +31,7 @@ pub(super) async fn read(
         end_ms: window_ms.1,
     };
     let call = |mut client: PeerClient<_>, request| async move { client.read_changes(request).await };
-    let (asked, answer) = ask_replica(peers, session, (shard, node), question, call).await?;
+    let (asked, answer) = ask_replica(peers, session, (shard, target), question, call).await?;
     if answer.first_ms.len() != answer.last_ms.len() {
         let message = format!("what changed at node {node}: stretches without an end");
         return Err(ApiError::new(ErrorCode::Internal, message));

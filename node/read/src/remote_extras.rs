@@ -13,19 +13,21 @@ use quorate_series::{Exemplar, Labels, Metadata, MetricType, SeriesExemplars};
 
 use super::ask::{Head, ask_replica};
 use super::extras::{ExtrasQuery, FoundExtras};
+use super::routing::Target;
 use super::session::Session;
 
 /// Texts and labels after which a message is closed, in bytes.
 const MESSAGE_BYTES: usize = 256 << 10;
 
-/// Asks `node` for what its replica has.
+/// Asks `target` for what its replica has.
 pub(super) async fn read(
     peers: &Peers,
     session: &Session,
     shard: u32,
     query: &ExtrasQuery,
-    node: u64,
+    target: Target,
 ) -> Result<FoundExtras, ApiError> {
+    let node = target.node;
     let question = |head: Head| ReadExtrasRequest {
         shard: head.shard,
         tenant: head.tenant,
@@ -35,7 +37,7 @@ pub(super) async fn read(
         wanted: Some(wanted(query)),
     };
     let call = |mut client: PeerClient<_>, request| async move { client.read_extras(request).await };
-    let (asked, mut answer) = ask_replica(peers, session, (shard, node), question, call).await?;
+    let (asked, mut answer) = ask_replica(peers, session, (shard, target), question, call).await?;
     let mut found = FoundExtras::default();
     loop {
         let message = asked.next(&mut answer).await?;

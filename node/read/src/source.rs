@@ -71,7 +71,7 @@ impl ClusterSource {
 
 impl Changing for ClusterSource {
     fn places(&self) -> Places {
-        let is_here = |shard: &u32| self.reader.shards().get(*shard).is_some();
+        let is_here = |shard: &u32| self.reader.reads_here(&self.view, *shard);
         let shards = self.session.shards().iter().copied();
         Places {
             ring_epoch: self.view.ring.epoch(),
@@ -117,7 +117,7 @@ impl Source for ClusterSource {
     }
 
     fn evaluates_parts(&self) -> bool {
-        self.query.is_some() && self.reader.pushes_down(self.session.shards())
+        self.query.is_some() && self.reader.pushes_down(&self.view, self.session.shards())
     }
 
     fn evaluate(&self, request: &PartRequest<'_>) -> Result<Option<Vec<PartAnswer>>, SourceError> {
@@ -125,7 +125,7 @@ impl Source for ClusterSource {
             return Ok(None);
         };
         let shards = self.shards_of(request.matchers);
-        if !self.reader.pushes_down(&shards) {
+        if !self.reader.pushes_down(&self.view, &shards) {
             return Ok(None);
         }
         let evaluated = evaluate_in_shards(&self.reader, session, &shards, query, request.spec);

@@ -117,6 +117,11 @@ impl Shards {
         replicas.next().map(|(_, replica)| replica.clone())
     }
 
+    /// The local replica with this id.
+    pub fn replica(&self, shard: u32, replica: ReplicaId) -> Option<Arc<ShardReplica>> {
+        self.open.read().get(&(shard, replica)).cloned()
+    }
+
     /// The local replica of every shard, by shard.
     pub fn all(&self) -> Vec<Arc<ShardReplica>> {
         let mut all = self.with_successors();

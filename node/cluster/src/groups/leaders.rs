@@ -8,12 +8,13 @@ use parking_lot::{Mutex, RwLock};
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
-use quorate_ring::balance::{BackoffOptions, Balancer, Pick, Policy};
+use quorate_ring::balance::{BackoffOptions, Balancer, Pick, Strategy};
 
 use super::client::CallError;
 use super::replica::Replica;
 use super::replicas::Replicas;
 use crate::health::Gate;
+use crate::meta::NodeState;
 use crate::peers::Peers;
 use crate::view::CurrentView;
 
@@ -57,10 +58,9 @@ impl Leaders {
         view: Arc<CurrentView>,
         peers: Arc<Peers>,
         gate: Arc<Gate>,
-        policy: Policy,
+        policy: impl Into<Strategy>,
     ) -> Leaders {
-        let mut balancer = Balancer::new(policy, BackoffOptions::default());
-        balancer.set_targets(peers.nodes().iter().map(|n| (n.id, n.weight)));
+        let balancer = Balancer::with_strategy(policy.into(), BackoffOptions::default(), rand::random());
         Leaders {
             replicas,
             view,
@@ -157,14 +157,15 @@ impl Leaders {
         let own = self.peers.own();
         let holds = |node: &u64| *node != own && info.on(*node).is_some();
         let mut balancer = self.balancer.lock();
-        if info
-            .replicas
-            .iter()
-            .any(|r| !balancer.targets().any(|known| *known == r.node))
-        {
-            balancer.set_targets(view.nodes.values().map(|n| (n.id, n.weight)));
-        }
-        balancer.pick_among(self.now_ms(), holds)
+        balancer.set_targets(view.nodes.values().map(|n| (n.id, n.weight)));
+        // A draining node is asked only while no active one works.
+        let is_active = |node: &u64| holds(node) && view.members.state(*node) == NodeState::Active;
+        let has_active = balancer
+            .targets()
+            .any(|node| is_active(node) && balancer.is_healthy(node));
+        balancer.pick_among(self.now_ms(), |node| {
+            is_active(node) || (!has_active && holds(node))
+        })
     }
 
     /// Notes whether a node that was guessed answered at all.
@@ -279,6 +280,7 @@ fn worth_another_try(code: ErrorCode, so_far: Duration) -> bool {
 mod tests {
     use std::future::ready;
 
+    use quorate_ring::balance::Policy;
     use quorate_runtime::SystemClock;
 
     use super::*;
@@ -313,6 +315,21 @@ mod tests {
         let mut targets: Vec<u64> = (0..count).map(guess).collect();
         targets.sort_unstable();
         targets
+    }
+
+    #[test]
+    fn a_draining_node_is_asked_only_while_the_others_fail() {
+        let leaders = leaders(Policy::RoundRobin);
+        let mut cluster = test_cluster();
+        let members = Arc::make_mut(&mut cluster.members);
+        members.nodes.entry(1).or_default().state = NodeState::Draining;
+        leaders.view.set(Arc::new(View::new(&cluster).unwrap()));
+        assert_eq!(guesses(&leaders, 4), [2, 2, 3, 3]);
+        for attempt in 0..2 {
+            leaders.guessed(&guess(&leaders, attempt).unwrap(), false);
+        }
+        // The failed nodes may be due for a probe.
+        assert!((0..3).any(|attempt| guess(&leaders, attempt).unwrap().target == 1));
     }
 
     #[test]

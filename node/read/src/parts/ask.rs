@@ -12,17 +12,19 @@ use tonic::{Code, Response};
 use super::{Part, message};
 use crate::ask::{Head, ask_replica};
 use crate::columns::Unpacker;
+use crate::routing::Target;
 use crate::session::Session;
 
-/// Has `node` evaluate a part over its replica of `shard`. `None` if the series have to be read instead.
+/// Has `target` evaluate a part over its replica of `shard`. `None` if the series have to be read instead.
 pub(crate) async fn at_node(
     peers: &Peers,
     session: &Session,
     shard: u32,
     part: &Part,
-    node: u64,
+    target: Target,
 ) -> Result<Option<PartAnswer>, ApiError> {
     let features = part.query.features.names();
+    let node = target.node;
     let question = |head: Head| EvaluatePartRequest {
         shard: head.shard,
         tenant: head.tenant,
@@ -40,7 +42,7 @@ pub(crate) async fn at_node(
             answer => answer.map(|answer| answer.map(Some)),
         }
     };
-    let (asked, answer) = ask_replica(peers, session, (shard, node), question, call).await?;
+    let (asked, answer) = ask_replica(peers, session, (shard, target), question, call).await?;
     let Some(mut answer) = answer else { return Ok(None) };
     let malformed = |what: String| {
         let message = format!("a part of a query from node {node}: {what}");

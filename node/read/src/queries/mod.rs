@@ -114,11 +114,7 @@ impl Queries {
         if let Some(cache) = &self.cache {
             cache.register(registry);
         }
-        registry.register(
-            "quorate_read_received_bytes",
-            "Bytes of series and partial results that other nodes sent for queries of this node",
-            self.reader.received_bytes().clone(),
-        );
+        self.reader.register(registry);
     }
 
     /// The bounds of queries.

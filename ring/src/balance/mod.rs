@@ -1,15 +1,35 @@
 //! Which of several targets takes the next request: pure, with time and randomness as arguments.
 //!
-//! Both policies are nginx's *smooth weighted round robin*: every pick gives each eligible target its
+//! Round robin and weighted are nginx's *smooth weighted round robin*: every pick gives each eligible target its
 //! weight, takes the target that has collected most, and charges it the sum of the weights handed out. Round
 //! robin is the case of equal weights. Unlike a rotating index this stays fair while targets come and
 //! go: the load of a failing target is spread over all others instead of falling to its successor.
+//!
+//! The random strategies keep the same credits. They draw by weight, and give a target that has fallen behind its
+//! share somewhat better odds, so that shares are exact over hundreds of picks and not only over millions.
 //!
 //! A target that fails is avoided for an exponentially growing, jittered time. Then one pick probes it;
 //! further picks stay away until the probe's outcome is reported. When every target is failing,
 //! the one due soonest is returned all the same: asking beats refusing.
 
-/// How picks are spread over the targets that work.
+mod load;
+#[cfg(test)]
+mod simulated;
+
+use std::time::Duration;
+
+use load::{InFlight, Load};
+
+/// A target that is this many picks behind its share has the best odds, and one that is as far ahead the worst.
+const FULL_CORRECTION_PICKS: f64 = 4.0;
+/// How much the odds of a draw differ from the weights at most.
+const MAX_CORRECTION: f64 = 0.5;
+/// The most picks that a target is owed. One that was avoided for its load must not get them all when it recovers.
+const MAX_OWED_PICKS: f64 = 16.0;
+/// The second target of [`Strategy::LeastLoaded`] wins if the first has this many times its load. Less is noise.
+const LOAD_MARGIN: f64 = 1.5;
+
+/// The two strategies that need no random numbers. [`Strategy`] has all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Policy {
     /// Each target equally often; weights are ignored.
@@ -17,6 +37,31 @@ pub enum Policy {
     RoundRobin,
     /// Each target in proportion to its weight.
     Weighted,
+}
+
+/// How picks are spread over the targets that work.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub enum Strategy {
+    /// Each target equally often; weights are ignored.
+    #[default]
+    RoundRobin,
+    /// Each target in proportion to its weight.
+    Weighted,
+    /// In proportion to the weights, in random order.
+    Random,
+    /// The less loaded of two targets that are drawn by weight. The load is (requests in flight per weight + 1) ×
+    /// recent latency, which [`Balancer::observe`] reports.
+    LeastLoaded,
+}
+
+impl From<Policy> for Strategy {
+    fn from(policy: Policy) -> Strategy {
+        match policy {
+            Policy::RoundRobin => Strategy::RoundRobin,
+            Policy::Weighted => Strategy::Weighted,
+        }
+    }
 }
 
 /// How long a failing target is avoided.
@@ -54,7 +99,8 @@ impl BackoffOptions {
     }
 }
 
-/// A pick, to be handed back to [`Balancer::succeeded`] or [`Balancer::failed`].
+/// A pick, to be handed back to [`Balancer::succeeded`] or [`Balancer::failed`]. It counts as a request in flight
+/// until it is dropped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pick<T> {
     /// The target to ask.
@@ -62,6 +108,7 @@ pub struct Pick<T> {
     /// The target was failing and is being tried again.
     pub probe: bool,
     at_ms: u64,
+    in_flight: InFlight,
 }
 
 #[derive(Debug, Clone)]
@@ -76,6 +123,7 @@ struct Entry<T> {
     retry_at_ms: u64,
     /// Until then a probe is under way.
     probing_until_ms: Option<u64>,
+    load: Load,
 }
 
 impl<T> Entry<T> {
@@ -92,6 +140,7 @@ impl<T> Entry<T> {
             failed_at_ms: 0,
             retry_at_ms: 0,
             probing_until_ms: None,
+            load: Load::default(),
         }
     }
 
@@ -107,7 +156,9 @@ impl<T> Entry<T> {
 /// `now_ms` is any clock that does not go back, in milliseconds; all calls use the same one.
 #[derive(Debug, Clone)]
 pub struct Balancer<T> {
-    policy: Policy,
+    strategy: Strategy,
+    /// The state of the SplitMix64 generator.
+    random: u64,
     backoff: BackoffOptions,
     entries: Vec<Entry<T>>,
 }
@@ -115,16 +166,27 @@ pub struct Balancer<T> {
 impl<T: Clone + PartialEq> Balancer<T> {
     /// A balancer without targets.
     pub fn new(policy: Policy, backoff: BackoffOptions) -> Self {
+        Self::with_strategy(policy.into(), backoff, 0)
+    }
+
+    /// A balancer without targets. Its random choices follow from `seed`, which should differ between balancers.
+    pub fn with_strategy(strategy: Strategy, backoff: BackoffOptions, seed: u64) -> Self {
         Self {
-            policy,
+            strategy,
+            random: seed,
             backoff,
             entries: Vec::new(),
         }
     }
 
     /// Replaces the targets and their weights. Targets that stay keep their state. A weight that is not a positive
-    /// number counts as 0: such a target is picked only when no other is left.
+    /// number counts as 0: such a target is picked only when no other is left. The same list again changes nothing.
     pub fn set_targets(&mut self, targets: impl IntoIterator<Item = (T, f64)>) {
+        let targets: Vec<(T, f64)> = targets.into_iter().collect();
+        let known = self.entries.iter().map(|entry| (&entry.target, entry.weight));
+        if known.eq(targets.iter().map(|(target, weight)| (target, *weight))) {
+            return;
+        }
         let mut old = std::mem::take(&mut self.entries);
         for (target, weight) in targets {
             if self.entries.iter().any(|entry| entry.target == target) {
@@ -167,16 +229,15 @@ impl<T: Clone + PartialEq> Balancer<T> {
     pub fn pick_among(&mut self, now_ms: u64, allowed: impl Fn(&T) -> bool) -> Option<Pick<T>> {
         let allowed: Vec<bool> = self.entries.iter().map(|entry| allowed(&entry.target)).collect();
         let mut total = 0.0;
-        let mut best: Option<usize> = None;
         let mut probe: Option<usize> = None;
         for (at, entry) in self.entries.iter_mut().enumerate().filter(|(at, _)| allowed[*at]) {
             let due = entry.due_for_probe(now_ms);
             if entry.failures > 0 && !due {
                 continue;
             }
-            let weight = match self.policy {
-                Policy::RoundRobin => 1.0,
-                Policy::Weighted => entry.weight,
+            let weight = match self.strategy {
+                Strategy::RoundRobin => 1.0,
+                Strategy::Weighted | Strategy::Random | Strategy::LeastLoaded => entry.weight,
             };
             entry.current += weight;
             total += weight;
@@ -184,15 +245,9 @@ impl<T: Clone + PartialEq> Balancer<T> {
                 probe = Some(at);
             }
         }
-        for (at, entry) in self.entries.iter().enumerate().filter(|(at, _)| allowed[*at]) {
-            let weighs = self.policy == Policy::RoundRobin || entry.weight > 0.0;
-            let better = best.is_none_or(|best| entry.current > self.entries[best].current);
-            if entry.failures == 0 && weighs && better {
-                best = Some(at);
-            }
-        }
         // A probe goes first: otherwise a target of little weight would stay out for long after it works again.
-        let at = probe.or(best).or_else(|| self.last_resort(&allowed))?;
+        let at = probe.or_else(|| self.choose(&allowed, total, now_ms));
+        let at = at.or_else(|| self.last_resort(&allowed))?;
         let entry = &mut self.entries[at];
         entry.current -= total;
         let is_probe = entry.failures > 0;
@@ -203,7 +258,74 @@ impl<T: Clone + PartialEq> Balancer<T> {
             target: entry.target.clone(),
             probe: is_probe,
             at_ms: now_ms,
+            in_flight: entry.load.begin(),
         })
+    }
+
+    /// The strategy's choice among the allowed targets that work. `total` is what one pick is charged.
+    fn choose(&mut self, allowed: &[bool], total: f64, now_ms: u64) -> Option<usize> {
+        let ignores_weights = self.strategy == Strategy::RoundRobin;
+        let works = |entry: &Entry<T>| entry.failures == 0 && (ignores_weights || entry.weight > 0.0);
+        let mut eligible: Vec<usize> = (0..self.entries.len()).collect();
+        eligible.retain(|at| allowed[*at] && works(&self.entries[*at]));
+        match self.strategy {
+            Strategy::RoundRobin | Strategy::Weighted => {
+                let credit = |at: usize| self.entries[at].current;
+                let richer = |best, at| if credit(at) > credit(best) { at } else { best };
+                eligible.into_iter().reduce(richer)
+            }
+            Strategy::Random => self.draw_by_share(&eligible, total),
+            Strategy::LeastLoaded => {
+                let first = self.draw_by_share(&eligible, total)?;
+                eligible.retain(|at| *at != first);
+                let second = self.draw(&eligible, |entry| entry.weight);
+                let second = second.filter(|second| self.is_less_loaded(*second, first, now_ms));
+                second.or(Some(first))
+            }
+        }
+    }
+
+    /// Draws by weight, corrected by how far each target is behind its share.
+    fn draw_by_share(&mut self, eligible: &[usize], total: f64) -> Option<usize> {
+        let most = MAX_OWED_PICKS * total;
+        for at in eligible {
+            let entry = &mut self.entries[*at];
+            entry.current = entry.current.max(-most).min(most);
+        }
+        self.draw(eligible, |entry| {
+            let behind = (entry.current / total / FULL_CORRECTION_PICKS).clamp(-1.0, 1.0);
+            entry.weight * (1.0 + MAX_CORRECTION * behind)
+        })
+    }
+
+    fn draw(&mut self, eligible: &[usize], odds: impl Fn(&Entry<T>) -> f64) -> Option<usize> {
+        let all: f64 = eligible.iter().map(|at| odds(&self.entries[*at])).sum();
+        let mut rest = all * self.next_random();
+        let drawn = eligible.iter().find(|at| {
+            rest -= odds(&self.entries[**at]);
+            rest < 0.0
+        });
+        // Rounding may leave a rest.
+        drawn.or(eligible.last()).copied()
+    }
+
+    /// A number in `0.0..1.0`.
+    fn next_random(&mut self) -> f64 {
+        self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mut bits = self.random;
+        bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        ((bits ^ (bits >> 31)) >> 11) as f64 / (1u64 << 53) as f64
+    }
+
+    fn is_less_loaded(&self, one: usize, other: usize, now_ms: u64) -> bool {
+        let (one, other) = (&self.entries[one], &self.entries[other]);
+        // A target that was never measured counts as equally fast.
+        let latencies = one.load.latency_s(now_ms).zip(other.load.latency_s(now_ms));
+        let (one_s, other_s) = latencies.unwrap_or((1.0, 1.0));
+        let mean_weight = f64::midpoint(one.weight, other.weight);
+        let queue = |entry: &Entry<T>| f64::from(entry.load.in_flight()) * mean_weight / entry.weight + 1.0;
+        queue(one) * one_s * LOAD_MARGIN < queue(other) * other_s
     }
 
     /// Nothing works or has weight: the one that works, else the one due soonest.
@@ -224,6 +346,13 @@ impl<T: Clone + PartialEq> Balancer<T> {
         }
         entry.failures = 0;
         entry.probing_until_ms = None;
+    }
+
+    /// Reports how long the pick's target took to respond, or how long it was waited for in vain.
+    pub fn observe(&mut self, pick: &Pick<T>, latency: Duration, now_ms: u64) {
+        if let Some(entry) = self.entry_mut(&pick.target) {
+            entry.load.observe(latency, now_ms);
+        }
     }
 
     /// The pick's target failed: it is avoided for a while. `jitter` is a random number in `0.0..=1.0`.
@@ -261,7 +390,7 @@ mod tests {
     use super::*;
     use std::collections::BTreeMap;
     use std::sync::Mutex;
-    use std::time::{Duration, Instant};
+    use std::time::Instant;
 
     const PICKS: usize = 10_000;
 

@@ -1,0 +1,69 @@
+//! When a slow read is sent to a second replica too, and how often that may happen.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+/// Each hedge is paid for by this many reads before it, so at most 5 % of the reads are hedged.
+const READS_PER_HEDGE: u32 = 20;
+/// The most hedges that are saved up, so that a slow cluster doesn't get a burst of additional reads.
+const MAX_SAVED_HEDGES: u32 = 10;
+/// The percentile is that of so many recent reads.
+const WINDOW_READS: usize = 512;
+/// The percentile is computed anew after so many reads, and is unknown before.
+const UPDATE_READS: u32 = 32;
+/// A second request can't gain much on a read that is faster than this.
+const MIN_DELAY: Duration = Duration::from_millis(5);
+
+/// What a read asks for. The kinds take very different times, so each has its own percentile.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum ReadKind {
+    Series,
+    Part,
+    Extras,
+    Changes,
+}
+
+#[derive(Debug, Default)]
+struct Latencies {
+    recent: VecDeque<Duration>,
+    since_update: u32,
+    p95: Option<Duration>,
+}
+
+/// The recent latencies of replicas on other nodes, and the budget for hedges.
+#[derive(Debug, Default)]
+pub(super) struct Hedging {
+    latencies: BTreeMap<ReadKind, Latencies>,
+    /// The reads that haven't paid for a hedge yet.
+    saved_reads: u32,
+}
+
+impl Hedging {
+    /// Counts a read, and returns after what time it should be hedged.
+    pub(super) fn begin(&mut self, kind: ReadKind) -> Option<Duration> {
+        self.saved_reads = (self.saved_reads + 1).min(MAX_SAVED_HEDGES * READS_PER_HEDGE);
+        Some(self.latencies.get(&kind)?.p95?.max(MIN_DELAY))
+    }
+
+    /// Takes one hedge from the budget, if it has one.
+    pub(super) fn try_spend(&mut self) -> bool {
+        let left = self.saved_reads.checked_sub(READS_PER_HEDGE);
+        self.saved_reads = left.unwrap_or(self.saved_reads);
+        left.is_some()
+    }
+
+    pub(super) fn observe(&mut self, kind: ReadKind, latency: Duration) {
+        let latencies = self.latencies.entry(kind).or_default();
+        if latencies.recent.len() == WINDOW_READS {
+            latencies.recent.pop_front();
+        }
+        latencies.recent.push_back(latency);
+        latencies.since_update += 1;
+        if latencies.since_update == UPDATE_READS {
+            let mut all: Vec<Duration> = latencies.recent.iter().copied().collect();
+            let rank = all.len() * 95 / 100;
+            latencies.p95 = Some(*all.select_nth_unstable(rank).1);
+            latencies.since_update = 0;
+        }
+    }
+}

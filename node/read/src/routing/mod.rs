@@ -1,0 +1,291 @@
+//! Chooses a replica for each read of a shard, goes on to the next when one fails, and hedges slow reads.
+
+mod attempt;
+mod hedging;
+mod holders;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::registry::Registry;
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use quorate_ring::balance::{BackoffOptions, Balancer, Pick, Strategy};
+use tokio::time::Instant;
+
+use attempt::Attempt;
+pub(super) use attempt::Target;
+use hedging::Hedging;
+pub(super) use hedging::ReadKind;
+pub(super) use holders::{Holders, is_preferred, serves};
+
+/// How long a read is retried while nodes disagree on where its shard is. They hear of a move at different times.
+const MOVE_SETTLES_WITHIN: Duration = Duration::from_secs(2);
+/// The pause between these retries.
+const MOVE_PAUSE: Duration = Duration::from_millis(25);
+
+/// How the replica of a read is chosen among those that are there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReplicaPolicy {
+    /// This node's own replica while it satisfies the read level, else round robin.
+    LocalFirst,
+    /// All replicas alike, wherever they are.
+    Balanced(Strategy),
+}
+
+/// A read of one shard.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Read {
+    pub(super) shard: u32,
+    pub(super) kind: ReadKind,
+    pub(super) deadline: Instant,
+}
+
+/// How the replicas failed when each was asked once.
+#[derive(Default)]
+struct Failures {
+    first: Option<ApiError>,
+    /// A replica only has to catch up.
+    lagging: bool,
+    /// A node doesn't serve the shard according to its own view.
+    moved: bool,
+}
+
+impl Failures {
+    fn note(&mut self, error: ApiError) {
+        self.lagging |= error.code == ErrorCode::TooStale;
+        self.moved |= error.code == ErrorCode::StaleRing;
+        self.first.get_or_insert(error);
+    }
+}
+
+/// Sends the reads of one node to replicas.
+pub(super) struct Router {
+    own: u64,
+    local_first: bool,
+    balancer: Mutex<Balancer<u64>>,
+    /// `None` if reads aren't hedged.
+    hedging: Option<Mutex<Hedging>>,
+    hedges: Counter,
+    hedges_won: Counter,
+    started: Instant,
+}
+
+impl Router {
+    pub(super) fn new(own: u64, policy: ReplicaPolicy, hedge: bool, seed: u64) -> Router {
+        let strategy = match policy {
+            ReplicaPolicy::LocalFirst => Strategy::RoundRobin,
+            ReplicaPolicy::Balanced(strategy) => strategy,
+        };
+        Router {
+            own,
+            local_first: policy == ReplicaPolicy::LocalFirst,
+            balancer: Mutex::new(Balancer::with_strategy(strategy, BackoffOptions::default(), seed)),
+            hedging: hedge.then(Mutex::default),
+            hedges: Counter::default(),
+            hedges_won: Counter::default(),
+            started: Instant::now(),
+        }
+    }
+
+    pub(super) fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "quorate_read_hedges",
+            "Slow reads of a replica on another node that were sent to a second replica too",
+            self.hedges.clone(),
+        );
+        registry.register(
+            "quorate_read_hedges_won",
+            "Hedged reads that the second replica answered first",
+            self.hedges_won.clone(),
+        );
+    }
+
+    /// Reads at one replica after the other until one answers. `holders` returns the current ones. All are tried again
+    /// if the shard has moved meanwhile, or if one lags and `may_catch_up` says that it's worth it.
+    pub(super) async fn read<T, F, C>(
+        &self,
+        read: Read,
+        holders: impl Fn() -> Result<Holders, ApiError>,
+        may_catch_up: impl Fn() -> C,
+        read_at: impl Fn(Target) -> F,
+    ) -> Result<T, ApiError>
+    where
+        F: Future<Output = Result<T, ApiError>>,
+        C: Future<Output = bool>,
+    {
+        let mut settled_at = None;
+        loop {
+            let asked = holders()?;
+            let mut failures = Failures::default();
+            if let Some(found) = self
+                .try_each(read, asked.clone(), &mut failures, &read_at)
+                .await?
+            {
+                return Ok(found);
+            }
+            if holders()? != asked || (failures.lagging && may_catch_up().await) {
+                continue;
+            }
+            let now = Instant::now();
+            let until = *settled_at.get_or_insert(now + MOVE_SETTLES_WITHIN);
+            if !failures.moved || now + MOVE_PAUSE >= until.min(read.deadline) {
+                let none = || format!("shard {} has no replica to read", read.shard);
+                let none = || ApiError::new(ErrorCode::TooStale, none());
+                return Err(failures.first.unwrap_or_else(none));
+            }
+            tokio::time::sleep(MOVE_PAUSE).await;
+        }
+    }
+
+    /// Asks each replica once. `None` if all failed in a way that a retry may mend.
+    async fn try_each<T, F: Future<Output = Result<T, ApiError>>>(
+        &self,
+        read: Read,
+        mut left: Holders,
+        failures: &mut Failures,
+        read_at: &impl Fn(Target) -> F,
+    ) -> Result<Option<T>, ApiError> {
+        while let Some((node, pick)) = self.next(&mut left) {
+            let first = Attempt::new(node, pick, read_at);
+            let (mut attempt, ended) = self.hedged(read.kind, first, &mut left, failures, read_at).await;
+            let result = match ended {
+                Some(result) => result,
+                None => attempt.read.as_mut().await,
+            };
+            self.report(read.kind, &attempt, result.as_ref().err());
+            match result {
+                Ok(found) => return Ok(Some(found)),
+                Err(error) if error.code.retryable() => failures.note(error),
+                Err(error) => return Err(error),
+            }
+            if Instant::now() >= read.deadline {
+                return Err(ApiError::new(ErrorCode::Timeout, "query timed out"));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Takes the next node to ask out of `left`.
+    fn next(&self, left: &mut Holders) -> Option<(u64, Option<Pick<u64>>)> {
+        let nodes = match left.preferred.is_empty() {
+            true => &left.fallback,
+            false => &left.preferred,
+        };
+        let (node, pick) = match self.local_first && nodes.contains(&self.own) {
+            true => (self.own, None),
+            false => {
+                let pick = self.pick(left, |node| nodes.contains(node))?;
+                (pick.target, Some(pick))
+            }
+        };
+        left.remove(node);
+        Some((node, pick))
+    }
+
+    fn pick(&self, holders: &Holders, allowed: impl Fn(&u64) -> bool) -> Option<Pick<u64>> {
+        let mut balancer = self.balancer.lock();
+        balancer.set_targets(holders.weights.iter().copied());
+        balancer.pick_among(self.now_ms(), allowed)
+    }
+
+    /// Races a slow attempt against a second one. Returns the one to go on with, and its result if it has ended.
+    ///
+    /// The race ends with the first message of either, so a query never holds two responses in its memory.
+    async fn hedged<T, F: Future<Output = Result<T, ApiError>>>(
+        &self,
+        kind: ReadKind,
+        mut first: Attempt<F>,
+        left: &mut Holders,
+        failures: &mut Failures,
+        read_at: &impl Fn(Target) -> F,
+    ) -> (Attempt<F>, Option<F::Output>) {
+        let hedging = self.hedging.as_ref().filter(|_| first.target.node != self.own);
+        let Some(delay) = hedging.and_then(|hedging| hedging.lock().begin(kind)) else {
+            return (first, None);
+        };
+        if let Ok(ended) = tokio::time::timeout(delay, first.response()).await {
+            return (first, ended);
+        }
+        let Some(pick) = self.pick_hedge(left) else {
+            return (first, None);
+        };
+        let mut second = Attempt::new(pick.target, Some(pick), read_at);
+        let (hedge_won, ended) = tokio::select! {
+            biased;
+            ended = first.response() => (false, ended),
+            ended = second.response() => (true, ended),
+        };
+        let (winner, loser) = if hedge_won {
+            (second, first)
+        } else {
+            (first, second)
+        };
+        match ended {
+            Some(Err(error)) if error.code.retryable() => {
+                self.report(kind, &winner, Some(&error));
+                failures.note(error);
+                (loser, None)
+            }
+            ended => {
+                if hedge_won {
+                    self.hedges_won.inc();
+                    // Otherwise a replica that always loses would never be measured as slow.
+                    self.observe(kind, &loser);
+                }
+                if let Some(pick) = &loser.pick {
+                    self.balancer.lock().inconclusive(pick);
+                }
+                // It hasn't failed, so it is asked again if the winner's response breaks off.
+                left.preferred.push(loser.target.node);
+                (winner, ended)
+            }
+        }
+    }
+
+    /// Takes the node for a hedge out of `left`, if the budget allows one. It is never this node, because a local read
+    /// can't be canceled.
+    fn pick_hedge(&self, left: &mut Holders) -> Option<Pick<u64>> {
+        let allowed = |node: &u64| *node != self.own && left.preferred.contains(node);
+        if !left.preferred.iter().any(allowed) || !self.hedging.as_ref()?.lock().try_spend() {
+            return None;
+        }
+        let pick = self.pick(left, allowed)?;
+        left.remove(pick.target);
+        self.hedges.inc();
+        Some(pick)
+    }
+
+    /// Tells the balancer how an attempt has ended.
+    fn report<F: Future>(&self, kind: ReadKind, attempt: &Attempt<F>, error: Option<&ApiError>) {
+        if error.is_none() {
+            self.observe(kind, attempt);
+        }
+        let Some(pick) = &attempt.pick else { return };
+        let mut balancer = self.balancer.lock();
+        match error.map(|error| error.code) {
+            None => balancer.succeeded(pick),
+            // A node from which one shard has moved still serves the others.
+            Some(code) if code.retryable() && code != ErrorCode::StaleRing => {
+                balancer.failed(pick, self.now_ms(), rand::random());
+            }
+            Some(_) => balancer.inconclusive(pick),
+        }
+    }
+
+    fn observe<F: Future>(&self, kind: ReadKind, attempt: &Attempt<F>) {
+        let Some(pick) = &attempt.pick else { return };
+        let latency = attempt.latency();
+        self.balancer.lock().observe(pick, latency, self.now_ms());
+        if let Some(hedging) = self.hedging.as_ref().filter(|_| pick.target != self.own) {
+            hedging.lock().observe(kind, latency);
+        }
+    }
+
+    fn now_ms(&self) -> u64 {
+        u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
+}

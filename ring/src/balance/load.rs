@@ -1,0 +1,69 @@
+//! How busy a target is: its requests in flight and its recent latency.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::time::Duration;
+
+/// The weight of the average against a new measurement that follows at once.
+const AVERAGE_WEIGHT: f64 = 0.9;
+/// A measurement counts half after this time. So a slow target is tried again, and its recovery is noticed.
+const HALF_LIFE_MS: f64 = 10_000.0;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Load {
+    in_flight: Arc<AtomicU32>,
+    /// The moving average in seconds, and when it was last updated.
+    latency: Option<(f64, u64)>,
+}
+
+impl Load {
+    /// Counts a request until the result is dropped.
+    pub(super) fn begin(&self) -> InFlight {
+        self.in_flight.fetch_add(1, Relaxed);
+        InFlight(Arc::new(Counted(self.in_flight.clone())))
+    }
+
+    pub(super) fn in_flight(&self) -> u32 {
+        self.in_flight.load(Relaxed)
+    }
+
+    pub(super) fn observe(&mut self, latency: Duration, now_ms: u64) {
+        let measured_s = latency.as_secs_f64();
+        let average_s = self.latency.map_or(measured_s, |(average_s, at_ms)| {
+            let kept = AVERAGE_WEIGHT * decay(at_ms, now_ms);
+            average_s * kept + measured_s * (1.0 - kept)
+        });
+        self.latency = Some((average_s, now_ms));
+    }
+
+    pub(super) fn latency_s(&self, now_ms: u64) -> Option<f64> {
+        let (average_s, at_ms) = self.latency?;
+        Some(average_s * decay(at_ms, now_ms))
+    }
+}
+
+fn decay(since_ms: u64, now_ms: u64) -> f64 {
+    (-(now_ms.saturating_sub(since_ms) as f64) / HALF_LIFE_MS).exp2()
+}
+
+/// One request in flight, which all clones stand for together. It needs no report, as a canceled caller makes none.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct InFlight(Arc<Counted>);
+
+#[derive(Debug)]
+struct Counted(Arc<AtomicU32>);
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Relaxed);
+    }
+}
+
+/// The counter is no part of a pick's value.
+impl PartialEq for Counted {
+    fn eq(&self, _: &Counted) -> bool {
+        true
+    }
+}
+
+impl Eq for Counted {}
