@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
-use clap::Args;
 use clap::parser::ValueSource;
+use clap::{Args, ValueEnum};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use quorate_client::{Client, ClientError, ReadLevel};
+use quorate_client::balance::Strategy;
+use quorate_client::{Client, ClientBuilder, ClientError, ReadLevel};
 use quorate_config::Config;
 use quorate_config::duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -17,6 +18,8 @@ use crate::{dev, print};
 
 /// The timeout of the probe. A node that takes longer is left to the client's own retries.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often `--follow-membership` asks for the nodes.
+const FOLLOW_INTERVAL: Duration = Duration::from_secs(5);
 const ONLY_ENCRYPTED: &str =
     "accepts only encrypted connections; pass a directory with the cluster's ca.crt as --certificates-dir";
 
@@ -44,11 +47,43 @@ pub(super) struct NodesArgs {
         value_name = "HOST:PORT"
     )]
     endpoint: Vec<String>,
+    /// How requests are spread over the nodes.
+    #[arg(
+        long,
+        env = "QUORATE_BALANCE",
+        default_value = "round_robin",
+        value_name = "POLICY"
+    )]
+    balance: Balance,
+    /// Learns the cluster's active nodes and their weights from the endpoints, and sends requests to those.
+    #[arg(long)]
+    follow_membership: bool,
     #[command(flatten)]
     login: LoginArgs,
     /// The request timeout.
     #[arg(long, default_value = "30s", value_parser = parse_duration, value_name = "DURATION")]
     timeout: Duration,
+}
+
+/// The values of `--balance`.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+#[value(rename_all = "snake_case")]
+enum Balance {
+    RoundRobin,
+    Weighted,
+    Random,
+    LeastLoaded,
+}
+
+impl From<Balance> for Strategy {
+    fn from(balance: Balance) -> Strategy {
+        match balance {
+            Balance::RoundRobin => Strategy::RoundRobin,
+            Balance::Weighted => Strategy::Weighted,
+            Balance::Random => Strategy::Random,
+            Balance::LeastLoaded => Strategy::LeastLoaded,
+        }
+    }
 }
 
 impl ConnectArgs {
@@ -113,7 +148,8 @@ impl ConnectArgs {
     pub(super) async fn client_for(&self, endpoint: String) -> anyhow::Result<Client> {
         let client = self
             .nodes
-            .build(vec![endpoint], self.named_tenant(), self.nodes.login.choose())?;
+            .builder(vec![endpoint], self.named_tenant(), self.nodes.login.choose())?
+            .connect()?;
         probe_endpoints(&client).await?;
         Ok(client)
     }
@@ -135,7 +171,13 @@ impl NodesArgs {
         };
         let login = self.login.choose();
         print::warnings(&login.warnings);
-        let client = self.build(endpoints, tenant, login)?;
+        let mut builder = self
+            .builder(endpoints, tenant, login)?
+            .strategy(self.balance.into());
+        if self.follow_membership {
+            builder = builder.follow_membership(FOLLOW_INTERVAL);
+        }
+        let client = builder.connect()?;
         if let Err(failures) = probe_endpoints(&client).await {
             if self.login.has_certificates() {
                 bail!("{failures}\ncheck --endpoint and --certificates-dir, and that the node is running");
@@ -150,7 +192,12 @@ impl NodesArgs {
         Ok(client)
     }
 
-    fn build(&self, endpoints: Vec<String>, tenant: Option<&str>, login: Login) -> anyhow::Result<Client> {
+    fn builder(
+        &self,
+        endpoints: Vec<String>,
+        tenant: Option<&str>,
+        login: Login,
+    ) -> anyhow::Result<ClientBuilder> {
         let mut builder = Client::builder().endpoints(endpoints).timeout(self.timeout);
         builder = match tenant {
             Some(tenant) => builder.tenant(tenant),
@@ -164,7 +211,7 @@ impl NodesArgs {
             Some(Token::Text(text)) => builder.token(&text)?,
             None => builder,
         };
-        Ok(builder.connect()?)
+        Ok(builder)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The client and its one retry loop.
 
-use crate::balance::{BackoffOptions, Pick};
-use crate::endpoints::Endpoints;
+use crate::balance::BackoffOptions;
+use crate::endpoints::{Endpoints, Picked};
 use crate::error::ClientError;
 use crate::token::Bearer;
 use quorate_proto::v1::alerts_client::AlertsClient;
@@ -150,9 +150,15 @@ impl Client {
         client
     }
 
-    /// The endpoints as `host:port`.
+    /// The endpoints that the client was built with, as `host:port`.
     pub fn endpoints(&self) -> impl Iterator<Item = &str> {
         self.endpoints.names().map(|name| &**name)
+    }
+
+    /// The active nodes as `host:port`, as last learned by [`follow_membership`](crate::ClientBuilder::follow_membership).
+    /// Empty without it, and until the cluster has answered.
+    pub fn members(&self) -> Vec<String> {
+        self.endpoints.members()
     }
 
     pub(crate) fn pool(&self) -> &Endpoints {
@@ -209,9 +215,12 @@ impl Client {
             let began = Instant::now();
             let outcome = self.attempt(&pick, limit, deadline, &attempt).await;
             self.endpoints.report(&pick, outcome.as_ref().err());
-            let error = match outcome
-                .inspect_err(|error| self.endpoints.note_failure(&pick, error, began.elapsed()))
-            {
+            self.endpoints
+                .observe(&pick, outcome.as_ref().err(), began.elapsed());
+            tried.push(pick.target.name.clone());
+            // It counts as in flight until it is dropped.
+            drop(pick);
+            let error = match outcome {
                 Ok(reply) => return Ok(reply),
                 Err(error) if !error.is_retryable() || attempts == self.options.max_attempts => {
                     return Err(error);
@@ -219,7 +228,6 @@ impl Client {
                 Err(error) => error,
             };
             tracing::debug!(%error, attempts, "attempt failed");
-            tried.push(pick.target);
             let more_endpoints = tried.len() < self.endpoints.len();
             let mut pause = if error.blames_endpoint() && more_endpoints {
                 Duration::ZERO
@@ -256,7 +264,7 @@ impl Client {
 
     async fn attempt<R, F, Fut>(
         &self,
-        pick: &Pick<usize>,
+        pick: &Picked,
         limit: AttemptLimit,
         deadline: Instant,
         attempt: &F,
@@ -265,7 +273,7 @@ impl Client {
         F: Fn(Attempt) -> Fut,
         Fut: Future<Output = Result<R, ClientError>>,
     {
-        let endpoint = self.endpoints.get(pick);
+        let endpoint = &pick.target;
         let left = deadline.saturating_duration_since(Instant::now());
         let timeout = match limit {
             AttemptLimit::Attempt => left.min(self.options.attempt_timeout),

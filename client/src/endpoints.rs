@@ -1,12 +1,12 @@
 //! A client's connections, and the choice of the next endpoint.
 
-use crate::balance::{BackoffOptions, Balancer, Pick, Policy};
+use crate::balance::{BackoffOptions, Balancer, Pick, Strategy};
 use crate::encoded::EncodedCodec;
 use crate::error::ClientError;
 use bytes::Bytes;
 use quorate_outgoing::Dialer;
 use std::error::Error as _;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use tonic::codegen::http::uri::PathAndQuery;
@@ -27,15 +27,30 @@ pub(crate) struct Endpoint {
     pub(crate) channel: Channel,
     /// Set while the endpoint is frozen or partitioned, which would cost each call seconds to find out.
     is_unresponsive: Arc<AtomicBool>,
+    /// Set while the cluster lists it as an active node.
+    is_member: AtomicBool,
 }
+
+impl PartialEq for Endpoint {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+/// The endpoint of one attempt.
+pub(crate) type Picked = Pick<Arc<Endpoint>>;
 
 #[derive(Debug)]
 pub(crate) struct Endpoints {
     /// Makes the connections, if they are encrypted.
     pub(crate) dialer: Option<Dialer>,
-    list: Vec<Endpoint>,
-    /// Its targets are positions in `list`.
-    balancer: Mutex<Balancer<usize>>,
+    connect_timeout: Duration,
+    /// The endpoints that the client was built with, and their weights.
+    given: Vec<(Arc<Endpoint>, f64)>,
+    /// Its targets are the members, and then the other given endpoints.
+    balancer: Mutex<Balancer<Arc<Endpoint>>>,
+    /// How often the list of members has changed.
+    changes: AtomicU64,
     /// Zero of the balancer's clock.
     started: Instant,
 }
@@ -43,63 +58,119 @@ pub(crate) struct Endpoints {
 impl Endpoints {
     pub(crate) fn new(
         endpoints: Vec<(String, f64)>,
-        policy: Policy,
+        strategy: Strategy,
         backoff: BackoffOptions,
         connect_timeout: Duration,
         dialer: Option<Dialer>,
     ) -> Result<Self, ClientError> {
-        let mut list: Vec<Endpoint> = Vec::new();
-        let mut weights = Vec::new();
-        for (given, weight) in endpoints {
-            let endpoint = open_lazily(&given, connect_timeout, dialer.as_ref())?;
-            if list.iter().all(|known| known.name != endpoint.name) {
-                list.push(endpoint);
-                weights.push(weight);
+        let mut given: Vec<(Arc<Endpoint>, f64)> = Vec::new();
+        for (address, weight) in endpoints {
+            let endpoint = open_lazily(&address, connect_timeout, dialer.as_ref())?;
+            if given.iter().all(|(known, _)| known.name != endpoint.name) {
+                given.push((Arc::new(endpoint), weight));
             }
         }
-        if list.is_empty() {
+        if given.is_empty() {
             return Err(ClientError::NoEndpoints);
         }
-        let mut balancer = Balancer::new(policy, backoff);
-        balancer.set_targets(weights.into_iter().enumerate());
+        let mut balancer = Balancer::with_strategy(strategy, backoff, rand::random());
+        balancer.set_targets(given.iter().cloned());
         Ok(Self {
             dialer,
-            list,
+            connect_timeout,
+            given,
             balancer: Mutex::new(balancer),
+            changes: AtomicU64::new(0),
             started: Instant::now(),
         })
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.list.len()
+        self.lock().targets().count()
     }
 
+    /// The given endpoints.
     pub(crate) fn names(&self) -> impl Iterator<Item = &Arc<str>> {
-        self.list.iter().map(|endpoint| &endpoint.name)
+        self.given.iter().map(|(endpoint, _)| &endpoint.name)
     }
 
-    pub(crate) fn get(&self, pick: &Pick<usize>) -> &Endpoint {
-        &self.list[pick.target]
+    pub(crate) fn members(&self) -> Vec<String> {
+        member_names(&self.lock())
     }
 
-    /// The next endpoint, preferably one that is not in `tried`.
-    pub(crate) fn pick(&self, tried: &[usize]) -> Pick<usize> {
+    /// Makes these addresses, with their weights, the members. After an error, nothing has changed.
+    pub(crate) fn set_members(
+        &self,
+        members: impl Iterator<Item = (String, f64)>,
+    ) -> Result<(), ClientError> {
+        let mut balancer = self.lock();
+        let mut targets = Vec::new();
+        for (address, weight) in members {
+            let endpoint = match balancer.targets().find(|known| *known.name == *address) {
+                Some(known) => known.clone(),
+                None => Arc::new(open_lazily(&address, self.connect_timeout, self.dialer.as_ref())?),
+            };
+            targets.push((endpoint, weight));
+        }
+        let before = member_names(&balancer);
+        for endpoint in balancer
+            .targets()
+            .chain(targets.iter().map(|(endpoint, _)| endpoint))
+        {
+            let is_member = targets.iter().any(|(member, _)| member == endpoint);
+            endpoint.is_member.store(is_member, Relaxed);
+        }
+        let others = self
+            .given
+            .iter()
+            .filter(|(given, _)| !given.is_member.load(Relaxed));
+        targets.extend(others.cloned());
+        balancer.set_targets(targets);
+        if member_names(&balancer) != before {
+            self.changes.fetch_add(1, Relaxed);
+        }
+        Ok(())
+    }
+
+    /// A number that changes with the list of members.
+    pub(crate) fn revision(&self) -> u64 {
+        self.changes.load(Relaxed)
+    }
+
+    /// Whether the members have changed since `revision`, and the endpoint isn't one of them.
+    pub(crate) fn has_left(&self, endpoint: &Endpoint, revision: u64) -> bool {
+        self.revision() != revision && !endpoint.is_member.load(Relaxed)
+    }
+
+    /// The next endpoint, preferably a member that is not in `tried`.
+    pub(crate) fn pick(&self, tried: &[Arc<str>]) -> Picked {
         let now_ms = self.now_ms();
         let mut balancer = self.lock();
-        let is_untried = |target: &usize| !tried.contains(target);
-        let answers = |target: &usize| !self.list[*target].is_unresponsive.load(Relaxed);
+        let is_untried = |target: &Arc<Endpoint>| !tried.contains(&target.name);
+        let is_usable = |target: &Arc<Endpoint>| is_untried(target) && !target.is_unresponsive.load(Relaxed);
         balancer
-            .pick_among(now_ms, |target| is_untried(target) && answers(target))
+            .pick_among(now_ms, |target| {
+                is_usable(target) && target.is_member.load(Relaxed)
+            })
+            .or_else(|| balancer.pick_among(now_ms, is_usable))
             .or_else(|| balancer.pick_among(now_ms, is_untried))
             .or_else(|| balancer.pick(now_ms))
             .expect("a client has at least one endpoint")
     }
 
+    /// Records how long an attempt took. One that failed quickly says nothing about the endpoint's speed.
+    pub(crate) fn observe(&self, pick: &Picked, failure: Option<&ClientError>, took: Duration) {
+        match failure {
+            None => self.lock().observe(pick, took, self.now_ms()),
+            Some(error) => self.note_failure(pick, error, took),
+        }
+    }
+
     /// Records a failed attempt. An endpoint that failed slowly is avoided until it responds again.
-    pub(crate) fn note_failure(&self, pick: &Pick<usize>, error: &ClientError, took: Duration) {
-        let endpoint = self.get(pick);
+    fn note_failure(&self, pick: &Picked, error: &ClientError, took: Duration) {
+        let endpoint = &pick.target;
         let is_unresponsive = matches!(error, ClientError::Transport { .. }) && took >= SLOW_FAILURE;
-        if is_unresponsive && self.list.len() > 1 && !endpoint.is_unresponsive.swap(true, Relaxed) {
+        if is_unresponsive && self.len() > 1 && !endpoint.is_unresponsive.swap(true, Relaxed) {
             tokio::spawn(await_recovery(
                 endpoint.channel.clone(),
                 Arc::downgrade(&endpoint.is_unresponsive),
@@ -108,7 +179,7 @@ impl Endpoints {
     }
 
     /// Tells the balancer how the attempt went.
-    pub(crate) fn report(&self, pick: &Pick<usize>, failure: Option<&ClientError>) {
+    pub(crate) fn report(&self, pick: &Picked, failure: Option<&ClientError>) {
         match failure {
             Some(error) if error.blames_endpoint() => {
                 let jitter = rand::random::<f64>();
@@ -122,10 +193,15 @@ impl Endpoints {
         u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Balancer<usize>> {
+    fn lock(&self) -> MutexGuard<'_, Balancer<Arc<Endpoint>>> {
         // The balancer's state is valid after any panic: at worst a credit is missing.
         self.balancer.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn member_names(balancer: &Balancer<Arc<Endpoint>>) -> Vec<String> {
+    let members = balancer.targets().filter(|target| target.is_member.load(Relaxed));
+    members.map(|member| member.name.to_string()).collect()
 }
 
 /// Sends health checks to an unresponsive endpoint until it gives any response, or the client is dropped.
@@ -194,5 +270,6 @@ fn open_lazily(
         name: Arc::from(authority),
         channel,
         is_unresponsive: Arc::default(),
+        is_member: AtomicBool::new(false),
     })
 }

@@ -26,6 +26,7 @@ mod encoded;
 mod endpoints;
 mod error;
 mod extras;
+mod follow;
 mod membership;
 mod options;
 mod query;

@@ -1,9 +1,10 @@
 //! How a client is configured.
 
-use crate::balance::{BackoffOptions, Policy};
+use crate::balance::{BackoffOptions, Policy, Strategy};
 use crate::call::{CallOptions, Client, tenant_value};
 use crate::endpoints::Endpoints;
 use crate::error::ClientError;
+use crate::follow::follow_membership;
 use crate::token::Bearer;
 use quorate_outgoing::{Dialer, Secret, TlsConfig};
 use quorate_proto::DEFAULT_TENANT;
@@ -15,7 +16,8 @@ use std::time::Duration;
 #[derive(Debug, Clone)]
 pub struct ClientBuilder {
     endpoints: Vec<(String, f64)>,
-    policy: Policy,
+    strategy: Strategy,
+    follow_interval: Option<Duration>,
     tenant: Option<String>,
     timeout: Duration,
     attempt_timeout: Duration,
@@ -31,7 +33,8 @@ impl Default for ClientBuilder {
     fn default() -> Self {
         Self {
             endpoints: Vec::new(),
-            policy: Policy::RoundRobin,
+            strategy: Strategy::RoundRobin,
+            follow_interval: None,
             tenant: Some(DEFAULT_TENANT.to_owned()),
             timeout: Duration::from_secs(30),
             attempt_timeout: Duration::from_secs(10),
@@ -71,7 +74,7 @@ impl ClientBuilder {
             .fold(self, |builder, endpoint| builder.endpoint(endpoint))
     }
 
-    /// Adds an endpoint with a weight for [`Policy::Weighted`].
+    /// Adds an endpoint with a weight, which every [`Strategy`] but round robin uses.
     #[must_use]
     pub fn weighted_endpoint(mut self, endpoint: impl Into<String>, weight: f64) -> Self {
         self.endpoints.push((endpoint.into(), weight));
@@ -117,10 +120,25 @@ impl ClientBuilder {
         Ok(self)
     }
 
+    /// The same as [`strategy`](Self::strategy), for round robin and weighted.
+    #[must_use]
+    pub fn policy(self, policy: Policy) -> Self {
+        self.strategy(policy.into())
+    }
+
     /// How calls are spread over the endpoints. Default: round robin.
     #[must_use]
-    pub fn policy(mut self, policy: Policy) -> Self {
-        self.policy = policy;
+    pub fn strategy(mut self, strategy: Strategy) -> Self {
+        self.strategy = strategy;
+        self
+    }
+
+    /// Asks the cluster for its nodes at this interval (at least 100 ms), and spreads calls over the active ones, with
+    /// the cluster's weights. The client must be able to reach the addresses that the nodes use among themselves. The
+    /// given endpoints are used until the cluster has answered, and when no active node does. Default: off.
+    #[must_use]
+    pub fn follow_membership(mut self, interval: Duration) -> Self {
+        self.follow_interval = Some(interval);
         self
     }
 
@@ -189,7 +207,7 @@ impl ClientBuilder {
         let dialer = dialer.map_err(|error| ClientError::InvalidCredentials(error.to_string()))?;
         let endpoints = Endpoints::new(
             self.endpoints,
-            self.policy,
+            self.strategy,
             self.backoff,
             self.connect_timeout,
             dialer,
@@ -203,7 +221,16 @@ impl ClientBuilder {
             max_attempts: self.max_attempts,
             backoff: self.backoff,
         };
-        Ok(Client::new(Arc::new(endpoints), options, self.max_response_bytes))
+        let (endpoints, max_response_bytes) = (Arc::new(endpoints), self.max_response_bytes);
+        let client = move |endpoints| Client::new(endpoints, options.clone(), max_response_bytes);
+        if let Some(interval) = self.follow_interval {
+            tokio::spawn(follow_membership(
+                Arc::downgrade(&endpoints),
+                interval,
+                client.clone(),
+            ));
+        }
+        Ok(client(endpoints))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::call::Client;
 use crate::encoded::EncodedCodec;
+use crate::endpoints::Picked;
 use crate::error::ClientError;
 use crate::series::Series;
 use crate::write::{WriteResult, encode};
@@ -166,17 +167,22 @@ impl Driver {
         let mut failures = 0;
         let mut tried = Vec::new();
         while self.has_work().await {
+            let revision = self.client.pool().revision();
             let pick = self.client.pool().pick(&tried);
             let mut progressed = false;
-            let outcome = self.serve(&pick, &mut progressed).await;
+            let outcome = self.serve(&pick, revision, &mut progressed).await;
             self.client.pool().report(&pick, outcome.as_ref().err());
-            let Err(error) = outcome else { return };
+            let Err(error) = outcome else {
+                tried.clear();
+                continue;
+            };
             tracing::debug!(%error, "write stream failed, moving on");
             if progressed {
                 failures = 0;
                 tried.clear();
             }
-            tried.push(pick.target);
+            tried.push(pick.target.name.clone());
+            drop(pick);
             if tried.len() >= self.client.pool().len() {
                 tried.clear();
                 failures += 1;
@@ -229,15 +235,22 @@ impl Driver {
         }
     }
 
-    /// Serves one endpoint until all is done (`Ok`) or it fails.
+    /// Serves one endpoint until it fails, or (`Ok`) until all is done or its node has left the members of `revision`.
     async fn serve(
         &mut self,
-        pick: &crate::balance::Pick<usize>,
+        pick: &Picked,
+        revision: u64,
         progressed: &mut bool,
     ) -> Result<(), ClientError> {
         let mut connection = self.connect(pick).await?;
         loop {
-            self.send_due(&connection)?;
+            // The messages in flight are awaited first, so that none is sent twice or out of order.
+            let is_leaving = self.client.pool().has_left(&pick.target, revision);
+            if !is_leaving {
+                self.send_due(&connection)?;
+            } else if self.sent.is_empty() {
+                return Ok(());
+            }
             if !self.open && self.sent.is_empty() && self.waiting.is_empty() {
                 return Ok(());
             }
@@ -261,7 +274,7 @@ impl Driver {
                     self.acknowledge(&mut connection, response)?;
                     *progressed = true;
                 }
-                () = sleep_until(retry_at), if retry_at.is_some() => {}
+                () = sleep_until(retry_at), if retry_at.is_some() && !is_leaving => {}
                 () = sleep_until(stalled_at), if stalled_at.is_some() => {
                     let message = "the write stream makes no progress".to_owned();
                     return Err(ClientError::Transport { endpoint: connection.endpoint, message });
@@ -270,8 +283,8 @@ impl Driver {
         }
     }
 
-    async fn connect(&mut self, pick: &crate::balance::Pick<usize>) -> Result<Connection, ClientError> {
-        let endpoint = self.client.pool().get(pick);
+    async fn connect(&mut self, pick: &Picked) -> Result<Connection, ClientError> {
+        let endpoint = &pick.target;
         let name = endpoint.name.clone();
         let (requests, outgoing) = mpsc::channel(self.max_in_flight);
         let mut grpc = Grpc::new(endpoint.channel.clone());

@@ -1,6 +1,7 @@
 //! A scripted server that speaks Quorate's public services, on a runtime of its own so that dropping it cuts
 //! every connection as a killed process does.
 
+use quorate_proto::v1::membership_server::{Membership, MembershipServer};
 use quorate_proto::v1::query_server::{Query, QueryServer};
 use quorate_proto::v1::write_server::{Write, WriteServer};
 use quorate_proto::v1::*;
@@ -36,6 +37,10 @@ pub(crate) struct State {
     pub(crate) most_unanswered: usize,
     /// Each stream answer is held back this long.
     pub(crate) stream_delay: Duration,
+    /// Each answer to a single write is held back this long.
+    pub(crate) write_delay: Duration,
+    /// What `ListEndpoints` answers.
+    pub(crate) members: Vec<NodeEndpoint>,
     pub(crate) instant: VecDeque<Result<InstantResponse, ErrorCode>>,
     pub(crate) range: VecDeque<Vec<RangeResponse>>,
 }
@@ -78,6 +83,7 @@ impl Fake {
                 let incoming = TcpListenerStream::new(tokio::net::TcpListener::from_std(listener).unwrap());
                 let server = tonic::transport::Server::builder()
                     .add_service(WriteServer::new(service.clone()))
+                    .add_service(MembershipServer::new(service.clone()))
                     .add_service(QueryServer::new(service))
                     .serve_with_incoming(incoming);
                 tokio::select! {
@@ -200,6 +206,10 @@ impl Service {
 impl Write for Service {
     async fn write(&self, request: Request<WriteRequest>) -> Result<Response<WriteResponse>, Status> {
         self.arrived(&request);
+        let delay = self.0.lock().unwrap().write_delay;
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
+        }
         match self.step(request.into_inner()) {
             Some(answer) => answer.map(Response::new),
             None => std::future::pending().await,
@@ -296,6 +306,70 @@ impl Query for Service {
     type ReadStream = Messages<ReadResponse>;
 
     async fn read(&self, _: Request<ReadRequest>) -> Result<Response<Self::ReadStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+}
+
+#[tonic::async_trait]
+impl Membership for Service {
+    async fn list_endpoints(
+        &self,
+        _: Request<ListEndpointsRequest>,
+    ) -> Result<Response<ListEndpointsResponse>, Status> {
+        let nodes = self.0.lock().unwrap().members.clone();
+        Ok(Response::new(ListEndpointsResponse { nodes }))
+    }
+
+    async fn get_membership(
+        &self,
+        _: Request<GetMembershipRequest>,
+    ) -> Result<Response<MembershipStatus>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn plan_moves(&self, _: Request<PlanMovesRequest>) -> Result<Response<MembershipStatus>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn drain_nodes(
+        &self,
+        _: Request<DrainNodesRequest>,
+    ) -> Result<Response<MembershipChangeResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn undrain_nodes(
+        &self,
+        _: Request<UndrainNodesRequest>,
+    ) -> Result<Response<MembershipChangeResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn remove_nodes(
+        &self,
+        _: Request<RemoveNodesRequest>,
+    ) -> Result<Response<MembershipChangeResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn set_maintenance(
+        &self,
+        _: Request<SetMaintenanceRequest>,
+    ) -> Result<Response<MembershipChangeResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn set_node(
+        &self,
+        _: Request<SetNodeRequest>,
+    ) -> Result<Response<MembershipChangeResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn set_settings(
+        &self,
+        _: Request<SetSettingsRequest>,
+    ) -> Result<Response<MembershipChangeResponse>, Status> {
         Err(Status::unimplemented("not scripted"))
     }
 }

@@ -5,4 +5,5 @@
 
 mod calls;
 mod fake;
+mod follow;
 mod write_stream;

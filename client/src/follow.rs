@@ -1,0 +1,43 @@
+//! Keeps a client's endpoints in line with the members of its cluster.
+
+use crate::call::{AttemptLimit, Client};
+use crate::endpoints::Endpoints;
+use crate::error::ClientError;
+use quorate_proto::v1;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+/// The shortest interval, so that a client can't flood its cluster by mistake.
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Asks for the members at every interval, until the last clone of the client is dropped. `client` makes a client of
+/// the endpoints, because one that is kept here would keep them alive.
+pub(crate) async fn follow_membership(
+    endpoints: Weak<Endpoints>,
+    interval: Duration,
+    client: impl Fn(Arc<Endpoints>) -> Client,
+) {
+    let mut is_failing = false;
+    while let Some(endpoints) = endpoints.upgrade() {
+        let updated = update(&client(endpoints)).await;
+        if let Err(error) = &updated
+            && !is_failing
+        {
+            tracing::warn!(%error, "can't learn the cluster's members; the client keeps its endpoints and asks again");
+        }
+        is_failing = updated.is_err();
+        tokio::time::sleep(interval.max(MIN_INTERVAL)).await;
+    }
+}
+
+async fn update(client: &Client) -> Result<(), ClientError> {
+    let listed = client.call(AttemptLimit::Attempt, |attempt| async move {
+        let request = client.request(v1::ListEndpointsRequest {}, Some(attempt.timeout));
+        let reply = attempt.membership().list_endpoints(request).await;
+        Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
+    });
+    let active = listed.await?.nodes.into_iter().filter(|node| node.active);
+    client
+        .pool()
+        .set_members(active.map(|node| (node.grpc, node.weight)))
+}
