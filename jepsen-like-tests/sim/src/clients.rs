@@ -70,7 +70,7 @@ impl Worker {
                 let order = self.order();
                 self.write(order).await;
             } else {
-                let node = self.random.between(1, self.world.plan.nodes);
+                let node = self.random.between(1, self.world.plan.last_node());
                 self.read(node).await;
             }
         }
@@ -176,7 +176,7 @@ impl Worker {
                     let known = leader.and_then(|leader| self.world.hub.place_of(leader));
                     self.target = known
                         .filter(|leader| *leader != node)
-                        .unwrap_or_else(|| self.random.between(1, self.world.plan.nodes));
+                        .unwrap_or_else(|| self.random.between(1, self.world.plan.last_node()));
                 }
                 Some(WriteAnswer::Refused) => {}
                 Some(WriteAnswer::Unknown) | None => {
@@ -184,7 +184,7 @@ impl Worker {
                     if self.random.permille(200) && self.gives_up {
                         return false;
                     }
-                    self.target = self.random.between(1, self.world.plan.nodes);
+                    self.target = self.random.between(1, self.world.plan.last_node());
                 }
             }
             let pause = self.random.between(1, 100);
@@ -195,7 +195,10 @@ impl Worker {
 
     /// Sends the same command from a second task, which ignores the response.
     fn send_aside(&mut self, order: Order) {
-        let (world, node) = (self.world.clone(), self.random.between(1, self.world.plan.nodes));
+        let (world, node) = (
+            self.world.clone(),
+            self.random.between(1, self.world.plan.last_node()),
+        );
         self.world.spawn(async move {
             let to = world.clone();
             let _ = call(&to, node, CALL_LIMIT, move |running| {

@@ -7,8 +7,9 @@ use std::time::Duration;
 use quorate_raft_log::{AsyncRuntime, ReplicaId, Role};
 
 use crate::clients::Worker;
+use crate::moves::move_replica;
 use crate::network::{CLIENTS, Conditions, Place};
-use crate::plan::{Client, Crash, Duty, Fault, Victim};
+use crate::plan::{Client, Duty, Fault, Victim};
 use crate::runtime::{Death, NodeRuntime as R};
 use crate::world::World;
 use crate::world::node::Running;
@@ -25,13 +26,6 @@ const QUICK: Conditions = Conditions {
     loss_permille: 0,
     duplicate_permille: 0,
 };
-
-fn death(crash: Crash) -> Death {
-    match crash {
-        Crash::Kill => Death::Killed,
-        Crash::Power => Death::PowerCut,
-    }
-}
 
 fn place(world: &World, victim: Victim) -> Option<Place> {
     match victim {
@@ -54,14 +48,14 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
             let Some(node) = place(&world, victim) else { return };
             world.with_slot(node, |slot| slot.set_down(down));
             if let Some(life) = world.life_of(node) {
-                life.kill_after(polls, death(crash));
+                life.kill_after(polls, crash.death());
             }
         }
         Fault::CrashTogether { nodes, crash, down } => {
             for node in nodes {
                 world.with_slot(node, |slot| slot.set_down(down));
                 if let Some(life) = world.life_of(node) {
-                    life.kill(death(crash));
+                    life.kill(crash.death());
                 }
             }
         }
@@ -128,7 +122,7 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
             let Some(node) = place(&world, victim) else { return };
             world.with_slot(node, |slot| {
                 slot.set_down(down);
-                slot.crash_near(point, polls, death(crash));
+                slot.crash_near(point, polls, crash.death());
             });
         }
         Fault::Transfers { times } => transfers(&world, times).await,
@@ -150,6 +144,7 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
             });
         }
         Fault::Wipe { node } => wipe(&world, node).await,
+        Fault::Move { source, crashes } => move_replica(&world, source, crashes).await,
     }
 }
 

@@ -10,6 +10,7 @@ use crate::content::Content;
 use crate::extras::Extras;
 use crate::model::{Expected, Model, Samples};
 use crate::network::Place;
+use crate::replication::Replication;
 use crate::series::{SUMS, Series};
 use crate::value::Value;
 use crate::votes::vote_message;
@@ -73,6 +74,7 @@ pub struct Observer {
     sent: BTreeMap<(Series, i64), Sent>,
     /// Nodes that are installing a snapshot, and the last committed entry that each has truncated meanwhile.
     installing: BTreeMap<Place, Option<u64>>,
+    replication: Replication,
     /// The highest index that was acknowledged.
     floor: Option<u64>,
     /// The highest index that an answer showed.
@@ -98,6 +100,14 @@ impl Observer {
     /// The first broken rule.
     pub fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
+    }
+
+    /// Notes a change of the voters or of what they have, and checks that enough have what was acknowledged.
+    pub fn replicated(&mut self, change: impl FnOnce(&mut Replication)) {
+        change(&mut self.replication);
+        if let Some(detail) = self.replication.shortfall() {
+            self.violate("under_replicated", detail);
+        }
     }
 
     /// A command that may be proposed from now on.
@@ -276,6 +286,7 @@ impl Observer {
                 _ => {}
             }
         }
+        self.replicated(|copies| ops.iter().for_each(|op| copies.writing(op)));
     }
 
     /// A node begins to install a snapshot.
@@ -367,6 +378,7 @@ impl Observer {
             return self.violate("wrong_outcome", detail);
         }
         self.floor = self.floor.max(Some(at.index));
+        self.replicated(|copies| copies.acknowledged(at));
         // Only a request that was stored as a whole tells which of its samples are.
         if outcome.iter().all(Expected::is_stored) {
             for (series, t, value) in samples {

@@ -8,6 +8,7 @@ use quorate_storage::Limits;
 use crate::disk::DiskBehaviour;
 use crate::network::{Conditions, Place};
 use crate::random::Random;
+use crate::runtime::Death;
 
 /// The node that a fault hits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,6 +28,68 @@ pub enum Crash {
     Power,
 }
 
+impl Crash {
+    /// How the process ends.
+    pub fn death(self) -> Death {
+        match self {
+            Crash::Kill => Death::Killed,
+            Crash::Power => Death::PowerCut,
+        }
+    }
+}
+
+/// A step of a move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MoveStep {
+    /// The leader adds the new replica as a learner.
+    AddLearner,
+    /// The learner gets a snapshot or the log.
+    CatchUp,
+    /// A leader that is to leave hands over to a voter that stays.
+    HandOver,
+    /// The voters change, through a joint configuration.
+    Switch,
+    /// The old replica is erased.
+    Erase,
+}
+
+impl MoveStep {
+    /// All steps, in order.
+    pub const ALL: [MoveStep; 5] = [
+        Self::AddLearner,
+        Self::CatchUp,
+        Self::HandOver,
+        Self::Switch,
+        Self::Erase,
+    ];
+}
+
+/// A node's part in a move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Party {
+    /// It has the old replica.
+    Source,
+    /// It gets the new replica.
+    Target,
+    /// It leads when the step begins.
+    Leader,
+}
+
+/// A crash during a move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MoveCrash {
+    /// In which step.
+    pub step: MoveStep,
+    /// Of which node.
+    pub party: Party,
+    /// At which poll after the step's beginning.
+    pub polls: u64,
+    /// How it crashes.
+    pub crash: Crash,
+    /// How long it stays down.
+    pub down: Duration,
+}
+
 /// A point of a node's work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Point {
@@ -40,6 +103,8 @@ pub enum Point {
     Truncate,
     /// A snapshot was installed.
     Install,
+    /// A replica that has left is about to be erased.
+    Erase,
 }
 
 /// One fault.
@@ -160,6 +225,13 @@ pub enum Fault {
         /// The node.
         node: Place,
     },
+    /// A replica moves to the node that has none.
+    Move {
+        /// The node that loses its replica. A number counts among the nodes that have one.
+        source: Victim,
+        /// The crashes on the way.
+        crashes: Vec<MoveCrash>,
+    },
 }
 
 /// What a client does.
@@ -187,7 +259,7 @@ pub struct Client {
 pub struct Plan {
     /// The seed that it follows from.
     pub seed: u64,
-    /// How many nodes.
+    /// How many replicas. Nodes 1 to this number have them at first, and one more node is empty.
     pub nodes: u64,
     /// How long faults and clients go on.
     pub lasts: Duration,
@@ -258,6 +330,7 @@ impl Plan {
         faults.retain(|(_, fault)| {
             !matches!(fault, Fault::Wipe { .. }) || !std::mem::replace(&mut wiped, true)
         });
+        add_moves(&mut faults, seed, nodes, lasts);
         let writers = (0..r.between(1, 4)).map(|number| Client {
             duty: Duty::Write,
             number,
@@ -288,6 +361,18 @@ impl Plan {
         }
     }
 
+    /// Whether replicas move.
+    pub fn has_moves(&self) -> bool {
+        self.faults
+            .iter()
+            .any(|(_, fault)| matches!(fault, Fault::Move { .. }))
+    }
+
+    /// The highest node that ever has a replica.
+    pub fn last_node(&self) -> Place {
+        self.nodes + u64::from(self.has_moves())
+    }
+
     /// The plan with only the selected parts.
     pub fn select(mut self, selection: &Selection) -> Self {
         fn keep<T: Clone>(items: &mut Vec<T>, kept: &Option<Vec<usize>>) {
@@ -299,6 +384,32 @@ impl Plan {
         keep(&mut self.clients, &selection.clients);
         self.lasts = selection.lasts.unwrap_or(self.lasts).min(self.lasts);
         self
+    }
+}
+
+/// Adds moves to two of five runs. Those replace no disk: the harness follows one change at a time.
+fn add_moves(faults: &mut Vec<(Duration, Fault)>, seed: u64, nodes: u64, lasts: Duration) {
+    let r = &mut Random::new(seed).fork("moves", 0);
+    if !r.permille(400) {
+        return;
+    }
+    faults.retain(|(_, fault)| !matches!(fault, Fault::Wipe { .. }));
+    for _ in 0..r.between(1, 3) {
+        let (at, source) = (millis(r, 800, lasts.as_millis() as u64 * 2 / 3), victim(r, nodes));
+        let crashes = (0..r.between(0, 3)).map(|_| move_crash(r)).collect();
+        faults.push((at, Fault::Move { source, crashes }));
+    }
+    faults.sort_by_key(|(at, _)| *at);
+}
+
+fn move_crash(r: &mut Random) -> MoveCrash {
+    let within = *r.pick(&[20, 100, 400]);
+    MoveCrash {
+        step: *r.pick(&MoveStep::ALL),
+        party: *r.pick(&[Party::Source, Party::Target, Party::Leader]),
+        polls: r.below(within),
+        crash: crash(r),
+        down: millis(r, 0, 1_500),
     }
 }
 

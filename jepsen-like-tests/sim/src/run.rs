@@ -100,7 +100,7 @@ async fn history(world: Arc<World>) -> Outcome {
     let halted = Box::pin(world.halted());
     futures_util::future::select(Box::pin(done), halted).await;
     world.close();
-    for node in world.nodes() {
+    for node in world.all_nodes() {
         if let Some(life) = world.life_of(node) {
             life.kill(Death::Stopped);
         }
@@ -129,7 +129,10 @@ async fn act(world: &Arc<World>) {
     for node in world.nodes() {
         world.start(node).await;
     }
-    world.spawn(nemesis::reconcile(world.clone()));
+    // A move changes the members itself, step by step.
+    if !world.plan.has_moves() {
+        world.spawn(nemesis::reconcile(world.clone()));
+    }
     propose_limits(world).await;
     let mut doing = Vec::new();
     for (at, fault) in world.plan.faults.clone() {
@@ -184,7 +187,7 @@ async fn heal(world: &Arc<World>) {
         ..world.plan.conditions
     };
     world.hub.set_conditions(calm);
-    for node in world.nodes() {
+    for node in world.all_nodes() {
         world.with_slot(node, |slot| {
             slot.set_down(Duration::from_millis(100));
             slot.spare();

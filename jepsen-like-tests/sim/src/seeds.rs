@@ -29,6 +29,10 @@ pub struct Summary {
     pub snapshot_crashes: u64,
     /// Crashes near a point of a node's work.
     pub near: u64,
+    /// Replicas that moved to another node.
+    pub moves: u64,
+    /// Crashes that were aimed at a step of a move.
+    pub move_crashes: u64,
     /// Acknowledged requests and samples.
     pub acked: (u64, u64),
     /// Reads that were compared, and linearizable ones among them.
@@ -59,6 +63,8 @@ impl Summary {
         self.others.3 += counts.wipes;
         self.snapshot_crashes += counts.snapshot_crashes;
         self.near += counts.near;
+        self.moves += counts.moves;
+        self.move_crashes += counts.move_crashes;
         self.acked.0 += outcome.acked.0;
         self.acked.1 += outcome.acked.1;
         self.reads.0 += outcome.reads.0;
@@ -99,6 +105,11 @@ impl std::fmt::Display for Summary {
             "{kills} kills, {cuts} power cuts, {aborts} failed syncs, {partitions} partitions, {wipes} disks replaced; \
              {flushes} flushes, {snapshots} snapshots installed; {} crashes in a snapshot, {} near a flush, purge, vote, cut or install",
             self.snapshot_crashes, self.near
+        )?;
+        writeln!(
+            f,
+            "{} replicas moved, with {} crashes aimed at their steps",
+            self.moves, self.move_crashes
         )?;
         let (deletions, retired, refused) = self.storage;
         writeln!(

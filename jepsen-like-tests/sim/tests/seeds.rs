@@ -43,6 +43,8 @@ fn no_seed_breaks_a_rule() {
             ("crashes in snapshots", summary.snapshot_crashes),
             ("crashes near a point", summary.near),
             ("replaced disks", wipes),
+            ("moved replicas", summary.moves),
+            ("crashes in moves", summary.move_crashes),
             ("acknowledged samples", summary.acked.1),
             ("linearizable reads", summary.reads.1),
             ("compared checksums", summary.compared),

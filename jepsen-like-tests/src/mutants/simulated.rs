@@ -30,7 +30,13 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
 pub const SIMULATED: [Simulated; 25] = [
     bug(
         "ack_before_fsync",
-        &["lost", "two_terms", "truncated_committed", "vote_lost"],
+        &[
+            "lost",
+            "two_terms",
+            "truncated_committed",
+            "vote_lost",
+            "under_replicated",
+        ],
     ),
     bug("apply_local_clock", &["wrong_outcome"]),
     bug("canonical_nan", &["altered", "wrong_outcome"]),
@@ -41,7 +47,10 @@ pub const SIMULATED: [Simulated; 25] = [
     ),
     // STO-21: a delta that is sent again is added again.
     bug("delta_added_twice", &["wrong_sum"]),
-    bug("eio_ignored", &["crashed", "lost", "two_terms"]),
+    bug(
+        "eio_ignored",
+        &["crashed", "lost", "two_terms", "under_replicated"],
+    ),
     // ACK-2: the sum of a native histogram is stored as a whole number.
     bug("histogram_sum_rounded", &["altered", "diverged", "wrong_outcome"]),
     bug("ids_from_hash_order", &["wrong_outcome", "diverged"]),
@@ -66,7 +75,7 @@ pub const SIMULATED: [Simulated; 25] = [
     // RFT-13: a segment of the journal is removed before its entries are in the database.
     bug(
         "segment_removed_with_entries",
-        &["crashed", "lost", "truncated_committed"],
+        &["crashed", "lost", "truncated_committed", "under_replicated"],
     ),
     bug("slab_lost", &["lost", "wrong_outcome", "diverged"]),
     bug("snapshot_drops_range", &["lost"]),

@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::{Arc, Weak};
 
-use quorate_raft_log::{LogPosition, Payload};
+use quorate_raft_log::{LogPosition, Payload, describe_membership};
 use quorate_replica::Observer;
 use quorate_storage::{ApplyOutcome, Shard};
 use xxhash_rust::xxh3::xxh3_64;
@@ -48,6 +48,10 @@ impl Observer for Watched {
         let registered = TENANTS.map(|tenant| self.shard.tenant_series(tenant).0);
         let mut observer = world.observer();
         observer.applied(self.node, at, kind, outcome);
+        if let Payload::Membership(membership) = entry {
+            let (voters, _) = describe_membership(membership).map_err(io::Error::other)?;
+            observer.replicated(|copies| copies.membership(at.index, voters));
+        }
         observer.registered(self.node, at.index, &registered);
         if let Some(checksum) = checksum {
             observer.checksum(self.node, at.index, checksum);

@@ -54,10 +54,25 @@ pub struct Counts {
     pub near: u64,
     /// Disks replaced.
     pub wipes: u64,
+    /// Replicas moved to another node.
+    pub moves: u64,
+    /// Crashes that were aimed at a step of a move.
+    pub move_crashes: u64,
     /// Leaderships handed over.
     pub transfers: u64,
     /// Other faults.
     pub others: u64,
+}
+
+/// What a node has of the group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Tenure {
+    /// Nothing, so it runs no process.
+    Empty,
+    /// A replica that takes part in the group.
+    Member,
+    /// What is left of a replica that has left the group.
+    Erasing,
 }
 
 /// A node, running or not.
@@ -66,6 +81,8 @@ pub struct Slot {
     pub disk: Arc<Disk>,
     /// Its replica of the group.
     pub replica: ReplicaId,
+    /// Whether it has that replica.
+    pub tenure: Tenure,
     /// How far its clock is off.
     pub clock_offset_ms: i64,
     /// How long it stays down after the next death.
@@ -97,6 +114,8 @@ pub struct World {
     pub hub: Arc<Hub>,
     /// The workload's series.
     pub catalogue: Arc<Catalogue>,
+    /// Held during a move, because a group has one at a time.
+    pub one_move: tokio::sync::Mutex<()>,
     life: Arc<Life>,
     slots: Mutex<BTreeMap<Place, Slot>>,
     observer: Mutex<Observer>,
@@ -111,7 +130,7 @@ pub struct World {
 }
 
 impl World {
-    /// Nodes 1 to n with empty disks below `root`, none started. `life` is the world's own.
+    /// All nodes, with empty disks below `root`, none started. `life` is the world's own.
     pub fn new(
         plan: Plan,
         root: &Path,
@@ -121,19 +140,25 @@ impl World {
     ) -> anyhow::Result<Arc<Self>> {
         let random = Random::new(plan.seed);
         let mut slots = BTreeMap::new();
-        for node in 1..=plan.nodes {
+        for node in 1..=plan.nodes + 1 {
             let disk = Disk::new(
                 root.join(node.to_string()),
                 random.fork("disk", node),
                 plan.behaviour,
             )?;
-            slots.insert(node, Slot::new(disk, 100 + node));
+            let tenure = if node <= plan.nodes {
+                Tenure::Member
+            } else {
+                Tenure::Empty
+            };
+            slots.insert(node, Slot::new(disk, 100 + node, tenure));
         }
         let nodes = plan.nodes;
         let world = Arc::new_cyclic(|world: &Weak<Self>| Self {
             hub: Hub::new(world.clone(), plan.conditions, random.fork("network", 0)),
             plan,
             catalogue,
+            one_move: tokio::sync::Mutex::default(),
             life,
             slots: Mutex::new(slots),
             observer: Mutex::default(),
@@ -190,8 +215,15 @@ impl World {
         self.counts.lock()
     }
 
-    /// Numbers of all nodes.
+    /// The nodes whose replicas take part in the group.
     pub fn nodes(&self) -> Vec<Place> {
+        let slots = self.slots.lock();
+        let members = slots.iter().filter(|(_, slot)| slot.tenure == Tenure::Member);
+        members.map(|(node, _)| *node).collect()
+    }
+
+    /// Numbers of all nodes.
+    pub fn all_nodes(&self) -> Vec<Place> {
         self.slots.lock().keys().copied().collect()
     }
 
@@ -284,7 +316,7 @@ impl World {
     pub async fn start(self: &Arc<Self>, node: Place) {
         let world = self.clone();
         let started = self.with_slot(node, |slot| {
-            if !matches!(slot.process, Process::Down) {
+            if !slot.is_down() || slot.tenure == Tenure::Empty {
                 return None;
             }
             let owner = Arc::downgrade(&world);
@@ -293,13 +325,16 @@ impl World {
                 None => Box::new(()),
             });
             slot.process = Process::Starting(life.clone());
-            Some((life, slot.disk.clone(), slot.replica, slot.founder))
+            Some((life, slot.disk.clone(), slot.replica, slot.founder, slot.tenure))
         });
-        let Some((life, disk, replica, founder)) = started else {
+        let Some((life, disk, replica, founder, tenure)) = started else {
             return;
         };
         if let Err(error) = disk.forget_old() {
             self.violate("harness", format!("the disk of node {node}: {error}"));
+        }
+        if tenure == Tenure::Erasing {
+            return self.erase(node, replica, disk, life).await;
         }
         self.trace(format_args!("node {node} starts as replica {replica}"));
         let opening = life.spawn(node::open(world, node, replica, founder, disk, life.clone()));
@@ -315,6 +350,22 @@ impl World {
             // It died while it started, and was counted then.
             Err(_) => {}
         }
+    }
+
+    /// Runs a process that only erases a replica. If it crashes, the next one goes on.
+    async fn erase(self: &Arc<Self>, node: Place, replica: ReplicaId, disk: Arc<Disk>, life: Arc<Life>) {
+        self.trace(format_args!("node {node} erases replica {replica}"));
+        let Ok(erased) = life.spawn(node::erase(self.clone(), node, replica, disk)).await else {
+            return;
+        };
+        if let Err(error) = erased {
+            self.violate(
+                "crashed",
+                format!("node {node} can't erase replica {replica}: {error:#}"),
+            );
+        }
+        self.with_slot(node, |slot| slot.tenure = Tenure::Empty);
+        life.kill(Death::Stopped);
     }
 
     /// Notes that a starting node has its database open.
@@ -380,6 +431,9 @@ impl World {
         self.counts().snapshots += 1;
         self.at_point(node, Point::Install);
         self.observer.lock().stands(node, Some(index));
+        let replica = self.with_slot(node, |slot| slot.replica);
+        self.observer()
+            .replicated(|copies| copies.installed(replica, index));
         node::check_recovered(self, node, shard, "an installed snapshot");
     }
 }
@@ -411,10 +465,11 @@ impl Surroundings for World {
 }
 
 impl Slot {
-    fn new(disk: Arc<Disk>, replica: ReplicaId) -> Self {
+    fn new(disk: Arc<Disk>, replica: ReplicaId, tenure: Tenure) -> Self {
         Self {
             disk,
             replica,
+            tenure,
             clock_offset_ms: 0,
             down: Duration::from_millis(500),
             founder: true,
@@ -457,10 +512,21 @@ impl Slot {
         self.crash_near = Some((point, polls, death));
     }
 
+    /// Disarms the crash near a point, and returns it.
+    pub fn take_crash_near(&mut self) -> Option<(Point, u64, Death)> {
+        self.crash_near.take()
+    }
+
     /// Gives a node a new disk, and a new replica that has to join the group.
     pub fn replace(&mut self, replica: ReplicaId) {
         self.disk.wipe();
+        self.assign(replica);
+    }
+
+    /// Gives a node a new replica that has to join the group.
+    pub fn assign(&mut self, replica: ReplicaId) {
         self.replica = replica;
+        self.tenure = Tenure::Member;
         self.founder = false;
     }
 

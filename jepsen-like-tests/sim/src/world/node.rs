@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use bytes::Bytes;
 use quorate_raft_log::{
     AsyncRuntime, DeviceOp, Group, GroupConfig, Hooks, LogDevice, LogKey, LogOptions, LogPosition,
@@ -92,22 +92,17 @@ pub async fn open(
         replica,
     })?;
     world.observer().recovered(node, replica, &found);
+    world
+        .observer()
+        .replicated(|copies| copies.recovered(replica, &found, durable));
+    let others: Vec<LogKey> = device
+        .logs()?
+        .into_iter()
+        .filter(|log| log.replica != replica)
+        .collect();
+    ensure!(others.is_empty(), "erased logs are back: {others:?}");
     let gate: Arc<tokio::sync::Mutex<()>> = Arc::default();
-    let link = Arc::new(Link {
-        hub: world.hub.clone(),
-        node,
-    });
-    let group_fatal = Arc::new(move |_, _, reason: &str| abort(&format!("the group stopped: {reason}")));
-    let hooks = Hooks {
-        on_fatal: Arc::new(abort),
-        on_group_fatal: group_fatal.clone(),
-        on_contradiction: group_fatal,
-    };
-    let options = LogOptions {
-        writer: WriterMode::Task,
-        ..LogOptions::default()
-    };
-    let log = Arc::new(RaftLog::open(device, link, options, hooks)?);
+    let log = open_log(&world, node, device)?;
     world.hub.attach(
         node,
         Attached {
@@ -147,6 +142,51 @@ pub async fn open(
         world.plan.flush_every,
     )));
     Ok(running)
+}
+
+fn open_log(world: &World, node: Place, device: Arc<FaultyDevice>) -> anyhow::Result<Arc<RaftLog<R>>> {
+    let link = Arc::new(Link {
+        hub: world.hub.clone(),
+        node,
+    });
+    let group_fatal = Arc::new(move |_, _, reason: &str| abort(&format!("the group stopped: {reason}")));
+    let hooks = Hooks {
+        on_fatal: Arc::new(abort),
+        on_group_fatal: group_fatal.clone(),
+        on_contradiction: group_fatal,
+    };
+    let options = LogOptions {
+        writer: WriterMode::Task,
+        ..LogOptions::default()
+    };
+    Ok(Arc::new(RaftLog::open(device, link, options, hooks)?))
+}
+
+/// Erases a replica that has left, as a node does that finds one at its start: first its rows, then its log.
+pub async fn erase(
+    world: Arc<World>,
+    node: Place,
+    replica: ReplicaId,
+    disk: Arc<Disk>,
+) -> anyhow::Result<()> {
+    let mounted = disk.mount().context("opening the database")?;
+    world.mounted(node, mounted.db.clone());
+    let watcher = Arc::new(Writes {
+        world: Arc::downgrade(&world),
+        node,
+        shard: Weak::new(),
+    });
+    let log = open_log(&world, node, FaultyDevice::new(&mounted, disk.clone(), watcher)?)?;
+    world.at_point(node, Point::Erase);
+    let is_gone = mounted
+        .store
+        .drop_shard(GROUP, replica, &mut || ControlFlow::Continue(()))?;
+    ensure!(is_gone, "rows are left");
+    disk.note_ingested();
+    log.erase_group(GROUP, replica).await?;
+    let left = log.stored_replicas().await?;
+    ensure!(left.is_empty(), "logs are left: {left:?}");
+    Ok(())
 }
 
 /// Compares what a replica holds with what it must hold at its position.
