@@ -37,7 +37,7 @@ enum ClusterCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Compare the data of all replicas of each shard. Fails if any differ.
+    /// Compare the data of all replicas of each shard. Fails if any differ or are missing.
     Checksums {
         /// Print JSON.
         #[arg(long)]
@@ -142,9 +142,11 @@ fn describe(status: &StatusResponse) -> String {
             } else {
                 group.group.to_string()
             },
-            group
-                .leader_node
-                .map_or_else(|| "none".to_owned(), |node| format!("node {node}")),
+            match group.leader_node {
+                None => "none".to_owned(),
+                Some(node) if is_reachable(status, node) => format!("node {node}"),
+                Some(node) => format!("node {node} (unreachable)"),
+            },
             group.term.to_string(),
             replicas(group),
             group.last_log_index.to_string(),
@@ -164,8 +166,14 @@ fn describe(status: &StatusResponse) -> String {
     let leaderless = status
         .groups
         .iter()
-        .filter(|group| group.leader_node.is_none())
+        .filter(|group| !group.leader_node.is_some_and(|node| is_reachable(status, node)))
         .count();
+    let outage = match leaderless {
+        0 => "",
+        _ => {
+            "A group without a leader takes no writes. If that lasts, a majority of its replicas is down or cut off.\n"
+        }
+    };
     let unreachable = status.nodes.iter().filter(|node| !node.reachable).count();
     let unfinished = if status.format_level < status.highest_format_level {
         "The last upgrade isn't finalized. When you no longer need to roll back, run `quorate cluster finalize`\n"
@@ -174,10 +182,17 @@ fn describe(status: &StatusResponse) -> String {
     };
     format!(
         "cluster {cluster_id}, version {version}, as node {node} sees it\n{nodes}\n{groups}\n{LEGEND}\n\
-         {unreachable} of {} nodes unreachable, {leaderless} of {} groups without a leader\n{unfinished}",
+         {unreachable} of {} nodes unreachable, {leaderless} of {} groups without a leader\n{outage}{unfinished}",
         status.nodes.len(),
         status.groups.len()
     )
+}
+
+fn is_reachable(status: &StatusResponse, node: u64) -> bool {
+    status
+        .nodes
+        .iter()
+        .any(|known| known.id == node && known.reachable)
 }
 
 /// The nodes of a group's replicas, with non-voters in parentheses.
@@ -226,7 +241,7 @@ enum Comparison {
 }
 
 async fn checksums(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
-    let nodes = connect.client().await?.status().await?.nodes;
+    let StatusResponse { nodes, groups, .. } = connect.client().await?.status().await?;
     let mut responses = Checksums::new();
     for round in 0..CHECKSUM_ROUNDS {
         if round > 0 {
@@ -262,7 +277,28 @@ async fn checksums(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
     } else {
         print::text(describe_checksums(&responses, &comparisons))?;
     }
-    verdict(&responses, &comparisons)
+    verdict(&responses, &comparisons)?;
+    check_complete(&responses, &groups)
+}
+
+/// Fails if a node hasn't reported a replica that it should have, as one that has just started with an empty disk.
+fn check_complete(responses: &Checksums, groups: &[GroupStatus]) -> anyhow::Result<()> {
+    // The meta group has no checksum.
+    for group in groups.iter().filter(|group| group.group != 0) {
+        for replica in &group.replicas {
+            let reported = responses
+                .get(&replica.node)
+                .and_then(|response| response.as_ref().ok());
+            if !reported.is_some_and(|reported| reported.contains_key(&group.group)) {
+                bail!(
+                    "node {} has no replica of shard {} yet; run the command again when the node is ready",
+                    replica.node,
+                    group.group
+                );
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Fails if replicas differ, or if those of a node could not be compared. Operators delete old disks on this result.
@@ -404,6 +440,28 @@ mod tests {
     }
 
     #[test]
+    fn a_node_that_lacks_a_replica_fails_the_comparison() {
+        let replica = |node| ReplicaStatus {
+            replica: node,
+            node,
+            voter: true,
+        };
+        let group = |group| GroupStatus {
+            group,
+            replicas: vec![replica(1), replica(2)],
+            ..Default::default()
+        };
+        let groups = [group(0), group(1)];
+        let shard = [response(1, 10, 7)];
+        check_complete(&responses(&[(1, &shard), (2, &shard), (3, &[])]), &groups).unwrap();
+        let error = check_complete(&responses(&[(1, &shard), (2, &[])]), &groups).unwrap_err();
+        assert!(
+            error.to_string().contains("node 2 has no replica of shard 1"),
+            "{error}"
+        );
+    }
+
+    #[test]
     fn only_replicas_at_the_same_position_can_differ() {
         let mut all = responses(&[
             (
@@ -485,7 +543,7 @@ mod tests {
             cluster_id: "c1".into(),
             node: 1,
             nodes: vec![node(1, true), node(2, false)],
-            groups: vec![group(0, Some(1)), group(1, None)],
+            groups: vec![group(0, Some(1)), group(1, None), group(2, Some(2))],
             ..Default::default()
         };
         let text = describe(&status);
@@ -495,7 +553,9 @@ mod tests {
             "meta",
             "node 1",
             "1 (2)",
-            "1 of 2 nodes unreachable, 1 of 2 groups",
+            "node 2 (unreachable)",
+            "1 of 2 nodes unreachable, 2 of 3 groups",
+            "takes no writes",
         ] {
             assert!(text.contains(part), "{part} is not in\n{text}");
         }

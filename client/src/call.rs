@@ -209,7 +209,7 @@ impl Client {
         let deadline = started + self.options.timeout;
         let mut tried = Vec::new();
         let mut pauses = 0;
-        let mut last = None;
+        let mut last: Option<Box<ClientError>> = None;
         for attempts in 1..=self.options.max_attempts {
             let pick = self.endpoints.pick(&tried);
             let began = Instant::now();
@@ -244,7 +244,10 @@ impl Client {
                 };
                 pause = pause.min(left);
             }
-            last = Some(Box::new(error));
+            // A node that answers says more, such as that the quorum is lost, than one that can't be reached.
+            if error.code().is_some() || last.as_ref().is_none_or(|last| last.code().is_none()) {
+                last = Some(Box::new(error));
+            }
             if Instant::now() + pause >= deadline {
                 return Err(ClientError::DeadlineExceeded {
                     timeout: self.options.timeout,

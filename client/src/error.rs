@@ -63,7 +63,7 @@ pub enum ClientError {
         timeout: Duration,
         /// The number of attempts.
         attempts: u32,
-        /// What the last finished attempt failed with.
+        /// The last error that a node responded with, or else the error of the last finished attempt.
         last: Option<Box<ClientError>>,
     },
     /// The write stream ended before this message was acknowledged.

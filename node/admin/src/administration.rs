@@ -67,7 +67,9 @@ impl Administration {
         if let Some(group) = self.local_group(id) {
             let status = group.status();
             answer.term = status.term;
-            answer.leader_node = status.leader.and_then(|leader| view.node_of(id, leader));
+            // Raft goes on naming the last leader after the majority is gone.
+            let leader = status.leader.filter(|_| group.quorum_lost().is_none());
+            answer.leader_node = leader.and_then(|leader| view.node_of(id, leader));
             answer.last_log_index = status.last_log.unwrap_or(0);
             answer.committed_index = status.committed.map_or(0, |p| p.index);
             answer.applied_index = status.applied.map_or(0, |p| p.index);
