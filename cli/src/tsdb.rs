@@ -102,6 +102,7 @@ fn describe(response: &CardinalityResponse) -> String {
         response.label_pairs
     );
     if let Some(memory) = &response.memory {
+        out += "Memory and disk of all tenants on this node:\n";
         out += &memory_table(memory, response.all_series);
         out += &format!(
             "In memory and in the log on disk: {} samples in {} chunks.\nFlushed to the database: {} samples in {} \

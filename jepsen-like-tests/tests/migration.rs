@@ -177,7 +177,7 @@ async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
     );
     // Again: nothing changes, and nothing is refused, although all of it is older than the newest.
     let said = quorate(second, "moved", &["import", "--prometheus-tsdb", &blocks])?;
-    let again = format!("0 samples are stored, {count} were there already");
+    let again = format!("0 new samples were stored, {count} already existed");
     ensure!(said.trim() == again, "{said}");
 
     let exported = text(&place("exported.om"));

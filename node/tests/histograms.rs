@@ -280,7 +280,7 @@ async fn what_a_prometheus_has_stored_of_histograms_is_imported() {
     );
     let said = String::from_utf8_lossy(&imported.stdout).into_owned();
     assert!(
-        said.contains("803 samples are stored, 0 were there already"),
+        said.contains("803 new samples were stored, 0 already existed"),
         "{said}{}",
         String::from_utf8_lossy(&imported.stderr)
     );

@@ -112,7 +112,7 @@ fn text_is_taken_whole_or_refused_aloud() {
     std::fs::write(&place, text("yesterday", "# EOF\n")).unwrap();
     let rest = succeeds(&cluster, &import, b"");
     assert!(
-        rest.starts_with("1000 samples are stored, 0 were there already"),
+        rest.starts_with("1000 new samples were stored, 0 already existed"),
         "{rest}"
     );
     assert_eq!(count(&cluster, "yesterday"), 101_000);

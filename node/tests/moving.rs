@@ -102,7 +102,7 @@ fn the_past_is_filled_in_and_what_is_refused_fails_the_import() {
         has(&refused, part);
     }
     let skipped = desk.ends_with(0, "import --openmetrics old.om --start now-14d --end now-2d");
-    has(&skipped, "0 samples are stored, 12 were there already");
+    has(&skipped, "0 new samples were stored, 12 already existed");
     has(&skipped, "left out by --start or --end: 8 samples");
     desk.put("other.om", &format!("orders 99 {}\n", now - DAY + HOUR));
     has(
@@ -183,7 +183,7 @@ fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
     wait_for("a live sample", || number(ours, "up"));
     desk.ends_with(0, "cluster limits set retention=100d");
     let imported = desk.ends_with(0, "import --prometheus-tsdb old/data");
-    has(&imported, "7200 samples are stored, 0 were there already\n");
+    has(&imported, "7200 new samples were stored, 0 already existed\n");
 
     let end = now_ms() / 1_000 + 1;
     let oldest_newest =

@@ -193,7 +193,7 @@ fn the_past_is_backfilled_and_replayed() {
     assert_eq!(minutes("own_time == load").len(), 12);
     let (again, _) = desk.ok(&format!("rules backfill {span}"));
     assert!(
-        again.starts_with("high: 0 samples are stored, 8 were there already\n"),
+        again.starts_with("high: 0 new samples were stored, 8 already existed\n"),
         "{again}"
     );
 

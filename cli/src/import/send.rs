@@ -36,7 +36,7 @@ impl Totals {
     /// A summary of the outcomes, with the first rejected sample for each reason.
     pub(crate) fn describe(&self) -> String {
         let mut text = format!(
-            "{} samples are stored, {} were there already",
+            "{} new samples were stored, {} already existed",
             self.stored, self.duplicates
         );
         for (reason, (samples, first)) in &self.refused {

@@ -32,8 +32,8 @@ pub(super) enum LimitsCommand {
     /// confirmation.
     Set {
         /// The limits to set, such as max_series=500000 or retention=30d. NAME=default removes a tenant's override.
-        /// max_series and max_series_per_shard count active series. For max_series and max_samples_per_second, 0 means
-        /// unlimited.
+        /// max_series and max_series_per_shard count active series. For max_series and max_samples_per_second, 0 or none
+        /// means unlimited.
         #[arg(required = true, value_name = "NAME=VALUE")]
         changes: Vec<String>,
         /// The tenant. Without it, change the defaults for all tenants.
@@ -115,6 +115,8 @@ fn parse(change: &str) -> anyhow::Result<(String, Option<u64>)> {
     };
     let value = match (value, limit.is_time) {
         ("default", _) => None,
+        // `show` prints 0 like this.
+        ("none", false) => Some(0),
         (text, true) => {
             let time = duration::parse(text).with_context(|| {
                 format!("expected a duration such as 30m or 15d for {name}, found {text:?}")
@@ -174,6 +176,7 @@ mod tests {
             ("retention".into(), Some(86_400_000))
         );
         assert_eq!(parse("max_labels=default").unwrap(), ("max_labels".into(), None));
+        assert_eq!(parse("max_series=none").unwrap(), ("max_series".into(), Some(0)));
         for bad in [
             "max_series",
             "max_series=-1",

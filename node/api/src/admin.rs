@@ -4,6 +4,9 @@ use futures_util::future::BoxFuture;
 
 use crate::{ApiError, Caller};
 
+/// A bound this far from 1970 stands for no bound. The HTTP API and gRPC have different defaults beyond it.
+const UNBOUNDED_MS: i64 = i64::MAX / 2;
+
 /// What to delete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeleteParams {
@@ -20,10 +23,13 @@ impl DeleteParams {
     pub fn in_words(&self, tenant: &str) -> String {
         let series = self.matches.join(" and ");
         let (start, end) = (self.start_ms, self.end_ms);
-        match (start == i64::MIN, end == i64::MAX) {
-            (true, true) => format!("delete {series} of tenant {tenant}"),
-            _ => format!("delete {series} of tenant {tenant} from {start} to {end} ms"),
-        }
+        let range = match (start <= -UNBOUNDED_MS, end >= UNBOUNDED_MS) {
+            (true, true) => String::new(),
+            (true, false) => format!(" up to {end} ms"),
+            (false, true) => format!(" from {start} ms on"),
+            (false, false) => format!(" from {start} to {end} ms"),
+        };
+        format!("delete {series} of tenant {tenant}{range}")
     }
 }
 
@@ -37,4 +43,28 @@ pub trait AdminApi: Send + Sync {
     /// Removes deleted samples from the disks of all nodes, and deletes first what the retention of the caller's tenant
     /// hides. Returns when that is done, with a warning for each node or shard that did not take part.
     fn clean_tombstones(&self, caller: Caller) -> BoxFuture<'_, Result<Vec<String>, ApiError>>;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_audit_log_names_only_the_bounds_that_were_given() {
+        let prometheus_max = 9_223_309_901_257_974_999;
+        for (start_ms, end_ms, range) in [
+            (i64::MIN, i64::MAX, ""),
+            (-prometheus_max, prometheus_max, ""),
+            (-prometheus_max, 7, " up to 7 ms"),
+            (5, prometheus_max, " from 5 ms on"),
+            (5, 7, " from 5 to 7 ms"),
+        ] {
+            let params = DeleteParams {
+                matches: vec!["up".into()],
+                start_ms,
+                end_ms,
+            };
+            assert_eq!(params.in_words("a"), format!("delete up of tenant a{range}"));
+        }
+    }
 }

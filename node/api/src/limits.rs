@@ -90,7 +90,7 @@ limits! {
     }
 
     /// Maximum number of samples per second that one node accepts from a tenant. Beyond it, senders get 503 with
-    /// the time to wait. 0 means no limit.
+    /// the time to wait. A burst may be ten times as large. 0 means no limit.
     MAX_SAMPLES_PER_SECOND {
         name: "max_samples_per_second", by_tenant: true, is_time: false, level: 1,
         default: 0, least: 0, most: u64::MAX,

@@ -226,7 +226,7 @@ pub async fn form(
                 if awaited {
                     binding.check_empty()?;
                 }
-                readiness.wait_for("cluster", "the founder to bind this node");
+                readiness.wait_for("cluster", "the other nodes to admit this node");
             }
         } else if !silent.is_empty() {
             readiness.wait_for(

@@ -109,7 +109,8 @@ section! {
         pub http_cors_origin: OriginPattern = OriginPattern(".*".into()),
         /// A path, such as `/quorate`, below which every route is served as well, for a proxy that doesn't
         /// strip it. Unlike with Prometheus's `--web.route-prefix`, the routes without the prefix stay. If
-        /// empty, it is the path of `alerting.external_url`. `/` means no prefix.
+        /// empty, the path of `alerting.external_url` is used, for all routes but the admin API. `/` means
+        /// no prefix.
         pub http_route_prefix: String = String::new(),
         /// Timeouts of the Raft consensus protocol.
         pub raft: RaftConfig = RaftConfig::default(),

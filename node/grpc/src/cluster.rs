@@ -201,8 +201,14 @@ impl Cluster for ClusterService {
         &self,
         request: Request<RevokeTokenRequest>,
     ) -> Result<Response<RevokeTokenResponse>, Status> {
-        let what = format!("revoke token {}", request.get_ref().id);
-        let (api, record) = (&self.0.apis()?.access, grant(&request)?.asks(what));
+        let (api, id) = (&self.0.apis()?.access, &request.get_ref().id);
+        // Other records know a token by its name.
+        let name = api
+            .tokens()?
+            .into_iter()
+            .find(|token| token.id == *id)
+            .map(|token| format!(" ({})", token.name));
+        let record = grant(&request)?.asks(format!("revoke token {id}{}", name.unwrap_or_default()));
         api.revoke_token(request.into_inner().id, record).await?;
         Ok(Response::new(RevokeTokenResponse {}))
     }

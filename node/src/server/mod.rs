@@ -66,7 +66,11 @@ where
     }
     raise_limit(&config);
     let mut signals = Signals::install().context("can't listen to signals")?;
-    let tls = Arc::new(Tls::open(&config)?);
+    let tls = Arc::new(match loaded.origins.get("certificates_dir") {
+        // Commands read the same variable, so an administrator's shell easily overrides the file.
+        Some(origin) => Tls::open(&config).with_context(|| format!("certificates_dir is set by {origin}"))?,
+        None => Tls::open(&config)?,
+    });
     let provider = Provider::open(&config)?;
     let mut listeners = Listeners::bind(&config).await?;
     let mut sockets = Sockets::bind(config.clone()).await?;

@@ -254,7 +254,9 @@ impl ScrapeConfig {
     }
 
     fn ignore(&mut self, fields: &mut Fields<'_>, key: &str, why: &str) {
-        self.warnings.extend(fields.take(key).map(|node| Diagnostic {
+        let is_empty = |node: &Node| matches!(&node.value, Value::List(items) if items.is_empty());
+        let given = fields.take(key).filter(|node| !is_empty(node));
+        self.warnings.extend(given.map(|node| Diagnostic {
             line: node.line,
             column: node.column,
             what: format!("`{key}` is ignored: {why}"),
