@@ -12,7 +12,9 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_scrape::{Backend, Refusal, ScrapeConfig, ScrapeOptions, Scraper, Stored, TargetKey};
+use quorate_scrape::{
+    Backend, BackendError, Refusal, ScrapeConfig, ScrapeOptions, Scraper, Stored, TargetKey,
+};
 use quorate_series::Labels;
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinSet, block_in_place};
@@ -188,7 +190,7 @@ impl Backend for Outbox {
         true
     }
 
-    fn admit(&self) -> Result<(), String> {
+    fn admit(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
@@ -196,7 +198,7 @@ impl Backend for Outbox {
         &'a self,
         _: &'a TargetKey,
         request: &'a [u8],
-    ) -> BoxFuture<'a, Result<Option<Refusal>, String>> {
+    ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>> {
         self.add(request);
         Box::pin(ready(Ok(None)))
     }
@@ -206,7 +208,7 @@ impl Backend for Outbox {
         _: &'a TargetKey,
         _: &'a Labels,
         _: (i64, i64),
-    ) -> BoxFuture<'a, Result<Vec<Stored>, String>> {
+    ) -> BoxFuture<'a, Result<Vec<Stored>, BackendError>> {
         Box::pin(ready(Ok(Vec::new())))
     }
 }

@@ -71,6 +71,22 @@ pub struct Stored {
     pub value: f64,
 }
 
+/// Why a [`Backend`] failed, with the backend's own error.
+#[derive(Debug, thiserror::Error)]
+pub enum BackendError {
+    /// It has no memory for more samples.
+    #[error("{0}")]
+    Overloaded(Cause),
+    /// Samples weren't stored, or it is unknown whether they were.
+    #[error("{0}")]
+    Store(Cause),
+    /// Stored samples weren't read.
+    #[error("{0}")]
+    Read(Cause),
+}
+
+type Cause = Box<dyn std::error::Error + Send + Sync>;
+
 /// Says which targets to scrape, and stores their samples. All its errors are temporary: the scraper retries.
 pub trait Backend: Send + Sync + 'static {
     /// Milliseconds since the Unix epoch.
@@ -87,14 +103,14 @@ pub trait Backend: Send + Sync + 'static {
     fn stores_targets_whole(&self) -> bool;
 
     /// Fails while there is no memory for another scrape.
-    fn admit(&self) -> Result<(), String>;
+    fn admit(&self) -> Result<(), BackendError>;
 
     /// Stores an uncompressed remote write 1.0 request. The first value at a timestamp wins.
     fn store<'a>(
         &'a self,
         key: &'a TargetKey,
         request: &'a [u8],
-    ) -> BoxFuture<'a, Result<Option<Refusal>, String>>;
+    ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>>;
 
     /// Reads the series that have these labels and a sample in the range, both ends included. The read is linearizable.
     fn read<'a>(
@@ -102,5 +118,5 @@ pub trait Backend: Send + Sync + 'static {
         key: &'a TargetKey,
         labels: &'a Labels,
         span_ms: (i64, i64),
-    ) -> BoxFuture<'a, Result<Vec<Stored>, String>>;
+    ) -> BoxFuture<'a, Result<Vec<Stored>, BackendError>>;
 }

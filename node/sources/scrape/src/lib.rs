@@ -26,7 +26,7 @@ mod target;
 mod tests;
 
 pub use alertmanagers::{AlertmanagerDiscovery, FoundAlertmanagers};
-pub use backend::{Backend, Refusal, ScrapeOptions, Stored, TargetKey};
+pub use backend::{Backend, BackendError, Refusal, ScrapeOptions, Stored, TargetKey};
 pub use config::{AlertingConfig, AlertmanagerSet, ScrapeConfig, hide_secrets, newer_feature};
 pub use http_client::HttpError;
 pub use keys::Reading;

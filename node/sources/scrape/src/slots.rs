@@ -16,7 +16,7 @@ use quorate_series::{Labels, STALE_NAN_BITS};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::backend::{Backend, Refusal, ScrapeOptions, Stored, TargetKey};
+use crate::backend::{Backend, BackendError, Refusal, ScrapeOptions, Stored, TargetKey};
 use crate::config::Job;
 use crate::error::{ScrapeError, TargetLimitExceeded};
 use crate::fetch::fetch;
@@ -27,7 +27,6 @@ use crate::metrics::ScrapeMetrics;
 use crate::samples::{DURATION, KEPT, Sampler, Scrape, UP};
 use crate::target::Target;
 
-type BackendError = String;
 const RETRY: Duration = Duration::from_millis(200);
 /// How long a write is tried, and an owner of a removed target is waited for.
 const STORE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -9,7 +9,7 @@ use quorate_cluster::WorkKey;
 use quorate_context::Context;
 use quorate_ingest::decode_write_request;
 use quorate_runtime::off_worker;
-use quorate_scrape::{Backend, Refusal, Stored, TargetKey};
+use quorate_scrape::{Backend, BackendError, Refusal, Stored, TargetKey};
 use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::RejectReason;
 use tokio::sync::watch;
@@ -50,17 +50,25 @@ impl Backend for ClusterBackend {
         self.0.ownership.keeps_targets_together()
     }
 
-    fn admit(&self) -> Result<(), String> {
-        self.0.write.batch().map(drop).map_err(|error| error.message)
+    fn admit(&self) -> Result<(), BackendError> {
+        self.0
+            .write
+            .batch()
+            .map(drop)
+            .map_err(|error| BackendError::Overloaded(error.into()))
     }
 
     fn store<'a>(
         &'a self,
         key: &'a TargetKey,
         request: &'a [u8],
-    ) -> BoxFuture<'a, Result<Option<Refusal>, String>> {
+    ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>> {
         async move {
-            let mut batch = self.0.write.batch().map_err(|error| error.message)?;
+            let mut batch = self
+                .0
+                .write
+                .batch()
+                .map_err(|error| BackendError::Overloaded(error.into()))?;
             let limits = self.0.write.decode_limits(&key.tenant);
             if let Err(error) = off_worker(request.len() > LARGE_BYTES, || {
                 decode_write_request(request, &limits, &mut batch)
@@ -72,7 +80,7 @@ impl Backend for ClusterBackend {
             }
             let outcome = self.0.write.store(PROTOCOL, &caller(key), &batch).await;
             if let Some(error) = outcome.failure {
-                return Err(error.message);
+                return Err(BackendError::Store(error.into()));
             }
             Ok(outcome
                 .report
@@ -95,14 +103,14 @@ impl Backend for ClusterBackend {
         key: &'a TargetKey,
         labels: &'a Labels,
         (start_ms, end_ms): (i64, i64),
-    ) -> BoxFuture<'a, Result<Vec<Stored>, String>> {
+    ) -> BoxFuture<'a, Result<Vec<Stored>, BackendError>> {
         async move {
             let matchers: Result<_, _> = labels
                 .iter()
                 .map(|(name, value)| Matcher::new(MatchOp::Eq, name, value))
                 .collect();
             let params = RawParams {
-                matchers: vec![matchers.map_err(|error| error.to_string())?],
+                matchers: vec![matchers.map_err(|error| BackendError::Read(Box::new(error)))?],
                 start_ms,
                 end_ms,
                 read: ReadOptions {
@@ -115,7 +123,7 @@ impl Backend for ClusterBackend {
                 .query
                 .raw(caller(key), params)
                 .await
-                .map_err(|error| error.message)?;
+                .map_err(|error| BackendError::Read(error.into()))?;
             let stored = answer.value.into_iter().filter_map(|series| {
                 Some(Stored {
                     time_ms: *series.samples.timestamps.last()?,

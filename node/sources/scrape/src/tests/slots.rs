@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::*;
-use crate::{Backend, Refusal, Scraper, TargetKey};
+use crate::{Backend, BackendError, Refusal, Scraper, TargetKey};
 
 const JOB: &str = "static_configs: [{targets: [t.invalid]}]";
 
@@ -43,7 +43,7 @@ impl Backend for Node {
         true
     }
 
-    fn admit(&self) -> Result<(), String> {
+    fn admit(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
@@ -51,7 +51,7 @@ impl Backend for Node {
         &'a self,
         key: &'a TargetKey,
         request: &'a [u8],
-    ) -> BoxFuture<'a, Result<Option<Refusal>, String>> {
+    ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>> {
         Box::pin(async move {
             let (mut store, mut is_conflict) = (self.1.lock(), false);
             for Stored {
@@ -64,7 +64,7 @@ impl Backend for Node {
                     // In virtual time, all scrapes take equally long.
                     value = f64::from(u32::from(self.0));
                 } else if store.stuck == Some(self.0) {
-                    return Err("no majority".into());
+                    return Err(BackendError::Store("no majority".into()));
                 } else if labels.get("__name__") == Some("up") {
                     store
                         .writers
@@ -87,7 +87,7 @@ impl Backend for Node {
         _: &'a TargetKey,
         labels: &'a Labels,
         (from, to): (i64, i64),
-    ) -> BoxFuture<'a, Result<Vec<Stored>, String>> {
+    ) -> BoxFuture<'a, Result<Vec<Stored>, BackendError>> {
         let store = self.1.lock();
         let last = store
             .samples
