@@ -23,7 +23,7 @@ pub use self::core::{Core, Start};
 pub(crate) use exit::exit;
 pub use tasks::{Kind, Tasks, until};
 
-use quorate_config::{Config, Loaded};
+use quorate_config::{Config, Loaded, Origin};
 use quorate_http::{App, Backend, HttpLimits, serve};
 use quorate_metrics::{Metrics, VERSION};
 use quorate_sockets::Sockets;
@@ -68,8 +68,10 @@ where
     let mut signals = Signals::install().context("can't listen to signals")?;
     let tls = Arc::new(match loaded.origins.get("certificates_dir") {
         // Commands read the same variable, so an administrator's shell easily overrides the file.
-        Some(origin) => Tls::open(&config).with_context(|| format!("certificates_dir is set by {origin}"))?,
-        None => Tls::open(&config)?,
+        Some(Origin::Environment(name)) => {
+            Tls::open(&config).with_context(|| format!("the variable {name} sets certificates_dir"))?
+        }
+        _ => Tls::open(&config)?,
     });
     let provider = Provider::open(&config)?;
     let mut listeners = Listeners::bind(&config).await?;

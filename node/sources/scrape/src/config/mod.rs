@@ -254,7 +254,7 @@ impl ScrapeConfig {
     }
 
     fn ignore(&mut self, fields: &mut Fields<'_>, key: &str, why: &str) {
-        let is_empty = |node: &Node| matches!(&node.value, Value::List(items) if items.is_empty());
+        let is_empty = |node: &Node| matches!(&node.value, Value::Sequence(items) if items.is_empty());
         let given = fields.take(key).filter(|node| !is_empty(node));
         self.warnings.extend(given.map(|node| Diagnostic {
             line: node.line,
