@@ -6,6 +6,7 @@ use std::path::PathBuf;
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let files = [
         "quorate/v1/write.proto",
+        "quorate/v1/invitations.proto",
         "quorate/v1/query.proto",
         "quorate/v1/cluster.proto",
         "quorate/v1/membership.proto",

@@ -181,7 +181,7 @@ fn init(nodes: &[String], out: &Path, cluster_id: Option<String>, days: u32) -> 
     print::text(format_args!(
         "{shown}/node-ID     copy each to its node, and set certificates_dir to it\n\
          {shown}/admin       is your own login: pass it as --certificates-dir\n\
-         {shown}/authority   issues more certificates; don't keep it on a node\n"
+         {shown}/authority   issues more certificates; keep it offline, or set authority_dir on one node\n"
     ))
 }
 

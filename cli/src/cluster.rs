@@ -9,6 +9,7 @@ use quorate_client::{GroupChecksum, GroupStatus, StatusResponse};
 use serde_json::{Value, json};
 
 use super::connect::ConnectArgs;
+use super::invite::{self, InviteArgs};
 use super::limits::{self, LimitsCommand};
 use super::table;
 use crate::print;
@@ -45,6 +46,10 @@ enum ClusterCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
+    /// Print the command with which a new node joins the cluster.
+    ///
+    /// The token in it admits one node, and is valid for an hour.
+    Invite(InviteArgs),
     /// Show and change the limits of tenants.
     #[command(subcommand)]
     Limits(LimitsCommand),
@@ -68,6 +73,7 @@ pub async fn run(args: ClusterArgs) -> anyhow::Result<()> {
     match args.command {
         ClusterCommand::Status { json, connect } => status(&connect, json).await,
         ClusterCommand::Checksums { json, connect } => checksums(&connect, json).await,
+        ClusterCommand::Invite(args) => invite::run(args).await,
         ClusterCommand::Limits(command) => limits::run(command).await,
         ClusterCommand::Finalize(connect) => {
             let level = connect.client().await?.finalize().await?;

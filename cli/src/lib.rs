@@ -17,6 +17,7 @@ pub mod dev;
 pub mod export;
 mod families;
 pub mod import;
+mod invite;
 mod json;
 pub mod labels;
 mod limits;

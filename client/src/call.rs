@@ -7,6 +7,7 @@ use crate::token::Bearer;
 use quorate_proto::v1::alerts_client::AlertsClient;
 use quorate_proto::v1::cleaning_client::CleaningClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
+use quorate_proto::v1::invitations_client::InvitationsClient;
 use quorate_proto::v1::membership_client::MembershipClient;
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::scrape_client::ScrapeClient;
@@ -78,6 +79,10 @@ impl Attempt {
 
     pub(crate) fn alerts(&self) -> AlertsClient<Channel> {
         AlertsClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
+    }
+
+    pub(crate) fn invitations(&self) -> InvitationsClient<Channel> {
+        InvitationsClient::new(self.channel.clone())
     }
 
     pub(crate) fn cleaning(&self) -> CleaningClient<Channel> {

@@ -27,6 +27,7 @@ mod endpoints;
 mod error;
 mod extras;
 mod follow;
+mod invitations;
 mod membership;
 mod options;
 mod query;
@@ -61,6 +62,7 @@ pub use quorate_proto::v1::{
     PlanMovesRequest, ReplicaMove, SetNodeRequest, SetSettingsRequest, healing, member, replica_move,
 };
 pub use quorate_proto::v1::{ElectedReplica, GetCleaningResponse};
+pub use quorate_proto::v1::{InviteRequest, InviteResponse};
 pub use quorate_proto::v1::{LastScrape, ListTargetsResponse, ScrapeJob, ScrapeTarget};
 pub use quorate_proto::v1::{NodeRefusals, Refusal};
 pub use quorate_ring::balance;

@@ -13,6 +13,7 @@ mod grpc;
 mod histograms;
 mod hostile;
 mod import_text;
+mod joining;
 mod lifecycle;
 mod limits;
 mod log_reader;

@@ -41,6 +41,8 @@ pub const NODE_ID_HEADER: &str = "quorate-node-id";
 pub const FORMAT_LEVEL_HEADER: &str = "quorate-format-level";
 /// Metadata key by which a process proves to its peers that it is the node that it says it is: 32 hexadecimal digits.
 pub const PASS_HEADER: &str = "quorate-pass";
+/// Metadata key on a refused node-to-node call: the caller was removed from the cluster.
+pub const REMOVED_HEADER: &str = "quorate-removed";
 /// Metadata key with the [`ErrorCode`] name on a failed call.
 pub const ERROR_CODE_HEADER: &str = "quorate-error";
 /// Metadata key with the milliseconds to wait before a retry on a failed call.

@@ -5,7 +5,7 @@ use std::net::UdpSocket;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use quorate_access::{Provider, Tls};
+use quorate_access::{NodeKey, Provider, Tls};
 use quorate_config::{Config, KafkaConfig, Loaded, SaslMechanism};
 use quorate_outgoing::{Dialer, TlsConfig};
 use quorate_ruler_files::read_seed;
@@ -23,7 +23,11 @@ type Warnings = anyhow::Result<Vec<String>>;
 /// Prints warnings, and fails with every error that would keep a node from starting or working.
 pub(super) fn check(loaded: &Loaded, check_data: CheckData) -> anyhow::Result<()> {
     let config = &loaded.config;
-    let tls = Tls::open(config);
+    let tls = match &config.certificates_dir {
+        // It gets its certificate when it joins.
+        Some(folder) if !config.join.0.is_empty() && !NodeKey::is_certified(folder) => Ok(Tls::none()),
+        _ => Tls::open(config),
+    };
     let cluster = tls.as_ref().ok().and_then(Tls::cluster);
     let data = data_dir(&config.data_dir).and_then(|warnings| check_data(config, cluster).map(|()| warnings));
     let outcomes = [

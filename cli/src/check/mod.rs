@@ -99,11 +99,17 @@ fn summary(loaded: &Loaded) -> String {
         .iter()
         .map(|node| format!("{} at {}", node.id, node.grpc))
         .collect();
+    let join: Vec<String> = config.join.0.iter().map(ToString::to_string).collect();
+    let cluster = match join.is_empty() {
+        true => nodes.join(", "),
+        false => format!("joined at {}", join.join(", ")),
+    };
+    let id = match config.node_id {
+        0 => "the id that the cluster allots".to_owned(),
+        id => id.to_string(),
+    };
     let lines = [
-        (
-            "node",
-            format!("{}, data in {}", config.node_id, config.data_dir.display()),
-        ),
+        ("node", format!("{id}, data in {}", config.data_dir.display())),
         (
             "HTTP",
             format!(
@@ -120,7 +126,7 @@ fn summary(loaded: &Loaded) -> String {
                 config.advertised_grpc()
             ),
         ),
-        ("cluster", nodes.join(", ")),
+        ("cluster", cluster),
         (
             "shards",
             format!(

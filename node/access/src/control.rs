@@ -4,7 +4,7 @@
 
 mod presented;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
@@ -42,6 +42,8 @@ pub struct AccessControl {
     dev_token: Option<TokenHash>,
     users: ArcSwap<Users>,
     passwords: Passwords,
+    /// The nodes whose certificates are no login any more.
+    removed_nodes: ArcSwap<BTreeSet<u64>>,
     /// The OpenID Connect provider, if there is one.
     provider: OnceLock<Arc<Provider>>,
     refused: Family<ReasonLabels, Counter>,
@@ -153,6 +155,7 @@ impl AccessControl {
             tokens: ArcSwapOption::empty(),
             dev_token: config.dev_token_sha256.0,
             users: ArcSwap::default(),
+            removed_nodes: ArcSwap::default(),
             passwords: Passwords::new(DUMMY_ARGON),
             provider: OnceLock::new(),
             refused,
@@ -204,6 +207,11 @@ impl AccessControl {
     /// Replaces the known users by those of the cluster.
     pub fn set_users(&self, users: Users) {
         self.users.store(Arc::new(users));
+    }
+
+    /// Replaces the nodes that were removed from the cluster.
+    pub fn set_removed_nodes(&self, nodes: BTreeSet<u64>) {
+        self.removed_nodes.store(Arc::new(nodes));
     }
 
     /// Whether every request is admitted.
@@ -334,7 +342,7 @@ impl AccessControl {
             }
             // A node can write to every Raft log anyway.
             Holder::Node { cluster, node } if Some(cluster) == self.cluster.as_ref() => {
-                Some(admin(format!("node {node}")))
+                (!self.removed_nodes.load().contains(node)).then(|| admin(format!("node {node}")))
             }
             _ => None,
         }

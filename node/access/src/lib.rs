@@ -4,6 +4,7 @@
 mod connections;
 mod control;
 mod descriptors;
+mod join_token;
 mod listen_addrs;
 mod listeners;
 mod login_throttle;
@@ -18,11 +19,15 @@ mod web;
 pub use connections::{Busy, ClientKind, Connection, Connections, Sending};
 pub use control::{ADMIN, AccessControl, Presented, StreamCredentials, Tokens, Users};
 pub use descriptors::{Descriptors, raise_limit};
+pub use join_token::JoinToken;
 pub use listen_addrs::ListenAddrs;
 pub use listeners::{GrpcPort, Listeners};
 pub use oidc::Provider;
 pub use passwords::hash_password;
 pub use refusals::Refusals;
-pub use tls::{Authority, Holder, Issued, Protocol, Remote, Socket, Tls};
+pub use tls::{
+    Authority, Holder, Issued, JoinDialer, NodeCertificate, NodeKey, Protocol, Remote, Socket, Tls,
+    TrustFiles,
+};
 pub use token::{NewSecret, TokenHash, hash_secret};
 pub use web::{WebConfig, WebLogin};

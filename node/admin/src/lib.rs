@@ -4,12 +4,14 @@
 mod administration;
 mod cardinality;
 mod credentials;
+mod invitations;
 mod limits;
 mod refusals;
 mod reports;
 
 pub use administration::Administration;
 pub use credentials::{Credentials, follow_tokens};
+pub use invitations::Invitations;
 pub use limits::warn_of_unused_limits;
 pub use refusals::own_refusals;
 pub use reports::{Reports, report_to_proto};

@@ -23,10 +23,10 @@ pub(super) struct Reading {
     pub(super) at: Instant,
 }
 
-/// What one comparison found, this node's own clock included.
+/// What one comparison found. This node's own clock is included if it is a voter.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Comparison {
-    /// Nodes of the cluster.
+    /// The voters of the meta group.
     pub(super) nodes: usize,
     /// The nodes that reported their time.
     pub(super) answered: usize,

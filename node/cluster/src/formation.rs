@@ -23,6 +23,8 @@ use super::level;
 use super::meta::{Command, NodeInfo, Reply};
 use super::meta_replica::propose_remote;
 use super::peers::{Peers, Purpose};
+use super::pending_join::PendingJoin;
+use super::roster::Roster;
 use super::starts::{StartError, Starts};
 
 const POLL: Duration = Duration::from_millis(200);
@@ -47,6 +49,7 @@ impl Binding {
         let identity = dir.identity(own)?;
         let starts = Arc::new(Starts::open(dir.clone())?);
         if let Some(identity) = &identity {
+            PendingJoin::forget(&dir)?;
             starts.bound_to(identity);
         }
         Ok(Arc::new(Binding {
@@ -88,6 +91,7 @@ impl Binding {
             highest_level: level::HIGHEST,
             origin: identity.as_ref().map(|i| i.origin.clone()).unwrap_or_default(),
             starts: self.starts.report(request),
+            ..HelloResponse::default()
         }
     }
 
@@ -208,6 +212,10 @@ pub async fn form(
             return Ok(identity);
         }
         let (answers, silent) = hello_all(peers).await;
+        if peers.is_removed(own.id) {
+            let (dir, node) = (binding.dir().path().to_path_buf(), own.id);
+            return Err(IdentityError::Removed { dir, node });
+        }
         let foundings = most_common_foundings(&answers);
         if foundings.len() > 1 {
             let reason =
@@ -456,16 +464,40 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         cluster_id: peers.cluster_id().unwrap_or_default().to_string(),
         leaving: peers.leaving(),
         all_starts: !peers.is_admitted(node),
+        roster_index: peers.roster_index(),
+        grpc: peers.info(peers.own()).map(|own| own.grpc).unwrap_or_default(),
     };
     let reply = PeerClient::new(channel)
         .hello(peers.request(request, Some(CALL_TIMEOUT)))
-        .await?;
+        .await
+        .inspect_err(|refusal| peers.note_refusal(refusal))?;
     let reply = reply.into_inner();
     if reply.cluster_id.is_empty() || peers.may_belong_to(&reply.cluster_id, &reply.origin) {
         peers.answered(node);
     }
     peers.note_release(node, &reply.version, reply.highest_level.max(level::FIRST));
+    peers.note_authority(node, reply.has_authority);
+    // The roster of a peer that isn't admitted may be from a history that the cluster has lost.
+    let is_of_cluster = peers.cluster_id().is_some() && peers.may_belong_to(&reply.cluster_id, &reply.origin);
+    if is_of_cluster
+        && peers.is_admitted(node)
+        && let Ok(roster) = Roster::decode(&reply.roster)
+    {
+        peers.adopt(roster);
+    }
     Ok(reply)
+}
+
+/// Answers a peer's `Hello`, with the roster if the peer's is older.
+pub fn answer_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, now_ms: i64) -> HelloResponse {
+    let newer = peers
+        .roster()
+        .filter(|roster| roster.index > request.roster_index);
+    HelloResponse {
+        roster: newer.map(|roster| roster.encode()).unwrap_or_default().into(),
+        has_authority: peers.has_authority(peers.own()),
+        ..binding.hello(request, now_ms)
+    }
 }
 
 #[cfg(test)]

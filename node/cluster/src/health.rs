@@ -178,7 +178,7 @@ impl Gate {
         crossed
     }
 
-    /// How far this clock is ahead of the median of all nodes' clocks.
+    /// How far this clock is ahead of the median of the clocks of the meta group's voters.
     pub fn skew_ms(&self) -> i64 {
         self.skew_ms.load(Ordering::Relaxed)
     }
@@ -225,32 +225,26 @@ pub async fn probe_peers(
         peers.set_fit(gate.check().is_ok());
         // The clock is read once, before the probes: it could jump while they are under way.
         let reading = gate.read_clock();
-        let calls = peers.others().into_iter().map(|node| {
+        let calls = peers.greeted().into_iter().map(|node| {
             let peers = &peers;
             async move {
                 let reply = hello(peers, node).await.ok()?;
                 let half = i64::try_from(reading.at.elapsed().as_millis() / 2).unwrap_or(i64::MAX);
                 let ahead_ms = reading.wall_ms.saturating_add(half).saturating_sub(reply.now_ms);
-                Some((ahead_ms, (node, reply)))
+                Some(((node, ahead_ms), (node, reply)))
             }
         });
         let replies = futures_util::future::join_all(calls).await;
-        let (mut ahead_ms, answers): (Vec<i64>, BTreeMap<_, _>) = replies.into_iter().flatten().unzip();
+        let (mut ahead_ms, answers): (BTreeMap<_, _>, BTreeMap<_, _>) = replies.into_iter().flatten().unzip();
         let batches = log.get().map_or(0, |log| log.stats().batches);
         if let Err(error) = starts.compare(&identity, &peers, &answers, batches).await {
             return error;
         }
-        ahead_ms.push(0);
-        let agreeing = ahead_ms
-            .iter()
-            .filter(|ahead| ahead.saturating_abs() <= MAX_CLOCK_SKEW_MS);
-        let found = Comparison {
-            nodes: peers.nodes().len(),
-            answered: ahead_ms.len(),
-            agreeing: agreeing.count(),
-        };
+        ahead_ms.insert(peers.own(), 0);
+        let (found, skew_ms) = compare_clocks(&peers.meta_voters(), &ahead_ms);
         gate.anchor.compared(reading, found);
-        gate.skew_ms.store(median(&mut ahead_ms), Ordering::Relaxed);
+        gate.skew_ms.store(skew_ms, Ordering::Relaxed);
+        reachable.retain(|node, _| !peers.is_removed(*node));
         for node in peers.others() {
             let now = peers.reachable(node);
             match reachable.insert(node, now) {
@@ -265,6 +259,24 @@ pub async fn probe_peers(
             () = next_round(CHECK_INTERVAL) => {}
         }
     }
+}
+
+/// How far this clock is ahead of those that count, which are the clocks of the meta group's voters. Otherwise new nodes
+/// that are down, or nodes that are lost for good, could keep a working majority from taking writes.
+fn compare_clocks(voters: &[u64], ahead_ms: &BTreeMap<u64, i64>) -> (Comparison, i64) {
+    let mut ahead_ms: Vec<i64> = voters
+        .iter()
+        .filter_map(|node| ahead_ms.get(node).copied())
+        .collect();
+    let agreeing = ahead_ms
+        .iter()
+        .filter(|ahead| ahead.saturating_abs() <= MAX_CLOCK_SKEW_MS);
+    let found = Comparison {
+        nodes: voters.len(),
+        answered: ahead_ms.len(),
+        agreeing: agreeing.count(),
+    };
+    (found, median(&mut ahead_ms))
 }
 
 /// The median; with an even count, the one of the middle two that suspects this node less.
@@ -293,6 +305,16 @@ mod tests {
         assert_eq!(median(&mut [0, 100_000]), 0);
         assert_eq!(median(&mut [0, -100_000]), 0);
         assert_eq!(median(&mut [0]), 0);
+    }
+
+    #[test]
+    fn only_the_clocks_of_voters_count() {
+        let ahead_ms = BTreeMap::from([(1, 100_000), (2, 100_000), (4, 0), (5, 0), (6, 0)]);
+        let (found, skew_ms) = compare_clocks(&[1, 2, 3], &ahead_ms);
+        assert_eq!(
+            (found.nodes, found.answered, found.agreeing, skew_ms),
+            (3, 2, 0, 100_000)
+        );
     }
 
     struct SetClock(AtomicI64);

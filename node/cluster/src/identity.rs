@@ -88,6 +88,17 @@ pub enum IdentityError {
         /// The data directory.
         dir: PathBuf,
     },
+    /// The node is no member any more.
+    #[error(
+        "node {node} was removed from the cluster, which no longer uses its data directory {dir}. To use this machine \
+         again, empty that directory and certificates_dir, and join as a new node with `quorate cluster invite`"
+    )]
+    Removed {
+        /// The data directory.
+        dir: PathBuf,
+        /// The node's id.
+        node: u64,
+    },
     /// The directory belongs to another node.
     #[error(
         "data directory {dir} belongs to node {found}, but node_id is {configured}; point node_id or data_dir at the right one"
@@ -111,7 +122,7 @@ pub struct Identity {
     /// version took part in the founding, and stored behind the other fields otherwise.
     #[serde(skip)]
     pub origin: String,
-    /// From the configuration; never changes.
+    /// From the configuration, or allotted when the node joined; never changes.
     pub node_id: u64,
     /// This node's replica of the meta group; absent between binding and the answer to a join.
     pub meta_replica: Option<ReplicaId>,
@@ -127,6 +138,7 @@ pub struct Identity {
 
 impl Identity {
     /// What a data directory is bound to, by its identity or else by the copy. It needs no lock, and changes nothing.
+    /// With a `configured_node` of 0, it may be any node's.
     pub fn read(dir: &Path, configured_node: u64) -> Result<Option<Identity>, IdentityError> {
         // A damaged copy is written again when the database is opened.
         let copy = read(dir, COPY_FILE)?.and_then(|bytes| decode(&bytes).ok());
@@ -140,7 +152,7 @@ impl Identity {
             })?,
             (None, _) => return Ok(None),
         };
-        if identity.node_id != configured_node {
+        if configured_node != 0 && identity.node_id != configured_node {
             return Err(IdentityError::OtherNode {
                 dir,
                 found: identity.node_id,
@@ -243,6 +255,14 @@ impl DataDir {
     /// A small file of the directory; `None` if it doesn't exist.
     pub(crate) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, IdentityError> {
         read(&self.dir, name)
+    }
+
+    /// Removes a small file durably, if it exists.
+    pub(crate) fn remove(&self, name: &str) -> Result<(), IdentityError> {
+        match fs::remove_file(self.dir.join(name)).and_then(|()| File::open(&self.dir)?.sync_all()) {
+            Err(e) if e.kind() != ErrorKind::NotFound => Err(failed(&self.dir, format!("remove {name}"), e)),
+            _ => Ok(()),
+        }
     }
 
     /// Replaces a small file durably: it is written aside, synced and renamed, and then its folder is synced.

@@ -26,7 +26,10 @@ pub mod meta;
 mod meta_replica;
 mod ownership;
 mod peers;
+mod pending_join;
 mod reconcile;
+mod roster;
+mod roster_keeper;
 mod shard_kind;
 mod starts;
 mod supervisor;
@@ -45,7 +48,7 @@ pub use document_store::{DocumentStore, DocumentSubscription};
 pub use errors::propose_error;
 pub use exchange::{Exchange, Exchanges};
 pub use finalize::LevelKeeper;
-pub use formation::{Binding, announce_shutdown, bind_peers, form, hello};
+pub use formation::{Binding, announce_shutdown, answer_hello, bind_peers, form, hello};
 pub use gather::{Frames, Gather};
 pub use groups::{Leader, Leaders};
 pub use health::{Gate, monitor_disk, probe_peers};
@@ -57,7 +60,10 @@ pub use peers::{
     CONNECTION_WINDOW_BYTES, Connect, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Peers, Purpose, Release,
     STREAM_WINDOW_BYTES, answer_within,
 };
+pub use pending_join::PendingJoin;
 pub use reconcile::Reconciler;
+pub use roster::Roster;
+pub use roster_keeper::{follow_members, store_members};
 pub use shard_kind::{ShardKind, missing_limits};
 pub use starts::{Conflict, StartError, Starts, accept_rollback};
 pub use supervisor::{Supervisor, SupervisorParts, open_meta};

@@ -2,24 +2,28 @@
 //! peer answered lately. Raft membership holds replica ids only; addresses live here.
 //!
 //! Addresses of configured peers are those of the configuration: after all nodes got new ones, the
-//! cluster finds itself again, although the meta state still has the old ones. The meta state adds
-//! the nodes that the configuration lacks.
+//! cluster finds itself again, although the meta state still has the old ones. The [`Roster`] says
+//! who is a member: it adds the nodes that the configuration lacks, and drops those that were removed.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
 use quorate_proto::internal::peer_client::PeerClient;
-use quorate_proto::{CLUSTER_ID_HEADER, ErrorCode, FORMAT_LEVEL_HEADER, NODE_ID_HEADER, PASS_HEADER, status};
-use tokio::sync::Notify;
+use quorate_proto::{
+    CLUSTER_ID_HEADER, ErrorCode, FORMAT_LEVEL_HEADER, NODE_ID_HEADER, PASS_HEADER, REMOVED_HEADER, status,
+};
+use quorate_raft_log::ReplicaId;
+use tokio::sync::{Notify, watch};
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response, Status};
 
 use super::level;
 use super::meta::NodeInfo;
+use super::roster::Roster;
 
 /// HTTP/2 windows and frames: larger than the defaults, which cost a third more CPU per byte.
 pub const STREAM_WINDOW_BYTES: u32 = 4 << 20;
@@ -55,6 +59,11 @@ pub enum Purpose {
 struct Peer {
     info: NodeInfo,
     configured: bool,
+    /// Unset for a configured node that the roster lacks. It is only greeted, because it may know a newer roster.
+    is_member: bool,
+    /// Whether its gRPC address is one that it has told this node, and the meta state doesn't have yet.
+    has_moved: bool,
+    has_authority: bool,
     leaving: bool,
     /// When it was last found to fit together with this node.
     admitted: Option<Instant>,
@@ -77,11 +86,34 @@ impl Peer {
         Peer {
             info,
             configured,
+            is_member: true,
+            has_moved: false,
+            has_authority: false,
             leaving: false,
             admitted: None,
             channels: HashMap::new(),
             answered: None,
             release: None,
+        }
+    }
+
+    /// Takes what the meta state says of the node. A configured address stays, and so does one that it has told.
+    fn update(&mut self, info: NodeInfo) {
+        self.has_moved &= self.info.grpc != info.grpc;
+        if !self.configured && !self.has_moved {
+            self.move_to(info.grpc);
+        }
+        if !self.configured || self.info.http.is_empty() {
+            self.info.http = info.http;
+        }
+        (self.info.zone, self.info.weight) = (info.zone, info.weight);
+    }
+
+    fn move_to(&mut self, grpc: String) {
+        if self.info.grpc != grpc {
+            self.info.grpc = grpc;
+            self.channels.clear();
+            self.answered = None;
         }
     }
 }
@@ -108,6 +140,14 @@ pub struct Peers {
     unfit: AtomicBool,
     level: AtomicU32,
     table: RwLock<BTreeMap<u64, Peer>>,
+    /// The newest roster. It is replaced only while `table` is locked.
+    roster: watch::Sender<Option<Arc<Roster>>>,
+    /// The index of the meta log up to which the roster is known to hold.
+    roster_index: AtomicU64,
+    /// Whether a peer has said that this node was removed.
+    was_told_removed: AtomicBool,
+    /// The node that last carried out a meta command of this one; 0 for none.
+    meta_leader: AtomicU64,
 }
 
 impl Peers {
@@ -136,6 +176,10 @@ impl Peers {
             unfit: AtomicBool::new(false),
             level: AtomicU32::new(level::FIRST),
             table: RwLock::new(table),
+            roster: watch::Sender::new(None),
+            roster_index: AtomicU64::new(0),
+            was_told_removed: AtomicBool::new(false),
+            meta_leader: AtomicU64::new(0),
         })
     }
 
@@ -227,26 +271,152 @@ impl Peers {
         self.cluster.get().map(|(id, _)| id.as_str())
     }
 
-    /// Applies what the meta state says of other nodes. A changed address drops the old connections.
+    /// Applies what the meta state says of other nodes. A changed address drops the old connections. Once there is a
+    /// roster, which may be newer, this only adds nodes.
     pub fn update(&self, nodes: impl IntoIterator<Item = NodeInfo>) {
         let mut table = self.table.write();
-        for mut info in nodes.into_iter().filter(|info| info.id != self.own) {
-            let Some(peer) = table.get_mut(&info.id) else {
-                table.insert(info.id, Peer::new(info, false));
-                continue;
-            };
-            if peer.configured {
-                info.grpc.clone_from(&peer.info.grpc);
-                if !peer.info.http.is_empty() {
-                    info.http.clone_from(&peer.info.http);
-                }
+        let has_roster = self.roster().is_some();
+        for info in nodes
+            .into_iter()
+            .filter(|info| info.id != self.own && !self.is_removed(info.id))
+        {
+            match table.get_mut(&info.id) {
+                Some(_) if has_roster => {}
+                Some(peer) => peer.update(info),
+                None => drop(table.insert(info.id, Peer::new(info, false))),
             }
-            if peer.info.grpc != info.grpc {
-                peer.channels.clear();
-                peer.answered = None;
-            }
-            peer.info = info;
         }
+    }
+
+    /// Follows `roster`, unless this node knows a newer one.
+    pub fn adopt(&self, roster: Roster) {
+        let mut table = self.table.write();
+        let is_outdated = self.roster_index.fetch_max(roster.index, Ordering::Relaxed) >= roster.index;
+        if is_outdated || self.roster().is_some_and(|known| known.has_same_members(&roster)) {
+            return;
+        }
+        table.retain(|id, _| *id == self.own || !roster.removed.contains(id));
+        for info in roster.nodes.values() {
+            table
+                .entry(info.id)
+                .or_insert_with(|| Peer::new(info.clone(), false));
+        }
+        for (id, peer) in table.iter_mut().filter(|(id, _)| **id != self.own) {
+            match roster.nodes.get(id) {
+                Some(info) => peer.update(info.clone()),
+                // `update` has added it from a newer state.
+                None if !peer.configured => continue,
+                None => {}
+            }
+            peer.is_member = roster.nodes.contains_key(id);
+        }
+        self.roster.send_replace(Some(Arc::new(roster)));
+    }
+
+    /// The newest roster.
+    pub fn roster(&self) -> Option<Arc<Roster>> {
+        self.roster.borrow().clone()
+    }
+
+    /// The newest roster, now and after each change.
+    pub fn rosters(&self) -> watch::Receiver<Option<Arc<Roster>>> {
+        self.roster.subscribe()
+    }
+
+    /// The index of the meta log up to which this node knows the members.
+    pub(crate) fn roster_index(&self) -> u64 {
+        self.roster_index.load(Ordering::Relaxed)
+    }
+
+    /// The node of a replica of the meta group, by the roster.
+    pub(crate) fn node_of_meta_replica(&self, replica: ReplicaId) -> Option<u64> {
+        let roster = self.roster()?;
+        let held = roster.meta_replicas.iter().find(|(_, held)| **held == replica);
+        held.map(|(node, _)| *node)
+    }
+
+    /// The nodes that vote in the meta group. Without a roster, all do.
+    pub(crate) fn meta_voters(&self) -> Vec<u64> {
+        match self.roster() {
+            Some(roster) => roster.voters.iter().copied().collect(),
+            None => self.table.read().keys().copied().collect(),
+        }
+    }
+
+    /// The node that last carried out a meta command of this one.
+    pub(crate) fn meta_leader(&self) -> Option<u64> {
+        Some(self.meta_leader.load(Ordering::Relaxed)).filter(|node| *node != 0)
+    }
+
+    /// Notes that `node` has carried out a meta command.
+    pub(crate) fn note_meta_leader(&self, node: u64) {
+        self.meta_leader.store(node, Ordering::Relaxed);
+    }
+
+    /// Whether `node`, which may be this one, was removed from the cluster.
+    pub fn is_removed(&self, node: u64) -> bool {
+        (node == self.own && self.was_told_removed.load(Ordering::Relaxed))
+            || (self.roster.borrow().as_ref()).is_some_and(|roster| roster.removed.contains(&node))
+    }
+
+    /// Refuses a caller that was removed. `cluster` is its header: a node of another founding must not end because of this.
+    pub fn check_not_removed(&self, node: u64, cluster: Option<&str>) -> Result<(), Status> {
+        if !self.is_removed(node) {
+            return Ok(());
+        }
+        let mut refusal = status(
+            ErrorCode::UnknownCaller,
+            format!("node {node} was removed from the cluster"),
+        );
+        if cluster.is_none_or(|cluster| self.is_own_header(cluster)) {
+            refusal
+                .metadata_mut()
+                .insert(REMOVED_HEADER, AsciiMetadataValue::from(node));
+        }
+        Err(refusal)
+    }
+
+    /// Notes whether a peer's refusal says that this node was removed.
+    pub(crate) fn note_refusal(&self, refusal: &Status) {
+        if refusal.metadata().get(REMOVED_HEADER) == Some(&self.own_header) {
+            self.was_told_removed.store(true, Ordering::Relaxed);
+        }
+    }
+
+    fn is_own_header(&self, cluster: &str) -> bool {
+        self.cluster.get().is_some_and(|(_, own)| *own == cluster)
+    }
+
+    /// Notes where a caller listens. Its certificate must have proved that it is `node`.
+    pub fn note_address(&self, node: u64, grpc: &str, metadata: &MetadataMap) {
+        let cluster = metadata
+            .get(CLUSTER_ID_HEADER)
+            .and_then(|value| value.to_str().ok());
+        if let Some(peer) = self.table.write().get_mut(&node)
+            && cluster.is_some_and(|cluster| self.is_own_header(cluster))
+            && !peer.configured
+            && !grpc.is_empty()
+            && peer.info.grpc != grpc
+        {
+            tracing::info!(node, grpc, "a peer has a new address");
+            peer.move_to(grpc.to_owned());
+            peer.has_moved = true;
+        }
+    }
+
+    /// Notes whether `node`, which may be this one, can sign the certificates of new nodes.
+    pub fn note_authority(&self, node: u64, has_authority: bool) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            peer.has_authority = has_authority;
+        }
+    }
+
+    /// Whether `node` can sign the certificates of new nodes.
+    pub fn has_authority(&self, node: u64) -> bool {
+        self.table
+            .read()
+            .get(&node)
+            .is_some_and(|peer| peer.has_authority)
     }
 
     /// From now on this node tells its peers that it is stopping.
@@ -330,13 +500,27 @@ impl Peers {
         Err(status(ErrorCode::OutdatedNode, what))
     }
 
-    /// Every node, in id order.
+    /// Every member, in id order.
     pub fn nodes(&self) -> Vec<NodeInfo> {
-        self.table.read().values().map(|p| p.info.clone()).collect()
+        let table = self.table.read();
+        table
+            .values()
+            .filter(|p| p.is_member)
+            .map(|p| p.info.clone())
+            .collect()
     }
 
-    /// Ids of all nodes but this one.
+    /// Ids of all members but this one.
     pub fn others(&self) -> Vec<u64> {
+        let table = self.table.read();
+        let others = table
+            .iter()
+            .filter(|(id, peer)| peer.is_member && **id != self.own);
+        others.map(|(id, _)| *id).collect()
+    }
+
+    /// Ids of the other members, and of configured nodes that may have become members.
+    pub(crate) fn greeted(&self) -> Vec<u64> {
         self.table
             .read()
             .keys()
@@ -449,7 +633,7 @@ impl Peers {
         request
     }
 
-    /// The sending node of a call, refused when it belongs to another cluster, is too old for this one or isn't admitted.
+    /// The sending node of a call, refused when it belongs to another cluster, was removed, is too old or isn't admitted.
     pub fn caller(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let node = metadata
             .get(NODE_ID_HEADER)
@@ -460,6 +644,7 @@ impl Peers {
             (Some(node), Some(theirs), Some(ours)) if theirs == ours => {
                 let highest = metadata.get(FORMAT_LEVEL_HEADER);
                 let highest = highest.and_then(|v| v.to_str().ok()?.parse().ok());
+                self.check_not_removed(node, Some(theirs))?;
                 self.check_level(node, highest.unwrap_or(level::FIRST))?;
                 self.check_admitted(node)
                     .inspect_err(|_| self.unadmitted_call.notify_one())?;
@@ -526,6 +711,58 @@ mod tests {
         peers.update([info(3, "d:1", 1.0)]);
         assert_eq!(peers.info(3).unwrap().grpc, "d:1");
         assert_eq!(peers.others(), [2, 3]);
+    }
+
+    fn roster(index: u64, members: &[u64], removed: &[u64]) -> Roster {
+        Roster {
+            index,
+            nodes: members.iter().map(|&id| (id, info(id, "meta:1", 1.0))).collect(),
+            meta_replicas: members.iter().map(|&id| (id, 100 + id)).collect(),
+            voters: members.iter().copied().take(1).collect(),
+            removed: removed.iter().copied().collect(),
+        }
+    }
+
+    #[test]
+    fn the_newest_roster_decides_who_is_a_member() {
+        let peers = Peers::new(1, [1, 2, 9].map(|id| info(id, "configured:1", 1.0)));
+        peers.adopt(roster(5, &[1, 3], &[2]));
+        peers.adopt(roster(4, &[1, 2], &[]));
+        peers.update([info(2, "old:1", 1.0), info(3, "old:1", 1.0)]);
+        assert_eq!((peers.others(), peers.greeted()), (vec![3], vec![3, 9]));
+        assert_eq!(peers.info(3).unwrap().grpc, "meta:1");
+        assert_eq!(
+            (peers.meta_voters(), peers.node_of_meta_replica(103)),
+            (vec![1], Some(3))
+        );
+        peers.adopt(roster(6, &[1, 3, 9], &[2]));
+        assert_eq!(peers.others(), [3, 9]);
+        assert_eq!(peers.info(9).unwrap().grpc, "configured:1");
+    }
+
+    #[test]
+    fn a_removed_node_is_refused_and_only_one_of_this_founding_is_told() {
+        let ours = Peers::new(1, [info(1, "a:1", 1.0)]);
+        ours.set_cluster("x", "");
+        ours.adopt(roster(1, &[1], &[2]));
+        let removed = Peers::new(2, [info(2, "b:1", 1.0)]);
+        removed.set_cluster("x", "");
+        removed.note_refusal(&ours.check_not_removed(2, Some("x/other")).unwrap_err());
+        assert!(!removed.is_removed(2));
+        removed.note_refusal(&ours.caller(removed.request((), None).metadata()).unwrap_err());
+        assert!(removed.is_removed(2));
+    }
+
+    #[test]
+    fn an_address_that_a_peer_tells_holds_until_the_meta_state_has_it() {
+        let peers = Peers::new(1, [info(1, "a:1", 1.0)]);
+        peers.set_cluster("x", "");
+        peers.adopt(roster(1, &[1, 2], &[]));
+        peers.note_address(2, "new:1", &MetadataMap::new());
+        assert_eq!(peers.info(2).unwrap().grpc, "meta:1");
+        peers.note_address(2, "new:1", peers.request((), None).metadata());
+        peers.adopt(roster(2, &[1, 2, 3], &[]));
+        assert_eq!(peers.info(2).unwrap().grpc, "new:1");
     }
 
     /// Otherwise a node that may take no writes hands its leaderships over, and the others give them back.

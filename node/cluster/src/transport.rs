@@ -57,7 +57,12 @@ impl Transport {
                 .filter(|_| target.group == META_GROUP)
                 .map(|(node, _)| *node)
         };
-        placed.or_else(founded).ok_or_else(|| {
+        // The membership in the meta log may be ahead of the view.
+        let listed = || match target.group {
+            META_GROUP => self.peers.node_of_meta_replica(target.replica),
+            _ => None,
+        };
+        placed.or_else(listed).or_else(founded).ok_or_else(|| {
             NetworkError::Unreachable(format!(
                 "no node is known for replica {} of group {}",
                 target.replica, target.group

@@ -96,7 +96,7 @@ const MAX_TOPIC_BYTES: usize = 249;
 leaf!(List<HostPort>, List<KafkaTopic>);
 
 impl Listed for HostPort {
-    const EXPECTED: &'static str = "addresses like kafka-1.example.com:9092";
+    const EXPECTED: &'static str = "addresses like host-1.example.com:9092";
 
     fn read(text: &str) -> Result<Self, String> {
         HostPort::parse(text).map_err(|_| wrong(Self::EXPECTED, text))

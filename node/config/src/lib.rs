@@ -37,5 +37,5 @@ pub use sections::{
 };
 pub use values::{
     Balance, ByteSize, HostPort, KafkaStart, LogFilter, LogFormat, OptionalSha256, OriginPattern,
-    QueryFeatures, ReadBalance, SaslMechanism, TranslationStrategy,
+    QueryFeatures, ReadBalance, SaslMechanism, Secret, TranslationStrategy,
 };

@@ -16,7 +16,7 @@ use crate::push::{List, Names, OtlpConfig, PushgatewayConfig, SocketsConfig};
 use crate::slot::section;
 use crate::values::{
     Balance, ByteSize, HostPort, LogFilter, LogFormat, OptionalSha256, OriginPattern, QueryFeatures,
-    ReadBalance, TranslationStrategy,
+    ReadBalance, Secret, TranslationStrategy,
 };
 
 const fn loopback(port: u16) -> SocketAddr {
@@ -30,7 +30,8 @@ const fn hours(count: u64) -> Duration {
 section! {
     /// Every key of the configuration file.
     pub struct Config {
-        /// The id of this node, from 1. It is required, must be unique in the cluster, and must not change.
+        /// The id of this node, from 1. It must be unique in the cluster, and must not change. It is required,
+        /// except with `join`.
         pub node_id: u64 = 0,
         /// The directory for all durable data. The first start binds it to this node and its cluster.
         pub data_dir: PathBuf = PathBuf::from("/var/lib/quorate"),
@@ -60,6 +61,15 @@ section! {
         /// node runs alone. As a flag or variable, write each node's id and gRPC address:
         /// `1=host:port,2=host:port`.
         pub peers: Peers = Peers::default(),
+        /// The gRPC addresses of members of a running cluster. With an empty data directory, this node joins
+        /// that cluster and never forms a new one. It needs no `peers` and no `node_id`. Give a list, or
+        /// separate the values by commas.
+        pub join: List<HostPort> = List(Vec::new()),
+        /// The token that `quorate cluster invite` printed. It is used only until this node has joined. A
+        /// node that has its certificate already needs none.
+        pub join_token: Secret = Secret(String::new()),
+        /// A file that holds the value of `join_token`.
+        pub join_token_file: Option<PathBuf> = None,
         /// The number of shards. It is fixed when the cluster is formed.
         pub shards: u32 = 8,
         /// The number of replicas of each shard. A write is acknowledged once a majority of them has it on
@@ -72,6 +82,9 @@ section! {
         /// authorities that it trusts (`ca.crt`), as the command `cert init` writes it. Changed files are
         /// reloaded. If empty, nothing is encrypted.
         pub certificates_dir: Option<PathBuf> = None,
+        /// The directory `authority` that the command `cert init` created. With it, this node signs the
+        /// certificates of nodes that join with a token. The node must be able to write to it.
+        pub authority_dir: Option<PathBuf> = None,
         /// A web configuration file of Prometheus (`--web.config.file`), which sets TLS, passwords, headers
         /// and a rate limit for the HTTP port only. It is reloaded when it changes.
         pub web_config_file: Option<PathBuf> = None,

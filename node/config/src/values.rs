@@ -22,8 +22,32 @@ leaf!(
     LogFilter,
     QueryFeatures,
     OriginPattern,
-    OptionalSha256
+    OptionalSha256,
+    Secret
 );
+
+/// A text that is never shown.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Secret(pub String);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.show())
+    }
+}
+
+impl Slot for Secret {
+    fn set(&mut self, text: &str) -> Result<(), String> {
+        text.clone_into(&mut self.0);
+        Ok(())
+    }
+    fn show(&self) -> String {
+        if self.0.is_empty() { "" } else { "<secret>" }.to_owned()
+    }
+    fn expected(&self) -> &'static str {
+        "text"
+    }
+}
 
 /// A hash, written as 64 hexadecimal digits, or none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -141,6 +165,15 @@ pub(super) const HOST_PORT: &str =
     "an address that others can dial, like quorate-1.example.com:7401 or 10.0.0.1:7401";
 
 impl HostPort {
+    /// Whether only this machine can reach the address.
+    pub fn is_loopback(&self) -> bool {
+        self.host == "localhost"
+            || self
+                .host
+                .parse::<std::net::IpAddr>()
+                .is_ok_and(|ip| ip.is_loopback())
+    }
+
     /// Reads `host:port` or `[ipv6]:port`. The host must be one that can be dialled: not `0.0.0.0`.
     pub fn parse(text: &str) -> Result<HostPort, String> {
         let parts = match text.strip_prefix('[') {

@@ -51,12 +51,15 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Scrape", "GetScrapeConfig") => Need::Tenant(Role::Admin),
         // Jobs use the network and the files of the nodes, which belong to no tenant.
         ("quorate.v1.Scrape", "ApplyScrapeConfig") => Need::Cluster(Role::Admin),
+        ("quorate.v1.Invitations", "Invite") => Need::Cluster(Role::Admin),
         ("grpc.health.v1.Health", _) => Need::Nothing,
         ("grpc.reflection.v1.ServerReflection" | "grpc.reflection.v1alpha.ServerReflection", _) => {
             Need::Login
         }
         // The transport's guard lets only nodes reach these services.
         ("quorate.internal.v1.Raft" | "quorate.internal.v1.Peer", _) => Need::Nothing,
+        // It checks the token or the certificate of a new node itself.
+        ("quorate.internal.v1.Join", _) => Need::Nothing,
         _ => return None,
     })
 }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use quorate_access::AccessControl;
-use quorate_admin::Reports;
+use quorate_admin::{Invitations, Reports};
 use quorate_cluster::groups::GroupServer;
 use quorate_cluster::{Binding, CurrentView, Gate, Leaders, MetaReplica, Peers};
 use quorate_grpc::Frontend;
@@ -19,6 +19,7 @@ use tonic::Status;
 pub struct ForPeers {
     pub(crate) view: Arc<CurrentView>,
     pub(crate) meta: MetaReplica,
+    pub(crate) invitations: Invitations,
     pub(crate) leaders: Arc<Leaders>,
     pub(crate) batchers: Arc<Batchers>,
     pub(crate) commands: Arc<ShardCommands>,

@@ -5,13 +5,16 @@ mod cells;
 mod formation_tests;
 #[cfg(test)]
 mod guard_tests;
+mod join;
 mod peer;
 
 use anyhow::Context as _;
 use quorate_access::GrpcPort;
 use quorate_cluster::MAX_MESSAGE_BYTES;
 use quorate_proto::FILE_DESCRIPTOR_SET;
+use quorate_proto::internal::join_server::JoinServer;
 use quorate_proto::internal::peer_server::PeerServer;
+use quorate_proto::v1::invitations_server::InvitationsServer;
 use quorate_transport::RaftService;
 use tokio_util::sync::CancellationToken;
 use tonic::codec::CompressionEncoding::Gzip;
@@ -40,11 +43,17 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
     let peer = PeerServer::new(peer)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    let joining = join::JoinService {
+        cells: cells.clone(),
+        tls: port.tls().clone(),
+    };
     let public = cells.public;
     let routes = Routes::new(health_service.accept_compressed(Gzip))
         .add_service(reflection_v1.accept_compressed(Gzip))
         .add_service(reflection_v1alpha.accept_compressed(Gzip))
         .add_service(peer)
+        .add_service(JoinServer::new(joining.clone()).max_decoding_message_size(join::MAX_REQUEST_BYTES))
+        .add_service(InvitationsServer::new(joining).accept_compressed(Gzip))
         .add_service(public.write().max_decoding_message_size(MAX_MESSAGE_BYTES))
         .add_service(public.otlp())
         .add_service(public.query())

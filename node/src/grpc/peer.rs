@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::Stream;
+use quorate_access::{Holder, Remote};
 use quorate_admin::{own_refusals, report_to_proto};
 use quorate_cluster::meta::{META_GROUP, decode_command};
-use quorate_cluster::propose_error;
+use quorate_cluster::{answer_hello, propose_error};
 use quorate_proto::internal::peer_server::Peer;
 use quorate_proto::internal::{
     CleanTombstonesRequest, CleanTombstonesResponse, DeleteExpiredRequest, DeleteExpiredResponse,
@@ -49,14 +50,27 @@ type Replies<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 #[tonic::async_trait]
 impl Peer for PeerService {
     async fn hello(&self, request: Request<HelloRequest>) -> Result<Response<HelloResponse>, Status> {
-        let caller = self.cells.peers.caller(request.metadata());
+        let Cells {
+            peers,
+            binding,
+            clock,
+            ..
+        } = &self.cells;
+        let remote = request.extensions().get::<Arc<Remote>>();
+        if let Some(Holder::Node { node, .. }) = remote.and_then(|remote| remote.holder.as_ref()) {
+            peers.note_address(*node, &request.get_ref().grpc, request.metadata());
+        }
+        let caller = peers.caller(request.metadata());
         let request = request.into_inner();
         if let Ok(node) = caller {
-            self.cells.peers.note_leaving(node, request.leaving);
+            peers.note_leaving(node, request.leaving);
         }
-        Ok(Response::new(
-            self.cells.binding.hello(&request, self.cells.clock.now_ms()),
-        ))
+        Ok(Response::new(answer_hello(
+            binding,
+            peers,
+            &request,
+            clock.now_ms(),
+        )))
     }
 
     async fn vouch(&self, request: Request<VouchRequest>) -> Result<Response<VouchResponse>, Status> {

@@ -3,14 +3,17 @@
 use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
-use quorate_access::{AccessControl, GrpcPort};
+use quorate_access::{AccessControl, Authority, GrpcPort, Tls};
+use quorate_admin::Invitations;
 use quorate_api::Readiness;
 use quorate_cluster as cluster;
-use quorate_cluster::{Binding, DataDir, Gate, Identity, Peers};
+use quorate_cluster::meta::MetaState;
+use quorate_cluster::{Audit, Binding, DataDir, Gate, Identity, MetaReplica, Peers, Roster};
 use quorate_config::Config;
 use quorate_grpc::{Frontend, PublicGate};
 use quorate_metrics::Metrics;
 use quorate_runtime::{Clock, SystemClock};
+use tokio::sync::{Mutex, watch};
 
 use crate::server::{Kind, Tasks, until};
 use crate::{grpc, settings};
@@ -39,6 +42,12 @@ pub(super) async fn join(
     if let Some(cluster) = tls.cluster() {
         peers.plan_cluster_id(cluster);
     }
+    if let Some(identity) = binding.identity()
+        && let Some(roster) = Roster::read(binding.dir(), &identity)?
+    {
+        peers.adopt(roster);
+    }
+    peers.note_authority(config.node_id, check_authority(config, &tls)?);
 
     // Peers ask for this node's identity before it belongs to a cluster, so gRPC comes first.
     let cells = grpc::Cells {
@@ -76,6 +85,14 @@ pub(super) async fn join(
         );
     }
     probe_peers(&cells, &identity, tasks);
+    tasks.essential(
+        "members file",
+        cluster::store_members(binding.clone(), peers.clone()),
+    );
+    tasks.essential(
+        "removed nodes",
+        refuse_removed(peers.clone(), cells.access.clone()),
+    );
     if identity.founding.is_some() {
         let (binding, peers, readiness) = (binding.clone(), peers.clone(), readiness.clone());
         tasks.spawn("founding", Kind::Passing, move |stop| {
@@ -89,6 +106,60 @@ pub(super) async fn join(
     binding.starts().unopposed().await;
     readiness.done("peers");
     Ok((cells, identity))
+}
+
+/// Whether this node has an authority. Fails if it couldn't sign the certificates of its cluster with it.
+fn check_authority(config: &Config, tls: &Tls) -> anyhow::Result<bool> {
+    let Some(folder) = &config.authority_dir else {
+        return Ok(false);
+    };
+    let place = || format!("authority_dir {}", folder.display());
+    let authority = Authority::open(folder).with_context(place)?;
+    anyhow::ensure!(
+        Some(authority.cluster()) == tls.cluster(),
+        "{} is for cluster {}, and certificates_dir for another; use the directory that `cert init` created with them",
+        place(),
+        authority.cluster()
+    );
+    authority.save_signed(folder).with_context(place)?;
+    Ok(true)
+}
+
+/// Keeps the certificates of removed nodes from being a login. It never ends.
+async fn refuse_removed(peers: Arc<Peers>, access: Arc<AccessControl>) {
+    let mut rosters = peers.rosters();
+    loop {
+        if let Some(roster) = rosters.borrow_and_update().as_ref() {
+            access.set_removed_nodes(roster.removed.clone());
+        }
+        // The sender lives as long as `peers`.
+        let _ = rosters.changed().await;
+    }
+}
+
+/// From now on, the peers are the members that the meta group lists.
+pub(super) fn follow(
+    meta: &MetaReplica,
+    states: watch::Receiver<Arc<MetaState>>,
+    cells: &grpc::Cells,
+    tasks: &Tasks,
+) {
+    let following = cluster::follow_members(meta.machine.clone(), states, cells.peers.clone());
+    tasks.essential("members", following);
+}
+
+/// What this node needs to invite and admit others.
+pub(super) fn invitations(config: &Config, identity: &Identity, audit: Audit, tls: Arc<Tls>) -> Invitations {
+    Invitations {
+        audit,
+        identity: identity.clone(),
+        tls,
+        authority_dir: config
+            .authority_dir
+            .clone()
+            .map(|folder| Arc::new(Mutex::new(folder))),
+        is_development: config.dev_token_sha256.0.is_some(),
+    }
 }
 
 /// Begins to compare this node with its peers. Until a peer agrees, nothing else is exchanged with it.

@@ -23,9 +23,12 @@ use crate::server::{Core, Kind, Start, until};
 /// Starts a node, and returns when all of its replicas are open.
 pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
     let (config, metrics, tasks, readiness) = (&start.config, &start.metrics, &start.tasks, &start.readiness);
+    let tls = start.grpc.tls().clone();
     let (cells, identity) =
         membership::join(start.grpc, start.access, config, metrics, readiness, tasks).await?;
     let (groups, meta_states) = Groups::open(config, &identity, &cells.binding, &cells, tasks).await?;
+    membership::follow(&groups.meta, meta_states.clone(), &cells, tasks);
+    let invitations = membership::invitations(config, &identity, groups.audit(), tls);
     let paths = Paths::start(config, &groups, metrics, tasks);
     let maintenance = Maintenance::start(config, identity, &groups, meta_states, &cells, readiness, tasks)?;
     let features = Features::start(config, &groups, &paths, &cells, metrics, tasks);
@@ -41,7 +44,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
 
     metrics.collect_from(Arc::new(NodeMetrics::new(&node)));
     // The cells are empty: this function runs once.
-    let _ = cells.node.set(Arc::new(node.for_peers()));
+    let _ = cells.node.set(Arc::new(node.for_peers(invitations)));
     let _ = cells.public.apis.set(node.apis());
     node.opened().await;
     let (view, limits) = (node.groups.view.clone(), config.limits.clone());

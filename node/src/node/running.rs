@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_admin::{Administration, Credentials, Reports};
+use quorate_admin::{Administration, Credentials, Invitations, Reports};
 use quorate_api::Readiness;
 use quorate_backend::Apis;
 use quorate_cluster as cluster;
@@ -107,8 +107,9 @@ impl Node {
     }
 
     /// The parts that answer other nodes.
-    pub(super) fn for_peers(&self) -> grpc::ForPeers {
+    pub(super) fn for_peers(&self, invitations: Invitations) -> grpc::ForPeers {
         grpc::ForPeers {
+            invitations,
             view: self.groups.view.clone(),
             meta: self.groups.meta.clone(),
             leaders: self.groups.leaders.clone(),

@@ -2,6 +2,7 @@
 
 mod core;
 mod exit;
+mod join;
 mod logging;
 mod notify;
 mod panics;
@@ -58,7 +59,7 @@ pub async fn run<F>(loaded: Loaded, start: impl FnOnce(Start) -> F) -> anyhow::R
 where
     F: Future<Output = anyhow::Result<Arc<dyn Core>>>,
 {
-    let config = Arc::new(loaded.config);
+    let mut config = loaded.config;
     logging::init(&config)?;
     panics::abort_on_panic();
     for warning in &loaded.warnings {
@@ -66,6 +67,15 @@ where
     }
     raise_limit(&config);
     let mut signals = Signals::install().context("can't listen to signals")?;
+    let provider = Provider::open(&config)?;
+    // The ports come first, so that a node never joins with an address that it can't have.
+    let mut listeners = Listeners::bind(&config).await?;
+    let node_id = tokio::select! {
+        id = join::node_id(&config) => id?,
+        _ = signals.next() => return Ok(()),
+    };
+    config.node_id = node_id;
+    let config = Arc::new(config);
     let tls = Arc::new(match loaded.origins.get("certificates_dir") {
         // Commands read the same variable, so an administrator's shell easily overrides the file.
         Some(Origin::Environment(name)) => {
@@ -73,8 +83,6 @@ where
         }
         _ => Tls::open(&config)?,
     });
-    let provider = Provider::open(&config)?;
-    let mut listeners = Listeners::bind(&config).await?;
     let mut sockets = Sockets::bind(config.clone()).await?;
     if config.shared_opentsdb_address().is_some() {
         sockets.pass_http_to(listeners.http.share());

@@ -18,6 +18,8 @@ use tonic::body::Body;
 use tonic::transport::server::Connected;
 use tower::{Layer, Service};
 
+use crate::guard::JOIN;
+
 /// How long a new connection may take until it is secured.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Connections that are secured and wait to be served.
@@ -192,7 +194,7 @@ where
 
 /// The kind of caller that uses a method.
 fn kind(path: &str) -> ClientKind {
-    if path.starts_with("/quorate.internal.") {
+    if path.starts_with("/quorate.internal.") && !path.starts_with(JOIN) {
         ClientKind::Peer
     } else if path.starts_with("/quorate.v1.Write/")
         || path.starts_with("/quorate.v1.Query/")
@@ -200,7 +202,7 @@ fn kind(path: &str) -> ClientKind {
     {
         ClientKind::Client
     } else {
-        // Health checks, and `quorate cluster`.
+        // Health checks, `quorate cluster`, and nodes that join.
         ClientKind::Operator
     }
 }

@@ -8,8 +8,8 @@ use std::task::{Context, Poll};
 use futures_util::future::BoxFuture;
 use http::{HeaderMap, Request, Response};
 use quorate_access::{Remote, Tls};
-use quorate_cluster::Callers;
-use quorate_proto::{ErrorCode, NODE_ID_HEADER, PASS_HEADER, status};
+use quorate_cluster::{Callers, Peers};
+use quorate_proto::{CLUSTER_ID_HEADER, ErrorCode, NODE_ID_HEADER, PASS_HEADER, status};
 use tonic::Status;
 use tonic::body::Body;
 use tower::{Layer, Service};
@@ -18,16 +18,22 @@ use tower::{Layer, Service};
 const INTERNAL: &str = "/quorate.internal.";
 /// Answers with nothing but yes or no, and has to be asked before the caller is known.
 const VOUCH: &str = "/quorate.internal.v1.Peer/Vouch";
+/// The service for nodes that aren't members yet. It checks their tokens and certificates itself.
+pub(super) const JOIN: &str = "/quorate.internal.v1.Join/";
 
 /// Authenticates the nodes of the cluster, by certificate or by their pass.
 #[derive(Clone)]
 pub(super) struct Guard {
     pub tls: Arc<Tls>,
     pub callers: Arc<Callers>,
+    pub peers: Arc<Peers>,
 }
 
 impl Guard {
     async fn check(&self, headers: Headers, remote: Option<Arc<Remote>>) -> Result<(), Status> {
+        if let Some(node) = headers.node {
+            self.peers.check_not_removed(node, headers.cluster.as_deref())?;
+        }
         match self.tls.is_node(
             remote.as_ref().and_then(|remote| remote.holder.as_ref()),
             headers.node,
@@ -46,6 +52,7 @@ impl Guard {
 struct Headers {
     node: Option<u64>,
     pass: Option<u128>,
+    cluster: Option<String>,
 }
 
 impl Headers {
@@ -53,6 +60,7 @@ impl Headers {
         let text = |name| headers.get(name)?.to_str().ok();
         Headers {
             node: text(NODE_ID_HEADER).and_then(|node| node.parse().ok()),
+            cluster: text(CLUSTER_ID_HEADER).map(str::to_owned),
             pass: text(PASS_HEADER).and_then(|pass| u128::from_str_radix(pass, 16).ok()),
         }
     }
@@ -93,7 +101,7 @@ where
         let path = request.uri().path();
         // With certificates, no pass has to be checked.
         let is_free = path == VOUCH && self.guard.tls.is_node(None, None).is_none();
-        if !path.starts_with(INTERNAL) || is_free {
+        if !path.starts_with(INTERNAL) || path.starts_with(JOIN) || is_free {
             return Box::pin(self.inner.call(request));
         }
         let headers = Headers::of(request.headers());
@@ -104,14 +112,15 @@ where
         let guard = self.guard.clone();
         Box::pin(async move {
             let from = remote.as_ref().and_then(|remote| remote.address);
+            let why = match headers.node.is_some_and(|node| guard.peers.is_removed(node)) {
+                true => "its node was removed from the cluster",
+                false => "it hasn't proved to be that node",
+            };
             match guard.check(headers, remote).await {
                 Ok(()) => inner.call(request).await,
                 Err(refused) => {
                     let what = format!("gRPC {}", request.uri().path());
-                    guard
-                        .tls
-                        .refusals()
-                        .note(from, "", &what, "it hasn't proved to be that node");
+                    guard.tls.refusals().note(from, "", &what, why);
                     Ok(refused.into_http())
                 }
             }

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::transport::{Error, Server};
 
-pub use dial::connect;
+pub use dial::{connect, connect_to_join};
 pub use raft::RaftService;
 
 /// How long a stopping server waits for open connections.
@@ -38,6 +38,7 @@ pub fn serve(
         let guard = guard::Guard {
             tls: port.tls().clone(),
             callers: Arc::new(Callers::new(raft.peers.clone())),
+            peers: raft.peers.clone(),
         };
         let raft = RaftServer::new(raft)
             .max_decoding_message_size(MAX_MESSAGE_BYTES)

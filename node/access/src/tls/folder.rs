@@ -54,6 +54,15 @@ impl Files {
     }
 }
 
+/// The files that say which certificates count. They hold no secret.
+#[derive(Debug, Clone, Default)]
+pub struct TrustFiles {
+    /// `ca.crt`.
+    pub authorities: Vec<u8>,
+    /// `crl.pem`; empty if there is none.
+    pub revoked: Vec<u8>,
+}
+
 /// The TLS configuration that the files give.
 pub(super) struct Loaded {
     pub(super) http: Arc<ServerConfig>,
@@ -65,6 +74,7 @@ pub(super) struct Loaded {
     pub(super) trusted_servers: Arc<WebPkiServerVerifier>,
     /// The certificate, and those between it and an authority.
     pub(super) chain: Vec<CertificateDer<'static>>,
+    pub(super) trust_files: TrustFiles,
     /// Cancelled when other files are in force.
     pub(super) replaced: CancellationToken,
     /// Whom the certificate is for.
@@ -126,6 +136,10 @@ impl Loaded {
             trusted: secured.clients().with_context(unfit)?,
             trusted_servers: secured.servers().with_context(unfit)?,
             chain: secured.chain,
+            trust_files: TrustFiles {
+                authorities: files.authorities.clone(),
+                revoked: files.revoked.clone(),
+            },
             replaced: CancellationToken::new(),
             holder,
             expires,

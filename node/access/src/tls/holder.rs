@@ -5,7 +5,7 @@ use rustls::pki_types::CertificateDer;
 use webpki::EndEntityCert;
 
 /// Where the names of nodes end. No DNS server knows them: they stand in certificates alone.
-const DOMAIN: &str = "quorate.internal";
+pub(super) const DOMAIN: &str = "quorate.internal";
 const SCHEME: &str = "quorate://";
 
 /// A node, a person or an authority, by an alternative name in its certificate. Addresses say nothing: they change.

@@ -10,21 +10,40 @@ use anyhow::{Context as _, ensure};
 use quorate_api::Scope;
 use quorate_runtime::{Clock as _, SystemClock};
 use rcgen::{
-    BasicConstraints, Certificate, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, SanType, date_time_ymd,
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PublicKeyData, SanType, SignatureAlgorithm, date_time_ymd,
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use super::Holder;
 use super::folder::{AUTHORITIES, CERTIFICATE, KEY, REVOKED};
-use super::holder::scope_name;
+use super::holder::{DOMAIN, scope_name};
 use super::signed::{AUTHORITY_DAYS, DAY, Signed};
 
 const AUTHORITY_KEY: &str = "ca.key";
 const SIGNED: &str = "signed.txt";
 /// Clocks of nodes may be behind this one.
 const VALID_BEFORE: Duration = Duration::from_secs(3_600);
+
+/// How long the certificate of a node that joins is valid. It is the default of `cert node`.
+const JOINED_DAYS: u32 = 365;
+/// An uncompressed point of P-256: this byte, and two coordinates of 32 bytes.
+const UNCOMPRESSED: u8 = 4;
+const PUBLIC_KEY_BYTES: usize = 65;
+
+/// The public key of a node that joins.
+struct PublicKey<'a>(&'a [u8]);
+
+impl PublicKeyData for PublicKey<'_> {
+    fn der_bytes(&self) -> &[u8] {
+        self.0
+    }
+
+    fn algorithm(&self) -> &'static SignatureAlgorithm {
+        &rcgen::PKCS_ECDSA_P256_SHA256
+    }
+}
 
 /// Signs the certificates of a cluster.
 pub struct Authority {
@@ -91,9 +110,14 @@ impl Authority {
     pub fn save(&self, folder: &Path) -> anyhow::Result<()> {
         fs::create_dir_all(folder).with_context(|| format!("can't create {}", folder.display()))?;
         write(&folder.join(AUTHORITY_KEY), &self.key.serialize_pem(), 0o600)?;
-        write(&folder.join(SIGNED), &self.signed.text(), 0o644)?;
+        self.save_signed(folder)?;
         self.save_revoked(folder)?;
         write(&folder.join(AUTHORITIES), &self.certificate, 0o644)
+    }
+
+    /// Writes only the list of what was signed, which is all that signing changes.
+    pub fn save_signed(&self, folder: &Path) -> anyhow::Result<()> {
+        write(&folder.join(SIGNED), &self.signed.text(), 0o644)
     }
 
     /// Ends all certificates that somebody has so far. Returns how many that are. It takes effect where the new list of
@@ -117,6 +141,34 @@ impl Authority {
 
     /// A certificate for a node that is reached under these names and addresses.
     pub fn node(&mut self, node: u64, hosts: &[String], days: u32) -> anyhow::Result<Issued> {
+        let (holder, params) = self.node_params(node, hosts)?;
+        self.issue(&holder, params, DAY * days)
+    }
+
+    /// Fails unless a node that joins may get a certificate for these hosts and this key.
+    pub fn check_request(hosts: &[String], public_key: &[u8]) -> anyhow::Result<()> {
+        for host in hosts {
+            // Such a name could make it another node.
+            ensure!(
+                !host.contains('*') && !host.to_ascii_lowercase().contains(DOMAIN),
+                "a node that joins gets no certificate for `{host}`; advertise another name"
+            );
+        }
+        ensure!(
+            public_key.len() == PUBLIC_KEY_BYTES && public_key.first() == Some(&UNCOMPRESSED),
+            "expected a public key of P-256, because the cluster uses certificates"
+        );
+        Ok(())
+    }
+
+    /// A certificate, as PEM, for a node that joins and keeps its private key.
+    pub fn sign_node(&mut self, node: u64, hosts: &[String], public_key: &[u8]) -> anyhow::Result<String> {
+        Authority::check_request(hosts, public_key)?;
+        let (holder, params) = self.node_params(node, hosts)?;
+        self.sign(&holder, params, DAY * JOINED_DAYS, &PublicKey(public_key))
+    }
+
+    fn node_params(&self, node: u64, hosts: &[String]) -> anyhow::Result<(Holder, CertificateParams)> {
         let holder = Holder::Node {
             cluster: self.cluster.clone(),
             node,
@@ -136,7 +188,7 @@ impl Authority {
             ExtendedKeyUsagePurpose::ServerAuth,
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
-        self.issue(&holder, params, DAY * days)
+        Ok((holder, params))
     }
 
     /// A certificate for somebody who uses the cluster in these roles.
@@ -164,20 +216,29 @@ impl Authority {
     fn issue(
         &mut self,
         holder: &Holder,
-        mut params: CertificateParams,
+        params: CertificateParams,
         lifetime: Duration,
     ) -> anyhow::Result<Issued> {
+        let key = KeyPair::generate()?;
+        Ok(Issued {
+            certificate: self.sign(holder, params, lifetime, &key)?,
+            key: key.serialize_pem(),
+        })
+    }
+
+    fn sign(
+        &mut self,
+        holder: &Holder,
+        mut params: CertificateParams,
+        lifetime: Duration,
+        key: &impl PublicKeyData,
+    ) -> anyhow::Result<String> {
         valid(&mut params, lifetime);
         params.serial_number = Some(self.signed.add(holder));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate()?;
         let issuer = Issuer::new(authority_params(&self.cluster, &self.name)?, &self.key);
-        let certificate: Certificate = params.signed_by(&key, &issuer)?;
-        Ok(Issued {
-            certificate: certificate.pem(),
-            key: key.serialize_pem(),
-        })
+        Ok(params.signed_by(key, &issuer)?.pem())
     }
 
     /// Writes a certificate with its key and this authority into a folder, as a node or a client reads it. What is there
@@ -225,7 +286,7 @@ fn now() -> Duration {
     Duration::from_secs(SystemClock.now_ms().unsigned_abs() / 1_000)
 }
 
-fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
+pub(super) fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
     let written = || {
         // Write a temporary file and rename it, since a node may read the file at any moment.
         let aside = path.with_extension("new");
@@ -238,7 +299,10 @@ fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
             .open(&aside)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
-        fs::rename(&aside, path)
+        fs::rename(&aside, path)?;
+        // A node that joins can't get its key back after a power cut.
+        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+        File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
     };
     written().with_context(|| format!("can't write {}", path.display()))
 }

@@ -7,6 +7,7 @@ mod expiry;
 mod folder;
 mod holder;
 mod issue;
+mod joining;
 mod signed;
 mod socket;
 mod watch;
@@ -25,12 +26,15 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+pub use folder::TrustFiles;
 pub use holder::Holder;
 pub use issue::{Authority, Issued};
+pub use joining::{JoinDialer, NodeCertificate, NodeKey};
 pub use socket::{Remote, Socket};
 
 use crate::{Refusals, WebConfig};
 use folder::{Files, Loaded};
+use socket::connect;
 
 /// The first byte of a connection that is encrypted.
 const HANDSHAKE: u8 = 0x16;
@@ -84,8 +88,9 @@ impl Tls {
         let Holder::Node { cluster, node } = loaded.holder.clone() else {
             anyhow::bail!("{}: the certificate is a person's; a node needs its own", place());
         };
+        // A node that joins may leave its id to the cluster.
         ensure!(
-            node == config.node_id,
+            node == config.node_id || config.node_id == 0,
             "{}: the certificate is for node {node}, and node_id is {}",
             place(),
             config.node_id
@@ -150,6 +155,11 @@ impl Tls {
         self.certificates.as_ref().map(|own| own.cluster.as_str())
     }
 
+    /// The files that say which certificates count, as they are in force.
+    pub fn trust_files(&self) -> Option<TrustFiles> {
+        Some(self.certificates.as_ref()?.current.load().trust_files.clone())
+    }
+
     /// Begins a connection that a port has taken.
     pub async fn accept(&self, mut stream: TcpStream, protocol: Protocol) -> io::Result<Socket> {
         if protocol == Protocol::Http
@@ -157,7 +167,7 @@ impl Tls {
         {
             require_https(&mut stream).await?;
             let stream = self.handshake(config, stream).await?;
-            return Ok(Socket::of_web(stream));
+            return Ok(Socket::without_login(stream));
         }
         let Some(own) = &self.certificates else {
             return Ok(stream.into());
@@ -234,12 +244,6 @@ impl Tls {
             _ => Some(false),
         }
     }
-}
-
-async fn connect(address: &str) -> io::Result<TcpStream> {
-    let stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
-    Ok(stream)
 }
 
 /// Tells a client that speaks plain HTTP what to do, and fails then.

@@ -22,6 +22,12 @@ const READ_BUFFER_BYTES: usize = 32 << 10;
 
 pub(super) type Encrypted = TlsStream<BufReader<TcpStream>>;
 
+pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect(address).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
 pub(super) fn buffered(stream: TcpStream) -> BufReader<TcpStream> {
     BufReader::with_capacity(READ_BUFFER_BYTES, stream)
 }
@@ -99,8 +105,8 @@ impl From<TcpStream> for Socket {
 }
 
 impl Socket {
-    /// A connection by the web configuration file. Its certificates are no login.
-    pub(super) fn of_web(stream: Encrypted) -> Socket {
+    /// A connection whose certificates are no login: one by the web configuration file, or of a node that joins.
+    pub(super) fn without_login(stream: Encrypted) -> Socket {
         Socket {
             remote: Arc::new(Remote {
                 address: address(stream.get_ref().0.get_ref()),

@@ -127,6 +127,12 @@ impl MetaMachine {
         wanted(&self.0.inner.lock().state)
     }
 
+    /// Reads the state as applied, with the index of its last entry.
+    pub fn read<T>(&self, read: impl FnOnce(u64, &MetaState) -> T) -> T {
+        let inner = self.0.inner.lock();
+        read(inner.position.map_or(0, |position| position.index), &inner.state)
+    }
+
     /// Whether another clone exists, or a snapshot is being installed.
     pub(crate) fn is_shared(&self) -> bool {
         Arc::strong_count(&self.0) > 1

@@ -1,8 +1,12 @@
 //! The meta group: nodes, ring, placement and limits, replicated like any shard.
 
 mod access;
+mod admission;
+#[cfg(test)]
+mod admission_tests;
 mod cluster;
 mod documents;
+mod invitations;
 mod limits;
 mod machine;
 mod membership;
@@ -14,10 +18,12 @@ mod scraping;
 mod state;
 
 pub use access::{Access, StoredChange, StoredToken, StoredUser};
+pub use admission::{AdmissionCommand, AdmissionError, Admit, MAX_NODES};
 pub use cluster::Cluster;
 pub use documents::{
     Document, DocumentBody, DocumentChange, DocumentKind, DocumentOutcome, Documents, DocumentsByName,
 };
+pub use invitations::{Invitation, Invitations};
 pub use limits::{ClusterLimits, LeaseRequest, QuotaReturn, Tenants};
 pub use machine::{MetaMachine, column_family, decode_command, decode_reply, encode_command};
 pub(crate) use machine::{key as row_key, stored_replicas};

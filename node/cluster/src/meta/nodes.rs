@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::invitations::Invitations;
+
 /// A node as its peers know it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct NodeInfo {
@@ -73,6 +75,8 @@ pub struct Members {
     pub settings: ClusterSettings,
     /// The id of the last move that was begun.
     pub last_move: u64,
+    /// The invitations with which nodes join.
+    pub invitations: Invitations,
 }
 
 impl Members {

@@ -9,6 +9,7 @@ use quorate_ring::Ring;
 use serde::{Deserialize, Serialize};
 
 use super::access::{Access, StoredChange, StoredToken, StoredUser};
+use super::admission::{self, AdmissionCommand};
 use super::cluster::Cluster;
 use super::documents::{DocumentChange, DocumentOutcome};
 use super::limits::{self, Lease, LeaseRequest, LimitError, QuotaReturn};
@@ -105,6 +106,8 @@ pub enum Command {
     Members(MemberCommand),
     /// Changes where a group's replicas are. Not to be proposed below [`level::MEMBERS`] either.
     Move(GroupId, MoveCommand),
+    /// Invites or admits a node. Not to be proposed below [`level::MEMBERS`] either.
+    Admission(AdmissionCommand),
 }
 
 /// The answer to a [`Command`].
@@ -187,7 +190,9 @@ impl MetaState {
                 Ok(())
             }),
             (Command::AddReplicas { group, nodes }, Some(cluster)) => cluster.add_replicas(group, &nodes),
-            (Command::Members(_) | Command::Move(..), Some(cluster)) if cluster.level < level::MEMBERS => {
+            (Command::Members(_) | Command::Move(..) | Command::Admission(_), Some(cluster))
+                if cluster.level < level::MEMBERS =>
+            {
                 Reply::Refused(UNFINISHED.into())
             }
             (Command::Members(command), Some(cluster)) => membership::apply(cluster, command)
@@ -197,6 +202,8 @@ impl MetaState {
                     |error| Reply::Refused(format!("group {group}: {error}")),
                     |()| Reply::Done,
                 ),
+            (Command::Admission(command), Some(cluster)) => admission::apply(cluster, command)
+                .map_or_else(|error| Reply::Refused(error.to_string()), |()| Reply::Done),
             (Command::SetScraping { tenant, text }, Some(cluster)) => cluster.set_scraping(tenant, text),
             (Command::SetDocument(change), Some(cluster)) => match cluster.level >= level::DOCUMENTS {
                 true => Reply::Document(Arc::make_mut(&mut cluster.documents).change(change)),
@@ -313,20 +320,14 @@ impl Cluster {
         Reply::Done
     }
 
-    /// Gives `node` a new replica in place of each one it held. The old ids are never used again,
-    /// because an id whose log is gone could vote twice in one term.
+    /// Gives a node that came back empty new replicas, once for each nonce.
     fn join(&mut self, node: NodeInfo, nonce: u64) -> Reply {
         let id = node.id;
         if !self.nodes.contains_key(&id) {
             return Reply::Refused(format!("node {id} is not a member"));
         }
         if self.joins.get(&id) != Some(&nonce) {
-            for group in self.groups.values_mut() {
-                for held in group.staying_mut().filter(|r| r.node == id) {
-                    held.replica = self.next_replica;
-                    self.next_replica += 1;
-                }
-            }
+            self.replace_replicas(id);
             self.joins.insert(id, nonce);
             self.nodes.insert(id, self.members.overridden(node));
         }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::history::{History, Standing};
 use crate::framed;
 use crate::identity::{DataDir, IdentityError, REJOIN};
+use crate::roster::Roster;
 
 const FILE: &str = "db/STARTS";
 const MAGIC: &[u8; 4] = b"QSTA";
@@ -68,6 +69,26 @@ impl Known {
                 *known = history;
             }
         }
+        self.trim();
+    }
+
+    /// Counts the directories of removed nodes among the replaced ones, of which only the newest are kept.
+    pub(super) fn retire(&mut self, is_removed: impl Fn(u64) -> bool) {
+        let removed: Vec<u64> = self
+            .current
+            .keys()
+            .copied()
+            .filter(|node| is_removed(*node))
+            .collect();
+        for node in removed {
+            let history = self.current.remove(&node);
+            self.replaced
+                .extend(history.map(|history| ((history.directory, node), history)));
+        }
+        self.trim();
+    }
+
+    fn trim(&mut self) {
         while self.replaced.len() > KEPT_REPLACED {
             self.replaced.pop_first();
         }
@@ -177,6 +198,7 @@ pub fn accept_rollback(dir: &DataDir) -> Result<Conflict, StartError> {
             dir: dir.path().to_path_buf(),
         })?;
     stored.own.accepts_rollback = true;
+    Roster::forget(dir)?;
     stored.write(dir)?;
     Ok(conflict)
 }
@@ -207,6 +229,17 @@ mod tests {
         let golden = include_bytes!("../../tests/golden/starts_v1.bin");
         assert_eq!(framed::encode(MAGIC, VERSION, &sample()).unwrap(), golden);
         assert_eq!(framed::decode(MAGIC, VERSION, golden), Ok(sample()));
+    }
+
+    #[test]
+    fn only_so_many_removed_nodes_are_remembered() {
+        let mut known = Known::default();
+        for node in 1..=100 {
+            known.learn(node, History::of(node), BTreeMap::new());
+        }
+        known.retire(|node| node > 1);
+        assert_eq!((known.current.len(), known.replaced.len()), (1, KEPT_REPLACED));
+        assert!(known.of(100, 100).is_some());
     }
 
     proptest! {

@@ -157,6 +157,10 @@ impl Starts {
         answers: &BTreeMap<u64, HelloResponse>,
         batches: u64,
     ) -> Result<(), StartError> {
+        if peers.is_removed(identity.node_id) {
+            let (dir, node) = (self.dir.path().to_path_buf(), identity.node_id);
+            return Err(IdentityError::Removed { dir, node }.into());
+        }
         if let Some(nodes) = other_majority(identity, answers, peers.nodes().len()) {
             let dir = self.dir.path().to_path_buf();
             return Err(StartError::OtherFounding { dir, nodes });
@@ -293,6 +297,9 @@ impl State {
                 }
             }
         }
+        self.reported.retire(|node| peers.is_removed(node));
+        self.refused.retain(|node, _| !peers.is_removed(*node));
+        self.confirmed.retain(|node| !peers.is_removed(*node));
         self.is_tick_due |= std::mem::replace(&mut self.batches, batches) != batches && self.is_counted;
         Ok(self.is_tick_due || !self.waiting.is_empty() || self.reported != self.stored.peers)
     }

@@ -1,6 +1,7 @@
 //! Checks the bounds of values, and that values don't contradict each other.
 
 mod checker;
+mod join;
 mod push;
 
 use std::collections::BTreeMap;
@@ -27,6 +28,7 @@ pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[
         findings: Findings::default(),
     };
     checker.identity(config);
+    checker.join(config);
     checker.addresses(config);
     checker.proxy(config);
     checker.oidc(config);
@@ -43,7 +45,8 @@ pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[
 
 impl Checker<'_> {
     fn identity(&mut self, config: &Config) {
-        self.require(&["node_id"], config.node_id != 0, || {
+        let is_allotted = !config.join.0.is_empty() && config.peers.0.is_empty();
+        self.require(&["node_id"], config.node_id != 0 || is_allotted, || {
             match given(self.origins, "node_id") {
                 true => "expected a whole number from 1, found 0".into(),
                 false => "missing, expected this node's number, from 1".into(),
@@ -235,6 +238,10 @@ impl Checker<'_> {
             self.require(&[key], (1..=most).contains(&value), || {
                 format!("expected a whole number from 1 to {most}, found {value}")
             });
+        }
+        // A node that joins gets these values from its cluster.
+        if !config.join.0.is_empty() {
+            return;
         }
         let nodes = config.peers.0.len().max(1);
         let factor = config.replication_factor;

@@ -1,0 +1,112 @@
+//! `quorate cluster invite`: prints the command with which a new node joins.
+
+use clap::Args;
+use quorate_client::{InviteRequest, InviteResponse};
+use quorate_config::Config;
+use serde_json::json;
+
+use crate::connect::{NodesArgs, needs_newer_node};
+use crate::print;
+
+/// Flags of `quorate cluster invite`.
+#[derive(Debug, Args)]
+pub(super) struct InviteArgs {
+    /// The name or address at which others reach the new machine. Default: the command asks `hostname` there.
+    #[arg(long)]
+    host: Option<String>,
+    /// Invite a member that has lost its data, instead of a new node.
+    #[arg(long, value_name = "ID")]
+    node: Option<u64>,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connect: NodesArgs,
+}
+
+/// Runs `quorate cluster invite`.
+pub(super) async fn run(args: InviteArgs) -> anyhow::Result<()> {
+    let request = InviteRequest {
+        host: args.host.unwrap_or_default(),
+        node_id: args.node,
+    };
+    let invited = args.connect.client().await?.invite(&request).await;
+    let invitation = invited.map_err(|error| needs_newer_node(error, "invite nodes"))?;
+    let command = command(&invitation, &request.host);
+    if args.json {
+        return print::line(json!({
+            "command": command,
+            "token": invitation.token,
+            "join": invitation.join,
+            "expires_ms": invitation.expires_ms,
+        }));
+    }
+    print::note(match invitation.is_loopback {
+        true => {
+            "Run this within an hour, with a --data-dir, --http-listen and --grpc-listen of its own. It admits one node."
+        }
+        false => "Run this on the new machine within an hour. It admits one node.",
+    });
+    print::line(command)
+}
+
+/// The command for a shell on the new machine. The cluster has checked that `host` needs no quoting.
+fn command(invitation: &InviteResponse, host: &str) -> String {
+    let defaults = Config::default();
+    let (join, token) = (invitation.join.join(","), &invitation.token);
+    let quote = if join.contains('[') { "'" } else { "" };
+    let mut command = format!("quorate server --join {quote}{join}{quote} --join-token {token}");
+    if !invitation.is_loopback {
+        for (protocol, listen) in [("grpc", defaults.grpc_listen), ("http", defaults.http_listen)] {
+            let port = listen.port();
+            let (listen, advertise) = match host {
+                "" => (format!("0.0.0.0:{port}"), format!("\"$(hostname):{port}\"")),
+                host if host.contains(':') => (format!("'[::]:{port}'"), format!("'[{host}]:{port}'")),
+                host => (format!("0.0.0.0:{port}"), format!("{host}:{port}")),
+            };
+            command.push_str(&format!(
+                " --{protocol}-listen {listen} --{protocol}-advertise {advertise}"
+            ));
+        }
+    }
+    if invitation.has_certificates {
+        let folder = defaults.data_dir.join("certificates");
+        command.push_str(&format!(" --certificates-dir {}", folder.display()));
+    } else if !invitation.is_loopback {
+        command.push_str(" --insecure");
+    }
+    command
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::FromArgMatches as _;
+    use quorate_config::ServerArgs;
+
+    use super::*;
+
+    #[test]
+    fn the_server_takes_the_command_as_it_is_printed() {
+        for (has_certificates, host) in [(true, "host-4"), (false, "10.0.0.4"), (true, "fd00::4")] {
+            let invitation = InviteResponse {
+                token: "qrj_secret".into(),
+                join: vec!["host-1:7401".into(), "[fd00::2]:7401".into()],
+                has_certificates,
+                ..InviteResponse::default()
+            };
+            let command = command(&invitation, host).replace('\'', "");
+            let server = ServerArgs::augment_args(clap::Command::new("server"));
+            let flags = server.try_get_matches_from(command.split(' ').skip(1)).unwrap();
+            let config = ServerArgs::from_arg_matches(&flags)
+                .unwrap()
+                .load()
+                .unwrap()
+                .config;
+            assert_eq!(
+                (config.advertised_grpc().host.as_str(), config.join.0.len()),
+                (host, 2)
+            );
+            assert_eq!(config.certificates_dir.is_some(), has_certificates);
+        }
+    }
+}

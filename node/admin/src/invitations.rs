@@ -1,0 +1,338 @@
+//! Invites nodes, and admits those that ask to join.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_access::{Authority, Holder, JoinToken, Remote, Tls, hash_secret};
+use quorate_api::{ApiError, Change, Grant};
+use quorate_cluster::meta::{AdmissionCommand, AdmissionError, Admit, Command, Invitation, Reply};
+use quorate_cluster::{Audit, Identity, NodeInfo, Roster, level};
+use quorate_config::HostPort;
+use quorate_proto::ErrorCode;
+use quorate_proto::internal::{AdmitRequest, AdmitResponse};
+use quorate_proto::v1::{InviteRequest, InviteResponse};
+use quorate_runtime::{Clock as _, SystemClock};
+use tokio::sync::Mutex;
+
+const LIFETIME_MS: i64 = 60 * 60 * 1_000;
+/// How many addresses an invitation names.
+const MAX_ADDRESSES: usize = 3;
+const MAX_ZONE_BYTES: usize = 253;
+/// How long this node's replica of the meta group may take to be up to date.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The admission of nodes to this node's cluster.
+pub struct Invitations {
+    /// The meta group, with its audit log.
+    pub audit: Audit,
+    /// What this node is bound to.
+    pub identity: Identity,
+    /// This node's certificates.
+    pub tls: Arc<Tls>,
+    /// The value of `authority_dir`. It is locked while a certificate is signed, which rewrites a file there.
+    pub authority_dir: Option<Arc<Mutex<PathBuf>>>,
+    /// Whether `quorate dev` runs this node.
+    pub is_development: bool,
+}
+
+fn refused(why: impl ToString) -> ApiError {
+    ApiError::new(ErrorCode::BadData, why.to_string())
+}
+
+fn is_loopback(address: &str) -> bool {
+    HostPort::parse(address).is_ok_and(|address| address.is_loopback())
+}
+
+impl Invitations {
+    /// Makes an invitation, unless no node could join with it.
+    pub async fn invite(&self, request: InviteRequest, grant: &Grant) -> Result<InviteResponse, ApiError> {
+        self.check_level()?;
+        let is_loopback = self.check_host(&request.host)?;
+        if let Some(node) = request.node_id {
+            self.check_silent(node).map_err(|error| refused(error.message))?;
+        }
+        let join = self.addresses()?;
+        let trusted = self.tls.trust_files();
+        let token = JoinToken::random(trusted.as_ref().map(|files| files.authorities.as_slice()));
+        let now_ms = SystemClock.now_ms();
+        let invitation = Invitation {
+            expires_ms: now_ms.saturating_add(LIFETIME_MS),
+            for_member: request.node_id,
+            used_by: None,
+        };
+        let record = grant.asks(match request.node_id {
+            Some(node) => format!("invite node {node} to come back with an empty disk"),
+            None => "invite a new node".into(),
+        });
+        let hash = hash_secret(token.secret());
+        self.propose(
+            record,
+            AdmissionCommand::Invite {
+                hash,
+                invitation,
+                now_ms,
+            },
+        )
+        .await?;
+        Ok(InviteResponse {
+            token: token.text(),
+            join,
+            expires_ms: invitation.expires_ms,
+            has_certificates: trusted.is_some(),
+            is_loopback,
+        })
+    }
+
+    fn check_level(&self) -> Result<(), ApiError> {
+        match self.audit.view.known()?.level >= level::MEMBERS {
+            true => Ok(()),
+            false => Err(refused(
+                "no node can join while an upgrade isn't finished; run `quorate cluster finalize` first",
+            )),
+        }
+    }
+
+    /// Fails if the members and a node on `host` couldn't reach each other. Returns whether they use loopback.
+    fn check_host(&self, host: &str) -> Result<bool, ApiError> {
+        let address = match host.contains(':') {
+            true => format!("[{host}]:1"),
+            false => format!("{host}:1"),
+        };
+        if !host.is_empty() && HostPort::parse(&address).is_err() {
+            return Err(refused(
+                "expected the name or address of the new machine, without a port",
+            ));
+        }
+        let is_local = is_loopback(&address) || (host.is_empty() && self.is_development);
+        let nodes = self.audit.peers.nodes();
+        match nodes.iter().find(|node| is_loopback(&node.grpc)) {
+            Some(node) if !is_local => Err(refused(format!(
+                "node {} is at {}, which no other machine can reach; give it a grpc_listen and a grpc_advertise that \
+                 others can reach, with certificates_dir (see `quorate cert init`), and restart it. For a node on the \
+                 same machine, pass --host 127.0.0.1",
+                node.id, node.grpc
+            ))),
+            None if is_loopback(&address) => Err(refused(
+                "the members can't reach a node on loopback; pass the name of its machine as --host",
+            )),
+            on_loopback => Ok(on_loopback.is_some()),
+        }
+    }
+
+    /// Fails while a process answers as `node`: it would lose its replicas.
+    fn check_silent(&self, node: u64) -> Result<(), ApiError> {
+        let peers = &self.audit.peers;
+        match peers.info(node).filter(|_| peers.reachable(node)) {
+            Some(NodeInfo { grpc, .. }) => Err(ApiError::new(
+                ErrorCode::Starting,
+                format!("node {node} still answers at {grpc}; stop it before another takes its place"),
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// The addresses of nodes that answer, and can sign a certificate if one is needed.
+    fn addresses(&self) -> Result<Vec<String>, ApiError> {
+        let peers = &self.audit.peers;
+        let admits = |node: &NodeInfo| {
+            peers.reachable(node.id) && (self.tls.cluster().is_none() || peers.has_authority(node.id))
+        };
+        let nodes = peers.nodes().into_iter().filter(admits).take(MAX_ADDRESSES);
+        let addresses: Vec<String> = nodes.map(|node| node.grpc).collect();
+        if addresses.is_empty() {
+            return Err(refused(
+                "no node that answers can sign a certificate; set authority_dir on one node to the directory `authority` \
+                 that `quorate cert init` created, and restart it. Or issue the certificate yourself with `quorate cert \
+                 node`: with it, a node joins without a token",
+            ));
+        }
+        Ok(addresses)
+    }
+
+    /// Admits a node. An error that isn't retryable means that the same request will never be admitted.
+    pub async fn admit(&self, request: AdmitRequest, remote: &Remote) -> Result<AdmitResponse, ApiError> {
+        let admit = self.read_request(&request, remote)?;
+        let hosts = self.check_node(&admit.node)?;
+        let needs_certificate = admit.invitation.is_some() && self.tls.cluster().is_some();
+        if needs_certificate {
+            Authority::check_request(&hosts, &request.public_key).map_err(refused)?;
+            self.authority_dir()?;
+        }
+        self.catch_up().await?;
+        // Anybody may ask, so only a request that will be admitted reaches the log.
+        let checked = self.check(&admit).inspect_err(|error| {
+            self.tls
+                .refusals()
+                .note(remote.address, "", "joining the cluster", &error.message);
+        });
+        let (node, is_admitted) = checked?;
+        self.check_level()?;
+        if !is_admitted {
+            self.check_silent(node)?;
+            let record = Change {
+                time_ms: admit.now_ms,
+                who: if admit.invitation.is_some() {
+                    "join token".into()
+                } else {
+                    format!("node {node}")
+                },
+                from: remote
+                    .address
+                    .map(|address| address.to_string())
+                    .unwrap_or_default(),
+                what: format!("admit the node at {}", admit.node.grpc),
+            };
+            self.propose(record, AdmissionCommand::Admit(admit.clone()))
+                .await?;
+            self.catch_up().await?;
+        }
+        // Another node may have taken the next id meanwhile.
+        let (node_id, _) = self.check(&admit)?;
+        let roster = self
+            .audit
+            .meta
+            .machine
+            .read(|index, state| Roster::of(index, state.cluster.as_ref()?));
+        let mut response = AdmitResponse {
+            node_id,
+            cluster_id: self.identity.cluster_id.clone(),
+            origin: self.identity.origin.clone(),
+            roster: roster.map(|roster| roster.encode()).unwrap_or_default().into(),
+            ..AdmitResponse::default()
+        };
+        if needs_certificate {
+            let trusted = self.tls.trust_files().unwrap_or_default();
+            response.certificate = self
+                .sign(node_id, hosts, request.public_key.to_vec())
+                .await?
+                .into();
+            (response.authorities, response.revoked) = (trusted.authorities.into(), trusted.revoked.into());
+        }
+        Ok(response)
+    }
+
+    /// The command for a request that has a secret, or comes with a node certificate.
+    fn read_request(&self, request: &AdmitRequest, remote: &Remote) -> Result<Admit, ApiError> {
+        let invitation = match &remote.holder {
+            Some(Holder::Node { cluster, node })
+                if Some(cluster.as_str()) == self.tls.cluster() && *node == request.node_id && *node != 0 =>
+            {
+                None
+            }
+            _ if request.secret.is_empty() => {
+                let what = "a node joins with a token, or with its own certificate of this cluster";
+                return Err(ApiError::new(ErrorCode::Unauthenticated, what));
+            }
+            _ => Some(hash_secret(&request.secret)),
+        };
+        // A request with another key is another request, so a used token gets no second key signed.
+        let [a, b, c, d, e, f, g, h, ..] =
+            hash_secret(&format!("{:x} {:x}", request.nonce, request.public_key));
+        Ok(Admit {
+            node: NodeInfo {
+                id: request.node_id,
+                grpc: request.grpc.clone(),
+                http: request.http.clone(),
+                zone: request.zone.clone(),
+                weight: request.weight,
+            },
+            invitation,
+            nonce: u64::from_le_bytes([a, b, c, d, e, f, g, h]),
+            highest_level: request.highest_level,
+            now_ms: SystemClock.now_ms(),
+        })
+    }
+
+    /// Fails if the members couldn't work with such a node. Returns its hosts.
+    fn check_node(&self, node: &NodeInfo) -> Result<Vec<String>, ApiError> {
+        let grpc = HostPort::parse(&node.grpc).map_err(|why| refused(format!("grpc_advertise: {why}")))?;
+        let http = HostPort::parse(&node.http).map_err(|why| refused(format!("http_advertise: {why}")))?;
+        if !(node.weight.is_finite() && node.weight > 0.0) || node.zone.len() > MAX_ZONE_BYTES {
+            return Err(refused(format!(
+                "expected a weight above 0, and a zone of at most {MAX_ZONE_BYTES} bytes"
+            )));
+        }
+        let members = self.audit.peers.nodes();
+        if members.iter().any(|member| is_loopback(&member.grpc)) != grpc.is_loopback() {
+            return Err(refused(format!(
+                "the members and a node at {grpc} can't reach each other, because only one side is on loopback; change \
+                 grpc_listen and grpc_advertise"
+            )));
+        }
+        let mut hosts = vec![grpc.host, http.host];
+        hosts.dedup();
+        Ok(hosts)
+    }
+
+    /// The node's id, and whether the meta state has it as it asks to be.
+    fn check(&self, admit: &Admit) -> Result<(u64, bool), ApiError> {
+        self.audit.meta.machine.read(|_, state| {
+            let forming = || ApiError::new(ErrorCode::Starting, "the cluster is still forming; retry");
+            let cluster = state.cluster.as_ref().ok_or_else(forming)?;
+            let id = admit.check(cluster).map_err(|error| match error {
+                AdmissionError::UnknownToken | AdmissionError::Expired | AdmissionError::Used(_) => {
+                    ApiError::new(ErrorCode::Unauthenticated, error.to_string())
+                }
+                error => refused(error),
+            })?;
+            let has_address = cluster
+                .nodes
+                .get(&id)
+                .is_some_and(|known| known.grpc == admit.node.grpc);
+            Ok((id, has_address && cluster.joins.get(&id) == Some(&admit.nonce)))
+        })
+    }
+
+    /// Waits until this node has applied all that the meta group has committed.
+    async fn catch_up(&self) -> Result<(), ApiError> {
+        let behind = |why: String| ApiError::new(ErrorCode::NoQuorum, format!("meta group: {why}"));
+        let group = &self.audit.meta.group;
+        let index = group.read_index(CATCH_UP_TIMEOUT).await;
+        let index = index.map_err(|error| behind(error.to_string()))?;
+        let applied = group.wait_applied(index, CATCH_UP_TIMEOUT).await;
+        applied.map_err(|error| behind(error.to_string()))
+    }
+
+    async fn propose(&self, record: Change, command: AdmissionCommand) -> Result<(), ApiError> {
+        let command = self.audit.recorded(record, Command::Admission(command)).await?;
+        match self.audit.meta.command(&self.audit.peers, &command).await? {
+            Reply::Refused(why) => Err(refused(why)),
+            _ => Ok(()),
+        }
+    }
+
+    fn authority_dir(&self) -> Result<&Arc<Mutex<PathBuf>>, ApiError> {
+        self.authority_dir.as_ref().ok_or_else(|| {
+            let (own, others) = (self.identity.node_id, self.addresses());
+            let advice = others.map_or_else(
+                |error| error.message,
+                |others| format!("join at {}", others.join(",")),
+            );
+            ApiError::new(
+                ErrorCode::Disabled,
+                format!("node {own} has no authority_dir: {advice}"),
+            )
+        })
+    }
+
+    async fn sign(&self, node: u64, hosts: Vec<String>, public_key: Vec<u8>) -> Result<String, ApiError> {
+        let folder = self.authority_dir()?.clone().lock_owned().await;
+        let signed = tokio::task::spawn_blocking(move || {
+            // It is read each time, because `quorate cert` may have changed it.
+            let mut authority = Authority::open(&folder)?;
+            let certificate = authority.sign_node(node, &hosts, &public_key)?;
+            authority.save_signed(&folder).map(|()| certificate)
+        });
+        let why = match signed.await {
+            Ok(Ok(certificate)) => return Ok(certificate),
+            Ok(Err(error)) => format!("{error:#}"),
+            Err(error) => error.to_string(),
+        };
+        let what = format!(
+            "node {} can't sign with its authority_dir: {why}",
+            self.identity.node_id
+        );
+        Err(ApiError::new(ErrorCode::Internal, what))
+    }
+}

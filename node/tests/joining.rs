@@ -1,0 +1,178 @@
+//! Nodes join a running cluster that uses certificates.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+
+use quorate_access::JoinToken;
+use serde_json::Value;
+
+use crate::support::secured::{Node, certificates, free_address, output};
+use crate::support::{quorate, wait_for};
+
+/// The directories, ports and flags of a node that joins.
+struct Machine {
+    dir: PathBuf,
+    grpc: String,
+    flags: Vec<String>,
+}
+
+/// A process. It is killed when it is dropped.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+impl Machine {
+    fn new(dir: PathBuf, member: &str) -> Machine {
+        fs::create_dir_all(&dir).unwrap();
+        let grpc = free_address();
+        let flags = vec![
+            format!("--join={member}"),
+            format!("--grpc-listen={grpc}"),
+            format!("--http-listen={}", free_address()),
+            format!("--data-dir={}", dir.join("data").display()),
+            format!("--certificates-dir={}", dir.join("certificates").display()),
+        ];
+        Machine { dir, grpc, flags }
+    }
+
+    fn start(&self, token: &str) -> Running {
+        let log = File::create(self.dir.join("log")).unwrap();
+        let mut command = quorate();
+        command
+            .arg("server")
+            .args(&self.flags)
+            .env("QUORATE_JOIN_TOKEN", token);
+        Running(command.stderr(log).spawn().unwrap())
+    }
+
+    fn log(&self) -> String {
+        fs::read_to_string(self.dir.join("log")).unwrap()
+    }
+
+    /// The log of a start that fails.
+    fn refusal(&self, token: &str) -> String {
+        let mut process = self.start(token);
+        assert!(!wait_for("the refusal", || process.0.try_wait().unwrap()).success());
+        self.log()
+    }
+
+    /// Starts the node, and returns when a linearizable query through it finds the test's sample.
+    fn serve(&self, token: &str, root: &Path) -> Running {
+        let mut process = self.start(token);
+        wait_for("a query through the new node", || {
+            assert!(process.0.try_wait().unwrap().is_none(), "{}", self.log());
+            let mut query = admin(root, &self.grpc, &["query", "last_over_time(before_joining[1h])"]);
+            let found = query.args(["--read", "linearizable"]).output().unwrap();
+            String::from_utf8_lossy(&found.stdout)
+                .contains("4711")
+                .then_some(())
+        });
+        process
+    }
+}
+
+fn admin(root: &Path, endpoint: &str, arguments: &[&str]) -> Command {
+    let mut command = quorate();
+    command
+        .args(arguments)
+        .args(["--endpoint", endpoint, "--certificates-dir"]);
+    command.arg(root.join("certificates/admin"));
+    command
+}
+
+fn json(command: &mut Command) -> Value {
+    serde_json::from_str(&output(command.arg("--json"))).unwrap()
+}
+
+fn members(root: &Path, endpoint: &str) -> Vec<u64> {
+    let status = json(&mut admin(root, endpoint, &["cluster", "status"]));
+    let nodes = status["nodes"].as_array().unwrap().iter();
+    nodes.map(|node| node["id"].as_u64().unwrap()).collect()
+}
+
+/// Starts a cluster of one node that can sign, and writes a sample.
+fn first_node(root: &Path) -> Node {
+    certificates(root);
+    let authority = root.join("certificates/authority");
+    let node = Node::start(root, &[format!("--authority-dir={}", authority.display())]);
+    fs::write(root.join("sample"), "before_joining 4711\n").unwrap();
+    output(
+        node.admin(root, &["write"])
+            .stdin(File::open(root.join("sample")).unwrap()),
+    );
+    node
+}
+
+#[test]
+fn a_token_admits_one_node_however_often_it_is_killed() {
+    let root = tempfile::tempdir().unwrap();
+    let (root, first) = (root.path(), first_node(root.path()));
+    let refused = first.admin(root, &["cluster", "invite"]).output().unwrap();
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("no other machine can reach"));
+    let invitation = json(&mut first.admin(root, &["cluster", "invite", "--host", "127.0.0.1"]));
+    let token = invitation["token"].as_str().unwrap();
+    assert_eq!(invitation["join"][0], first.grpc.as_str());
+
+    let second = Machine::new(root.join("second"), &first.grpc);
+    let of_another_cluster = JoinToken::random(Some(b"another ca.crt")).text();
+    assert!(
+        second
+            .refusal(&of_another_cluster)
+            .contains("the token wasn't sent")
+    );
+
+    // The token is used up and the node is killed before it has a response: the authority can't record its signature.
+    let obstacle = root.join("certificates/authority/signed.new");
+    fs::create_dir(&obstacle).unwrap();
+    let killed = second.start(token);
+    wait_for("the admission", || {
+        second.log().contains("can't sign").then_some(())
+    });
+    drop(killed);
+    fs::remove_dir(&obstacle).unwrap();
+    let third = Machine::new(root.join("third"), &first.grpc);
+    assert!(third.refusal(token).contains("node 2 has used the token already"));
+
+    // It stops between storing its certificate and its identity.
+    let obstacle = second.dir.join("data/IDENTITY.new");
+    fs::create_dir(&obstacle).unwrap();
+    assert!(second.refusal(token).contains("write IDENTITY"));
+    fs::remove_dir(&obstacle).unwrap();
+
+    drop(second.serve(token, root));
+    let _restarted = second.serve(token, root);
+    assert_eq!(members(root, &second.grpc), [1, 2]);
+    let audit = output(&mut first.admin(root, &["audit"]));
+    assert!(
+        audit.contains("invite a new node") && audit.contains("admit the node"),
+        "{audit}"
+    );
+    assert!(!(audit + &second.log()).contains(token));
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn a_certificate_admits_its_node_which_may_move_and_lose_its_disk() {
+    let root = tempfile::tempdir().unwrap();
+    let (root, first) = (root.path(), first_node(root.path()));
+    let machine = Machine::new(root.join("seventh"), &first.grpc);
+    assert!(machine.refusal("").contains("needs join_token"));
+    let mut issue = quorate();
+    issue.args(["cert", "node", "7=127.0.0.1", "--authority"]);
+    issue.arg(root.join("certificates/authority"));
+    output(issue.arg("--out").arg(machine.dir.join("certificates")));
+    drop(machine.serve("", root));
+
+    let moved = Machine::new(machine.dir, &first.grpc);
+    drop(moved.serve("", root));
+
+    fs::remove_dir_all(moved.dir.join("data")).unwrap();
+    let _refilled = moved.serve("", root);
+    assert_eq!(members(root, &first.grpc), [1, 7]);
+}
