@@ -29,8 +29,8 @@ mod test_machine;
 
 pub use config::{ConfigError, GroupConfig, LogOptions, WriterMode};
 pub use group::{
-    Committed, Group, GroupStatus, LastVote, MembershipChangeError, OpenError, ProposeError, PurgeError,
-    ReadError, Role, TransferError, WaitError,
+    Committed, Group, GroupMembership, GroupStatus, LastVote, MemberProgress, MembershipChange,
+    MembershipChangeError, OpenError, ProposeError, PurgeError, ReadError, Role, TransferError, WaitError,
 };
 pub use log::{
     DatabaseError, DeviceOp, ENTRIES_CF, EntryKind, Histogram, JournalDevice, LogDamage, LogDevice,

@@ -242,6 +242,16 @@ pub type Tested = (&'static str, &'static str, &'static str);
 /// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
 pub const TESTED: &[Tested] = &[
     (
+        "old_view_undoes_removal",
+        "node/testbed/tests/moves.rs",
+        "a_leader_with_an_old_view_does_not_undo_a_removal",
+    ),
+    (
+        "joining_replica_answers",
+        "node/ruler/src/tests/moves.rs",
+        "a_joining_replica_does_not_answer_with_its_empty_table",
+    ),
+    (
         "tombstone_dropped_unread",
         "storage/tests/rewriting.rs",
         "only_the_day_with_deleted_samples_is_rewritten",

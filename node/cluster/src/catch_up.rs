@@ -11,7 +11,7 @@ use quorate_replica::RaftLog;
 
 use crate::groups::host::GroupHost;
 use crate::groups::replicas::Replicas;
-use crate::meta::META_GROUP;
+use crate::meta::{META_GROUP, MetaState, ReplicaRole};
 use crate::meta_replica::MetaReplica;
 
 const SUBJECT: &str = "replicas";
@@ -32,8 +32,9 @@ enum Lack {
     Entries,
 }
 
-/// Makes the node unready at once. The future makes it ready when each of its replicas has had a vote and the
-/// leader's entries. It isn't asked again: one shard without a leader would empty every load balancer.
+/// Makes the node unready at once. The future makes it ready when each of its voters has had its vote and the
+/// leader's entries, and its meta replica those entries in any role. It isn't asked again:
+/// one shard without a leader would empty every load balancer.
 pub fn await_replicas(
     host: GroupHost,
     meta: MetaReplica,
@@ -45,8 +46,8 @@ pub fn await_replicas(
         if !mutant!("ready_without_vote") {
             // Only an up-to-date meta state names all replicas of this node.
             let (group, replica) = (META_GROUP, meta.replica);
-            catch_up(&host, vec![LogKey { group, replica }], &readiness).await;
-            catch_up(&host, replicas_of(&meta, own).await, &readiness).await;
+            catch_up(&host, &meta, vec![LogKey { group, replica }], &readiness).await;
+            catch_up(&host, &meta, replicas_of(&meta, own).await, &readiness).await;
         }
         readiness.done(SUBJECT);
     }
@@ -64,10 +65,13 @@ async fn replicas_of(meta: &MetaReplica, own: u64) -> Vec<LogKey> {
     }
 }
 
-async fn catch_up(host: &GroupHost, mut replicas: Vec<LogKey>, readiness: &Readiness) {
+async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey>, readiness: &Readiness) {
     loop {
-        let lacks =
-            futures_util::future::join_all(replicas.iter().map(|replica| lack(&host.log, *replica))).await;
+        // A replica may be moved away or demoted while the node waits for it.
+        let needs_vote = |key: &LogKey| meta.machine.is(|state| needs_vote(state, *key));
+        replicas.retain(|key| key.group == META_GROUP || needs_vote(key));
+        let lacks = replicas.iter().map(|key| lack(&host.log, *key, needs_vote(key)));
+        let lacks = futures_util::future::join_all(lacks).await;
         let mut groups: BTreeMap<Lack, Vec<GroupId>> = BTreeMap::new();
         for (replica, lack) in std::mem::take(&mut replicas).into_iter().zip(lacks) {
             if let Err(lack) = lack {
@@ -87,9 +91,20 @@ async fn catch_up(host: &GroupHost, mut replicas: Vec<LogKey>, readiness: &Readi
     }
 }
 
-async fn lack(log: &RaftLog, LogKey { group, replica }: LogKey) -> Result<(), Lack> {
+/// Whether a replica should be a voter. A meta replica that its own state doesn't name yet is taken for one.
+fn needs_vote(state: &MetaState, LogKey { group, replica }: LogKey) -> bool {
+    let info = state.cluster.as_ref().and_then(|c| c.groups.get(&group));
+    match info.and_then(|info| info.members().find(|(held, _)| held.replica == replica)) {
+        Some((_, role)) => role == ReplicaRole::Voter,
+        None => group == META_GROUP,
+    }
+}
+
+async fn lack(log: &RaftLog, LogKey { group, replica }: LogKey, needs_vote: bool) -> Result<(), Lack> {
     let open = log.group(group, replica).ok();
-    let open = open.filter(|open| open.has_vote()).ok_or(Lack::Vote)?;
+    let open = open
+        .filter(|open| !needs_vote || open.has_vote())
+        .ok_or(Lack::Vote)?;
     let index = open.read_index(MAX_LAG).await.map_err(|_| Lack::Leader)?;
     open.wait_applied(index, MAX_LAG).await.map_err(|_| Lack::Entries)
 }

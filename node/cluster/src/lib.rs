@@ -61,7 +61,7 @@ pub use peers::{
     STREAM_WINDOW_BYTES, answer_within,
 };
 pub use pending_join::PendingJoin;
-pub use reconcile::Reconciler;
+pub use reconcile::{MembershipReconciler, Reconciler, StepError, StepOutcome};
 pub use roster::Roster;
 pub use roster_keeper::{follow_members, store_members};
 pub use shard_kind::{ShardKind, missing_limits};

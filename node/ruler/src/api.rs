@@ -1,4 +1,4 @@
-//! Requests about rules and alerts, from this node's users and from other nodes. Any replica answers a read; a change needs
+//! Requests about rules and alerts, from this node's users and from other nodes. Any voter answers a read; a change needs
 //! the leader.
 
 use std::collections::BTreeMap;
@@ -130,7 +130,7 @@ impl Ruler {
             };
         }
         let here = self.replica.lock().clone();
-        let Some((table, log)) = here else {
+        let Some((table, log)) = here.filter(|(_, log)| log.answers_stale_reads()) else {
             let error = ApiError::new(ErrorCode::NotLeader, "this node holds no rules and alerts");
             return Err(CallError { error, leader: None });
         };

@@ -1,11 +1,16 @@
 //! The rules group as a kind of Raft group.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_cluster::groups::GroupKind;
 use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::table::{TableKind, TableSpec};
 use quorate_cluster::{Db, level};
+
+/// An attempt to notify may go on for this long after the leadership was last confirmed. A new leader waits at most as long for
+/// the old one.
+pub(crate) const LEASE: Duration = Duration::from_secs(10);
 
 /// The table that holds rules, alerts and notifications.
 pub static RULES_TABLE: TableSpec = TableSpec {
@@ -15,6 +20,7 @@ pub static RULES_TABLE: TableSpec = TableSpec {
     level: level::RULES,
     // Alerts go on when the disk is nearly full, above all the alert about that. Their log is purged every minute.
     uses_disk_reserve: true,
+    leader_lease: LEASE,
 };
 
 /// The kind of the rules group, which stores its replicas in `db`.

@@ -340,7 +340,8 @@ fn group_metrics(node: &Node, group: &Group) -> GroupMetrics {
         leads: status.leader == Some(group.replica()),
         last_log_index: status.last_log.unwrap_or(0),
         committed_index: status.committed.map_or(0, |p| p.index),
-        quorum_lost: group.quorum_lost().is_some(),
+        // A replica that is joining or has left may hear of no leader while its group works.
+        quorum_lost: group.quorum_lost().is_some() && node.groups.replicas.get(group.group()).is_some(),
         applied_index: status.applied.map_or(0, |p| p.index),
         purged_index: status.purged.map_or(0, |p| p.index),
         flushed_index: status.snapshot.map_or(0, |p| p.index),

@@ -9,11 +9,10 @@ use quorate_admin::{Administration, Credentials, Invitations, Reports};
 use quorate_api::Readiness;
 use quorate_backend::Apis;
 use quorate_cluster as cluster;
-use quorate_cluster::groups::GroupServer;
+use quorate_cluster::groups::{GroupServer, Replicas};
 use quorate_cluster::{CurrentView, Gate, Leaders, MetaReplica};
 use quorate_config::Config;
 use quorate_grpc::PublicGate;
-use quorate_replica::Shards;
 
 use super::features::Features;
 use super::groups::Groups;
@@ -59,8 +58,9 @@ impl Node {
         } = &groups;
         let pending: Arc<dyn Fn() -> Vec<String> + Send + Sync> = {
             let (readiness, gate) = (readiness.clone(), gate.clone());
-            let (view, leaders, shards, meta) = (view.clone(), leaders.clone(), shards.clone(), meta.clone());
-            Arc::new(move || pending(&readiness, &gate, &view, &leaders, &shards, &meta))
+            let (view, leaders, meta) = (view.clone(), leaders.clone(), meta.clone());
+            let replicas = groups.replicas.clone();
+            Arc::new(move || pending(&readiness, &gate, &view, &leaders, &replicas, &meta))
         };
         let reports = Arc::new(Reports {
             peers: peers.clone(),
@@ -215,7 +215,7 @@ fn pending(
     gate: &Gate,
     view: &CurrentView,
     leaders: &Leaders,
-    held: &Shards,
+    held: &Replicas,
     meta: &MetaReplica,
 ) -> Vec<String> {
     let mut pending = readiness.pending();
@@ -227,7 +227,8 @@ fn pending(
         .map(|v| v.shards().collect::<Vec<_>>())
         .unwrap_or_default();
     // A node without shards hears of their leaders only when it is used.
-    let only_forwards = || held.all().is_empty() && meta.group.quorum_lost().is_none();
+    let only_forwards =
+        || shards.iter().all(|s| held.get(*s).is_none()) && meta.group.quorum_lost().is_none();
     if !shards.is_empty() && !only_forwards() && !shards.iter().any(|s| leaders.works(*s)) {
         pending.push("no shard has a leader that is followed by a majority".into());
     }

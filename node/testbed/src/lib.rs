@@ -1,4 +1,4 @@
-//! A cluster in one process, for tests of a kind of Raft group. Its nodes have real databases, logs, a meta group and gRPC
+//! A cluster in one process, for tests of kinds of Raft groups. Its nodes have real databases, logs, a meta group and gRPC
 //! connections, and run the life cycle of groups. They have no shards and no frontends.
 
 #![allow(
@@ -7,11 +7,12 @@
     reason = "a test fails by panicking"
 )]
 
+mod machine;
 mod node;
 mod peer_service;
 mod testbed;
 mod wait;
 
 pub use node::Node;
-pub use testbed::Testbed;
+pub use testbed::{Layout, Testbed};
 pub use wait::{LIMIT, until};

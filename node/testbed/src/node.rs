@@ -1,30 +1,30 @@
 //! One node of a testbed.
 
-use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use quorate_cluster::groups::{
     GroupHandler, GroupHost, GroupKind, GroupServer, ReadIndexes, Replicas, found_groups, run_flushes,
 };
-use quorate_cluster::meta::{self, MetaState};
+use quorate_cluster::meta::GroupInfo;
 use quorate_cluster::{
-    CurrentView, Db, Gate, Leaders, MetaKind, MetaReplica, Peers, Supervisor, SupervisorParts, Transport,
-    open_meta,
+    CurrentView, Db, Gate, Leaders, MetaKind, MetaReplica, Peers, Reconciler, Supervisor, SupervisorParts,
+    Transport, open_meta,
 };
 use quorate_proto::internal::raft_server::RaftServer;
 use quorate_raft_log::{GroupConfig, GroupId, Hooks, LogKey, LogOptions, RaftLog, RocksDevice};
 use quorate_ring::balance::Policy;
 use quorate_runtime::SystemClock;
 use quorate_transport::RaftService;
-use tempfile::TempDir;
 use tokio::net::TcpListener;
+use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 
+use crate::machine::Machine;
 use crate::peer_service::PeerService;
 
 const FLUSH_INTERVAL: Duration = Duration::from_millis(200);
@@ -42,25 +42,35 @@ pub struct Node {
     pub leaders: Arc<Leaders>,
     /// The read indexes of all groups.
     pub indexes: Arc<ReadIndexes>,
-    pub(crate) meta: MetaReplica,
-    /// The states that the meta group has applied.
-    pub(crate) applied: watch::Receiver<Arc<MetaState>>,
+    /// Its replica of the meta group.
+    pub meta: MetaReplica,
     groups: Arc<OnceLock<GroupServer>>,
     tasks: JoinSet<()>,
-    _dir: TempDir,
+    /// Runs all tasks and connections of the node, so that none outlives a kill. `None` after that.
+    runtime: Option<Runtime>,
 }
 
 impl Node {
-    /// Starts a node whose meta replica has the node's id. Its supervisor follows `placement`.
-    pub(crate) async fn start(
+    /// Starts a node whose meta replica has the node's id. It changes memberships only if it `reconciles`.
+    pub(crate) async fn start(peers: Arc<Peers>, machine: &Machine, kind: NewKind, reconciles: bool) -> Node {
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        let runtime = builder.worker_threads(2).enable_all().build().unwrap();
+        let (db, listener) = (machine.db.clone(), machine.listener.try_clone().unwrap());
+        let started = runtime.spawn(Node::run(peers, db, listener, kind, reconciles));
+        let mut node = started.await.unwrap();
+        node.runtime = Some(runtime);
+        node
+    }
+
+    async fn run(
         peers: Arc<Peers>,
-        listener: TcpListener,
+        db: Arc<Db>,
+        listener: std::net::TcpListener,
         kind: NewKind,
-        placement: watch::Receiver<Arc<MetaState>>,
+        reconciles: bool,
     ) -> Node {
         let founders: Vec<_> = peers.nodes().iter().map(|node| (node.id, node.id)).collect();
-        let (dir, view) = (tempfile::tempdir().unwrap(), Arc::<CurrentView>::default());
-        let db = open_database(dir.path());
+        let view = Arc::<CurrentView>::default();
         let network = Arc::new(Transport::new(peers.clone(), view.clone(), founders.clone()));
         let device = Arc::new(RocksDevice::new(db.clone()).unwrap());
         let log = Arc::new(RaftLog::open(device, network, LogOptions::default(), Hooks::default()).unwrap());
@@ -81,22 +91,6 @@ impl Node {
             policy,
         ));
         let indexes = Arc::new(ReadIndexes::new(replicas.clone(), leaders.clone(), peers.clone()));
-        let raft = RaftService {
-            peers: peers.clone(),
-            log: Arc::new(OnceLock::from(log.clone())),
-            gate,
-        };
-        let groups = Arc::new(OnceLock::new());
-        let peer = PeerService {
-            groups: groups.clone(),
-            indexes: indexes.clone(),
-        };
-        let server = Server::builder()
-            .add_service(RaftServer::new(raft))
-            .add_service(peer);
-        let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
-        let mut tasks = JoinSet::new();
-        tasks.spawn(async move { server.serve_with_incoming(incoming).await.unwrap() });
         let host = GroupHost {
             log,
             replicas,
@@ -106,26 +100,57 @@ impl Node {
         let meta = open_meta(&host, peers.own(), &founders, peers.own())
             .await
             .unwrap();
+        let raft = RaftService {
+            peers: peers.clone(),
+            log: Arc::new(OnceLock::from(host.log.clone())),
+            gate: gate.clone(),
+        };
+        let groups = Arc::new(OnceLock::new());
+        let peer = PeerService {
+            groups: groups.clone(),
+            indexes: indexes.clone(),
+            meta: meta.clone(),
+        };
+        let server = Server::builder()
+            .add_service(RaftServer::new(raft))
+            .add_service(peer);
+        let incoming = TcpIncoming::from(TcpListener::from_std(listener).unwrap()).with_nodelay(Some(true));
+        let mut tasks = JoinSet::new();
+        tasks.spawn(async move { server.serve_with_incoming(incoming).await.unwrap() });
         let supervisor = Supervisor::new(SupervisorParts {
             host: host.clone(),
             peers: peers.clone(),
             readiness: Arc::default(),
             meta: meta.clone(),
         });
-        tasks.spawn(supervisor.run(placement, CancellationToken::new()));
+        tasks.spawn(supervisor.run(applied, CancellationToken::new()));
         tasks.spawn(found_groups(host.clone(), meta.clone(), peers.clone()));
         tasks.spawn(run_flushes(host.clone(), FLUSH_INTERVAL));
+        if reconciles {
+            let (view, replicas) = (host.view.clone(), host.replicas.clone());
+            let reconciler = Reconciler::new(view, peers.clone(), gate, replicas, meta.clone());
+            tasks.spawn(Arc::new(reconciler).run(CancellationToken::new()));
+        }
         Node {
             host,
             peers,
             leaders,
             indexes,
             meta,
-            applied,
             groups,
             tasks,
-            _dir: dir,
+            runtime: None,
         }
+    }
+
+    /// Whether it has not been killed.
+    pub fn is_running(&self) -> bool {
+        self.runtime.is_some()
+    }
+
+    /// The placement of a group in this node's view.
+    pub fn placement(&self, group: GroupId) -> Option<GroupInfo> {
+        self.host.view.get()?.groups.get(&group).cloned()
     }
 
     /// The node's id.
@@ -149,19 +174,24 @@ impl Node {
         stored
     }
 
-    pub(crate) async fn stop(&mut self) {
+    /// Ends the node without a transfer of leadership or a flush.
+    pub(crate) async fn kill(&mut self) {
+        let Some(runtime) = self.runtime.take() else {
+            return;
+        };
         self.tasks.shutdown().await;
         self.host.log.shutdown().await;
+        tokio::task::spawn_blocking(move || drop(runtime)).await.unwrap();
     }
 }
 
-fn open_database(dir: &Path) -> Arc<Db> {
-    let mut options = rocksdb::Options::default();
-    options.create_if_missing(true);
-    options.create_missing_column_families(true);
-    let mut families = quorate_raft_log::column_families();
-    families.push(meta::column_family());
-    Arc::new(Db::open_cf_descriptors(&options, dir, families).unwrap())
+impl Drop for Node {
+    /// A test that fails drops its nodes in a task, where a runtime must not wait for its threads.
+    fn drop(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
 }
 
 /// Timeouts with which a loaded machine causes no elections.

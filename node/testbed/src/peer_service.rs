@@ -1,12 +1,14 @@
-//! The two methods of the `Peer` service that groups of every kind use.
+//! The methods of the `Peer` service that groups of every kind use.
 
 use std::convert::Infallible;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use quorate_cluster::groups::{GroupServer, ReadIndexes};
+use quorate_cluster::{MetaReplica, propose_error};
 use quorate_proto::internal::peer_server::SERVICE_NAME;
-use quorate_proto::internal::{ReadIndexRequest, WatchCallRequest};
+use quorate_proto::internal::{MetaRequest, MetaResponse, ReadIndexRequest, WatchCallRequest};
 use quorate_proto::{ErrorCode, status};
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, http};
@@ -19,6 +21,7 @@ use tower::{Service, service_fn};
 pub(crate) struct PeerService {
     pub(crate) groups: Arc<OnceLock<GroupServer>>,
     pub(crate) indexes: Arc<ReadIndexes>,
+    pub(crate) meta: MetaReplica,
 }
 
 impl NamedService for PeerService {
@@ -35,7 +38,11 @@ impl Service<http::Request<Body>> for PeerService {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let PeerService { groups, indexes } = self.clone();
+        let PeerService {
+            groups,
+            indexes,
+            meta,
+        } = self.clone();
         let call = service_fn(move |request: Request<WatchCallRequest>| {
             let groups = groups.clone();
             async move {
@@ -48,10 +55,24 @@ impl Service<http::Request<Body>> for PeerService {
             let indexes = indexes.clone();
             async move { Ok::<_, Status>(Response::new(indexes.answer(request.into_inner()).await)) }
         });
+        let command = service_fn(move |request: Request<MetaRequest>| {
+            let (group, request) = (meta.group.clone(), request.into_inner());
+            async move {
+                let timeout = Duration::from_millis(request.timeout_ms.into());
+                let proposed = group.propose_within(request.command, timeout).await;
+                let committed =
+                    proposed.map_err(|error| status(propose_error(&error).code, error.to_string()))?;
+                Ok::<_, Status>(Response::new(MetaResponse {
+                    reply: committed.reply,
+                    ..MetaResponse::default()
+                }))
+            }
+        });
         Box::pin(async move {
             Ok(match request.uri().path().rsplit('/').next() {
                 Some("WatchCall") => Grpc::new(ProstCodec::default()).unary(call, request).await,
                 Some("ReadIndex") => Grpc::new(ProstCodec::default()).unary(read_index, request).await,
+                Some("Meta") => Grpc::new(ProstCodec::default()).unary(command, request).await,
                 _ => Status::unimplemented("a testbed lacks this method").into_http(),
             })
         })

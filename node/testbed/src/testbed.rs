@@ -1,109 +1,161 @@
-//! Three nodes, and moves of replicas between them.
+//! The nodes of a testbed, their faults, and moves of replicas between them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_cluster::groups::Replica;
 use quorate_cluster::meta::{
-    Cluster, ClusterLimits, Command, FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, MetaState, ReplicaInfo,
-    Reply, Tenants,
+    Cluster, ClusterLimits, Command, FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, MetaState, MoveCommand,
+    MoveReason, ReplicaInfo, Reply, Tenants,
 };
-use quorate_cluster::{NodeInfo, Peers, level};
-use quorate_raft_log::{GroupId, ReplicaId};
+use quorate_cluster::{MembershipReconciler, NodeInfo, Peers, StepError, StepOutcome, level};
+use quorate_raft_log::GroupId;
 use quorate_ring::{Ring, ShardWeight};
-use tokio::net::TcpListener;
-use tokio::sync::watch;
-use tokio::task::JoinSet;
+use tokio::time::Instant;
 
+use crate::machine::Machine;
 use crate::node::{NewKind, Node};
 use crate::wait::{LIMIT, until};
 
-const NODES: u64 = 3;
-/// One node holds no replica of a group, so a replica can move there.
-const REPLICATION_FACTOR: u32 = 2;
-/// Replicas that are made by moves get ids from here on, above all that the meta group gives out.
-const FIRST_MOVED_REPLICA: ReplicaId = 1_000_000;
-/// How often supervisors look at the placement. By themselves, they look at a leaving replica only every few seconds.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+/// The pause before a command or a step is tried again.
+const RETRY: Duration = Duration::from_millis(20);
 
-/// The placement where it differs from the meta state. The meta group has no command yet that moves a replica.
-#[derive(Default)]
-struct Moves {
-    groups: BTreeMap<GroupId, Vec<ReplicaInfo>>,
-    count: u64,
+/// The shape of a testbed.
+#[derive(Debug, Clone, Copy)]
+pub struct Layout {
+    /// The number of nodes. All of them begin as voters of the meta group.
+    pub nodes: u64,
+    /// The number of replicas of each group of the kind under test.
+    pub replication_factor: u32,
+    /// Whether memberships change only by [`Testbed::step`], so that a test can act between two steps.
+    pub is_stepped: bool,
 }
 
-/// A cluster of three nodes in which each group of the kind under test has two replicas.
+impl Default for Layout {
+    /// One node holds no replica of a group, so a replica can move there.
+    fn default() -> Layout {
+        Layout {
+            nodes: 3,
+            replication_factor: 2,
+            is_stepped: false,
+        }
+    }
+}
+
+/// A cluster in one process.
 pub struct Testbed {
-    /// The nodes with the ids 1 to 3.
+    /// The nodes by id, which begins with 1.
     pub nodes: Vec<Node>,
-    moves: watch::Sender<Moves>,
-    _placements: JoinSet<()>,
+    machines: Vec<Machine>,
+    kind: NewKind,
+    layout: Layout,
+}
+
+fn index(node: u64) -> usize {
+    usize::try_from(node - 1).unwrap()
 }
 
 impl Testbed {
-    /// Founds a cluster at the highest format level. `kind` makes the kind under test for the database of each node.
+    /// Founds a cluster with the default [`Layout`].
     pub async fn start(kind: NewKind) -> Testbed {
-        let (mut listeners, mut infos) = (Vec::new(), Vec::new());
-        for id in 1..=NODES {
-            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            infos.push(NodeInfo {
-                id,
-                grpc: listener.local_addr().unwrap().to_string(),
-                http: String::new(),
-                zone: String::new(),
-                weight: 1.0,
-            });
-            listeners.push(listener);
-        }
-        let (moves, mut placements, mut nodes) = (watch::Sender::default(), JoinSet::new(), Vec::new());
-        for (id, listener) in (1..).zip(listeners) {
-            let peers = Peers::new(id, infos.clone());
-            peers.set_cluster("testbed", "");
-            let (placement, followed) = watch::channel(Arc::default());
-            let node = Node::start(peers, listener, kind, followed).await;
-            placements.spawn(publish(node.applied.clone(), moves.subscribe(), placement));
-            nodes.push(node);
-        }
-        let testbed = Testbed {
-            nodes,
-            moves,
-            _placements: placements,
+        Testbed::start_with(Layout::default(), kind).await
+    }
+
+    /// Founds a cluster at the highest format level. `kind` makes the kind under test for the database of each node.
+    pub async fn start_with(layout: Layout, kind: NewKind) -> Testbed {
+        let mut testbed = Testbed {
+            nodes: Vec::new(),
+            machines: (0..layout.nodes).map(|_| Machine::new()).collect(),
+            kind,
+            layout,
         };
+        for id in 1..=layout.nodes {
+            let node = testbed.start_node(id).await;
+            testbed.nodes.push(node);
+        }
         let found = Command::Found {
-            cluster: Box::new(cluster(infos)),
+            cluster: Box::new(cluster(testbed.infos(), layout)),
             level: level::HIGHEST,
         };
-        let leader = testbed.leader(META_GROUP).await;
-        assert_eq!(leader.meta.command(&leader.peers, &found).await, Ok(Reply::Done));
+        assert_eq!(testbed.command(&found).await, Reply::Done);
         testbed
+    }
+
+    fn infos(&self) -> Vec<NodeInfo> {
+        let info = |(id, machine): (u64, &Machine)| NodeInfo {
+            id,
+            grpc: machine.listener.local_addr().unwrap().to_string(),
+            http: String::new(),
+            zone: String::new(),
+            weight: 1.0,
+        };
+        (1..).zip(&self.machines).map(info).collect()
+    }
+
+    async fn start_node(&self, id: u64) -> Node {
+        let peers = Peers::new(id, self.infos());
+        peers.set_cluster("testbed", "");
+        Node::start(
+            peers,
+            &self.machines[index(id)],
+            self.kind,
+            !self.layout.is_stepped,
+        )
+        .await
+    }
+
+    /// The node with this id.
+    pub fn node(&self, id: u64) -> &Node {
+        &self.nodes[index(id)]
+    }
+
+    /// Ends a node without a transfer of leadership or a flush. What it has written stays.
+    pub async fn kill(&mut self, id: u64) {
+        self.nodes[index(id)].kill().await;
+        self.machines[index(id)].refuse_connections();
+    }
+
+    /// Starts a node that was killed. It needs its [handler](Node::serve) again.
+    pub async fn restart(&mut self, id: u64) {
+        assert!(!self.node(id).is_running(), "node {id} runs");
+        self.machines[index(id)].stop_refusing().await;
+        self.nodes[index(id)] = self.start_node(id).await;
+    }
+
+    /// The nodes whose replica of the meta group runs.
+    fn informed(&self) -> impl Iterator<Item = &Node> {
+        let is_informed = |node: &&Node| node.host.log.group(META_GROUP, node.meta.replica).is_ok();
+        self.nodes.iter().filter(is_informed)
+    }
+
+    fn leading(&self, group: GroupId) -> Option<(&Node, Arc<Replica>)> {
+        let held = self
+            .informed()
+            .filter_map(|node| Some((node, node.host.replicas.get(group)?)));
+        let leading = held.filter(|(_, replica)| replica.leads());
+        leading.max_by_key(|(_, replica)| replica.group().status().term)
     }
 
     /// Waits until `group` is founded, has a leader that has committed its members, and is known to all nodes. Returns the
     /// leader's node.
     pub async fn leader(&self, group: GroupId) -> &Node {
-        let leads = |replica: Arc<Replica>| replica.leads() && replica.group().has_vote();
-        let is_placed = |node: &Node| {
-            node.host
-                .view
-                .get()
-                .is_some_and(|view| view.groups.contains_key(&group))
-        };
         let mut leader = None;
         until(&format!("a leader of group {group}"), || {
-            let mut nodes = self.nodes.iter();
-            leader = nodes.find(|node| node.host.replicas.get(group).is_some_and(leads));
-            leader.is_some() && (group == META_GROUP || self.nodes.iter().all(is_placed))
+            leader = self
+                .leading(group)
+                .filter(|(_, replica)| replica.group().has_vote());
+            let is_placed = self.informed().all(|node| node.placement(group).is_some());
+            leader.is_some() && (group == META_GROUP || is_placed)
         })
         .await;
-        leader.unwrap()
+        leader.unwrap().0
     }
 
-    /// The node that leads `group`, the one that follows, and the one without a replica.
+    /// The node that leads `group`, one that follows, and one without a replica.
     pub async fn roles(&self, group: GroupId) -> [&Node; 3] {
         let leader = self.leader(group).await;
-        let placed = leader.host.view.get().unwrap().groups[&group].clone();
+        let placed = leader.placement(group).unwrap();
         let other = |holds: bool| {
             let mut others = self.nodes.iter().filter(|node| node.id() != leader.id());
             others
@@ -113,66 +165,108 @@ impl Testbed {
         [leader, other(true), other(false)]
     }
 
-    /// Replaces the replica of `group` on `from`, which must be one of its founders, by a new one on `to`. Returns when the
-    /// group has committed the change; `from` notices by itself that its replica has left.
+    /// Has the meta group carry out a command, through elections. Returns when all views show its groups.
+    pub async fn command(&self, command: &Command) -> Reply {
+        let deadline = Instant::now() + LIMIT;
+        let (leader, reply) = loop {
+            let leader = self.leader(META_GROUP).await;
+            match leader.meta.command(&leader.peers, command).await {
+                Ok(reply) => break (leader, reply),
+                Err(error) => assert!(Instant::now() < deadline, "{command:?}: {error}"),
+            }
+            tokio::time::sleep(RETRY).await;
+        };
+        until("all nodes to apply a command", || {
+            let MetaState { cluster } = leader.meta.machine.state();
+            let groups = cluster.map(|cluster| cluster.groups);
+            let mut views = self.informed().map(|node| node.host.view.get());
+            views.all(|view| view.as_ref().map(|view| &view.groups) == groups.as_ref())
+        })
+        .await;
+        reply
+    }
+
+    /// Begins a move that gives `group` voters on the nodes `add`, and takes those on `remove`.
+    pub async fn begin_move(&self, group: GroupId, add: &[u64], remove: &[u64]) {
+        let placed = self.leader(group).await.placement(group).unwrap();
+        let begin = MoveCommand::Begin {
+            voters: placed.replicas.iter().map(|held| held.replica).collect(),
+            add: add.to_vec(),
+            remove: remove.to_vec(),
+            reason: MoveReason::Balance,
+            now_ms: 0,
+        };
+        assert_eq!(self.command(&Command::Move(group, begin)).await, Reply::Done);
+    }
+
+    /// Has the leader of `group` try one step. Without a leader, that is [`StepOutcome::Waiting`].
+    pub async fn step(&self, group: GroupId) -> Result<StepOutcome, StepError> {
+        let Some((node, replica)) = self.leading(group) else {
+            return Ok(StepOutcome::Waiting);
+        };
+        let mut reconciler = MembershipReconciler::new(replica, node.meta.clone(), node.peers.clone());
+        reconciler.step().await
+    }
+
+    /// Waits until the membership of `group` has advanced by one step, or is settled.
+    pub async fn advance(&self, group: GroupId) {
+        let deadline = Instant::now() + LIMIT;
+        while !self.is_settled(group) {
+            match self.step(group).await {
+                Ok(StepOutcome::Advanced) => return,
+                other => assert!(Instant::now() < deadline, "group {group} is stuck: {other:?}"),
+            }
+            tokio::time::sleep(RETRY).await;
+        }
+    }
+
+    /// Whether no node knows of a move of `group`, and its leader has committed the members of the placement.
+    fn is_settled(&self, group: GroupId) -> bool {
+        let Some((_, replica)) = self.leading(group) else {
+            return false;
+        };
+        let raft = replica.group().membership();
+        let ids = |held: &[ReplicaInfo]| BTreeSet::from_iter(held.iter().map(|held| held.replica));
+        let agrees = |placed: GroupInfo| {
+            placed.moving.is_none()
+                && raft.voters == ids(&placed.replicas)
+                && raft.learners == ids(&placed.learners)
+        };
+        let mut placements = self.informed().map(|node| node.placement(group));
+        raft.is_committed && !raft.is_joint && placements.all(|placed| placed.is_some_and(agrees))
+    }
+
+    /// Waits until `group` has no move and the members of its placement. In a stepped testbed, it takes the steps.
+    pub async fn settle(&self, group: GroupId) {
+        /// More than any move needs, also if some are repeated after a fault.
+        const MAX_STEPS: usize = 20;
+        for _ in (0..MAX_STEPS).filter(|_| self.layout.is_stepped) {
+            self.advance(group).await;
+        }
+        until(&format!("group {group} to be as placed"), || {
+            self.is_settled(group)
+        })
+        .await;
+    }
+
+    /// Replaces the replica of `group` on `from` by a new one on `to`. Returns when the group has committed the change; `from`
+    /// notices by itself that its replica has left.
     pub async fn move_replica(&self, group: GroupId, from: &Node, to: &Node) {
-        let leader = self.leader(group).await;
-        let mut replicas = leader.host.view.get().unwrap().groups[&group].replicas.clone();
-        let replica = FIRST_MOVED_REPLICA + self.moves.borrow().count;
-        replicas.retain(|held| held.node != from.id());
-        replicas.push(ReplicaInfo {
-            replica,
-            node: to.id(),
-        });
-        let voters: Vec<ReplicaId> = replicas.iter().map(|held| held.replica).collect();
-        self.moves.send_modify(|moves| {
-            moves.groups.insert(group, replicas);
-            moves.count += 1;
-        });
-        let knows = |node: &Node| node.host.view.get().unwrap().node_of(group, replica).is_some();
-        let is_open = || to.host.log.group(group, replica).is_ok() && self.nodes.iter().all(knows);
-        until("the new replica", is_open).await;
-        let raft = leader.host.replicas.get(group).unwrap().group().clone();
-        raft.add_learner(replica, LIMIT).await.unwrap();
-        raft.change_membership(&voters, LIMIT).await.unwrap();
+        self.begin_move(group, &[to.id()], &[from.id()]).await;
+        self.settle(group).await;
     }
 
     /// Stops all nodes.
     pub async fn stop(mut self) {
         for node in &mut self.nodes {
-            node.stop().await;
+            node.kill().await;
         }
-    }
-}
-
-/// Gives a supervisor the applied meta state with the moves in it.
-async fn publish(
-    applied: watch::Receiver<Arc<MetaState>>,
-    moves: watch::Receiver<Moves>,
-    placement: watch::Sender<Arc<MetaState>>,
-) {
-    loop {
-        let mut state = MetaState::clone(&applied.borrow());
-        if let Some(cluster) = &mut state.cluster {
-            let moves = moves.borrow();
-            for (group, replicas) in &moves.groups {
-                cluster
-                    .groups
-                    .get_mut(group)
-                    .unwrap()
-                    .replicas
-                    .clone_from(replicas);
-                cluster.next_replica = FIRST_MOVED_REPLICA + moves.count;
-            }
-        }
-        placement.send_replace(Arc::new(state));
-        tokio::time::sleep(LOOK_INTERVAL).await;
     }
 }
 
 /// A cluster whose placement has only the meta group.
-fn cluster(nodes: Vec<NodeInfo>) -> Cluster {
-    let replicas = Vec::from_iter((1..=NODES).map(|node| ReplicaInfo { replica: node, node }));
+fn cluster(nodes: Vec<NodeInfo>, layout: Layout) -> Cluster {
+    let replicas = Vec::from_iter((1..=layout.nodes).map(|node| ReplicaInfo { replica: node, node }));
     let meta = GroupInfo::founded(replicas, 1);
     let shard = ShardWeight {
         shard: 1,
@@ -181,7 +275,7 @@ fn cluster(nodes: Vec<NodeInfo>) -> Cluster {
     Cluster {
         id: "testbed".into(),
         ring: Ring::build(1, 8, &[shard]).unwrap().encode(),
-        replication_factor: REPLICATION_FACTOR,
+        replication_factor: layout.replication_factor,
         limits: ClusterLimits {
             ooo_window_ms: 1,
             retention_ms: 1,

@@ -169,8 +169,7 @@ impl<R: AsyncRuntime> Group<R> {
         self.change(change, timeout).await
     }
 
-    /// Completes a membership change whose leader died half way. Returns whether there was one. The
-    /// node calls it on every leader from time to time.
+    /// Completes a membership change whose leader died half way. Returns whether there was one.
     pub async fn finish_joint(&self, timeout: Duration) -> Result<bool, MembershipChangeError> {
         let status = self.status();
         if status.role != Role::Leader {
@@ -189,7 +188,7 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Makes one change and waits until [`status`](Self::status) shows it. openraft answers before it updates its
     /// metrics, and the next change is decided by those.
-    async fn change(
+    pub(super) async fn change(
         &self,
         change: impl Future<Output = Result<Changed<R>, ChangeFailed<R>>> + Send,
         timeout: Duration,
@@ -246,7 +245,7 @@ impl<R: AsyncRuntime> Group<R> {
     }
 
     /// Waits until `to` has the log up to `end`.
-    async fn catch_up(
+    pub(super) async fn catch_up(
         &self,
         to: ReplicaId,
         deadline: R::Instant,

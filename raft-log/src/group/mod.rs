@@ -1,5 +1,6 @@
 //! One group, as this node takes part in it.
 
+mod changes;
 mod departure;
 mod members;
 mod pace;
@@ -31,6 +32,7 @@ use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
 use crate::runtime::TokioRuntime;
 use crate::type_config::TypeConfig;
 
+pub use changes::{GroupMembership, MemberProgress, MembershipChange};
 pub use members::{MembershipChangeError, TransferError};
 pub use propose::{Committed, ProposeError};
 pub use purge::PurgeError;

@@ -76,7 +76,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    async fn ask_last_vote(&self, voter: ReplicaId) -> Option<LastVote> {
+    pub(super) async fn ask_last_vote(&self, voter: ReplicaId) -> Option<LastVote> {
         match self.ask_voter(voter, Control::LastVote, Bytes::new()).await {
             Ok(answer) => frame::decode(&answer).ok()?,
             Err(NetworkError::Refused(_)) => self.ask_older_voter(voter).await,

@@ -34,7 +34,7 @@ impl<R: AsyncRuntime> Spares<R> {
     }
 
     /// Chooses the last followers by `rank`. One that has more entries than an earlier one is needed after all: the
-    /// earlier one is slow or dead.
+    /// earlier one is slow or dead. Learners are always spares, except in a joint configuration, which has none.
     pub(crate) fn choose(
         &self,
         voters: &[Vec<ReplicaId>],
@@ -50,6 +50,7 @@ impl<R: AsyncRuntime> Spares<R> {
                 .iter()
                 .filter(|(_, own)| needed.iter().all(|(_, other)| own <= other));
             spares.extend(behind.map(|(id, _)| **id));
+            spares.extend(matched.keys().filter(|id| !voters.contains(id)));
         }
         *self.replicas.lock() = spares;
     }
@@ -102,7 +103,7 @@ mod tests {
         assert_eq!(chosen(&[&[1, 2, 3]], &[7, 7]), [3]);
         assert_eq!(chosen(&[&[1, 2, 3, 4]], &[7, 7, 5]), [4]);
         assert_eq!(chosen(&[&[1, 2, 3, 4, 5]], &[7, 7, 5, 7]), [4, 5]);
-        assert!(chosen(&[&[1, 2]], &[7, 7]).is_empty(), "3 is a learner");
+        assert_eq!(chosen(&[&[1, 2]], &[5, 7]), [3], "3 is a learner");
         assert!(chosen(&[&[1, 2, 3]], &[6, 7]).is_empty(), "2 is behind");
         assert!(chosen(&[&[1, 2, 3], &[1, 3, 4]], &[7, 7, 7]).is_empty());
     }

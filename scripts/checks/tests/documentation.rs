@@ -178,7 +178,9 @@ fn code() -> String {
 /// Words like `RFT-4`.
 fn invariant_ids(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || c == '-'));
-    let known = ["ACK", "REP", "RDS", "IDS", "RNG", "RFT", "STO", "ALR", "ACC"];
+    let known = [
+        "ACK", "REP", "RDS", "IDS", "MOV", "RNG", "RFT", "STO", "ALR", "ACC",
+    ];
     words
         .filter(|word| {
             word.split_once('-').is_some_and(|(family, number)| {

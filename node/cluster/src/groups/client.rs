@@ -13,6 +13,7 @@ use quorate_raft_log::GroupId;
 use tokio::time::Instant;
 
 use super::replicas::Replicas;
+use crate::meta::GroupInfo;
 use crate::peers::{Peers, Purpose};
 use crate::view::CurrentView;
 
@@ -58,7 +59,7 @@ pub trait GroupNetwork: Send + Sync {
     /// This node.
     fn own(&self) -> u64;
 
-    /// The other nodes that hold replicas.
+    /// The other nodes that hold replicas, in any role. The voters are first.
     fn holders(&self) -> Vec<u64>;
 
     /// Whether a node's machine says that its process is gone. A node that is silent may still run.
@@ -203,8 +204,8 @@ impl GroupNetwork for Grpc {
     fn holders(&self) -> Vec<u64> {
         let view = self.view.get();
         let group = view.as_ref().and_then(|view| view.groups.get(&self.group));
-        let replicas = group.into_iter().flat_map(|group| &group.replicas);
-        let nodes = replicas.map(|replica| replica.node);
+        let replicas = group.into_iter().flat_map(GroupInfo::members);
+        let nodes = replicas.map(|(replica, _)| replica.node);
         nodes.filter(|node| *node != self.peers.own()).collect()
     }
 

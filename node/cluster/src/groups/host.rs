@@ -68,6 +68,9 @@ impl GroupHost {
         tokio::spawn(log_leaders(key.group, group.watch(), self.view.clone()));
         let state = start(&group);
         let replica = Arc::new(Replica::new(spec, group, state));
+        if let Some(view) = self.view.get() {
+            replica.follow(&view);
+        }
         self.replicas.insert(replica.clone());
         Ok(replica)
     }

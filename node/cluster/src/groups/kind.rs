@@ -4,6 +4,7 @@ use std::any::Any;
 use std::io;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_raft_log::{GroupId, LogKey, StateMachine};
@@ -27,6 +28,9 @@ pub struct KindSpec {
     pub uses_disk_reserve: bool,
     /// Whether the cluster's status lists its groups. Released clients take every listed group but 0 for a shard.
     pub is_in_status: bool,
+    /// How long a former leader may go on with work that its successor has to wait for. A replica that has lost its vote
+    /// stays in the placement for that long, so that the successor can ask it.
+    pub leader_lease: Duration,
 }
 
 impl KindSpec {
@@ -39,6 +43,7 @@ impl KindSpec {
             schedules_flushes: false,
             uses_disk_reserve: false,
             is_in_status: false,
+            leader_lease: Duration::ZERO,
         }
     }
 

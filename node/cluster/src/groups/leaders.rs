@@ -155,7 +155,7 @@ impl Leaders {
         let view = self.view.get()?;
         let info = view.groups.get(&group)?;
         let own = self.peers.own();
-        let holds = |node: &u64| *node != own && info.on(*node).is_some();
+        let holds = |node: &u64| *node != own && info.serving().any(|held| held.node == *node);
         let mut balancer = self.balancer.lock();
         balancer.set_targets(view.nodes.values().map(|n| (n.id, n.weight)));
         // A draining node is asked only while no active one works.
@@ -232,9 +232,9 @@ impl Leaders {
     /// Waits until the local replica, if it is in touch, knows of another leader of `group` than `node`. A leader that is cut
     /// off answers nothing; its followers elect another long before a request's time is up.
     pub async fn moved_from(&self, group: GroupId, node: u64) {
-        let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.on(node));
+        let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.held_by(node));
         match (self.in_touch(group), led_there) {
-            (Some(replica), Some(leader)) => replica.led_by_another(leader).await,
+            (Some(replica), Some((leader, _))) => replica.led_by_another(leader).await,
             _ => std::future::pending().await,
         }
     }
@@ -245,10 +245,12 @@ impl Leaders {
         (!self.gate.log_stalled() && replica.group().quorum_lost().is_none()).then_some(replica)
     }
 
-    /// The leader according to a peer, unless that is this node, which knows better.
+    /// The leader according to a peer, unless that is this node, which knows better. A hint ends when its node gives up its
+    /// replica: two former holders could otherwise name each other for ever.
     fn hinted(&self, group: GroupId) -> Option<u64> {
-        let node = self.hints.read().get(&group).copied();
-        node.filter(|node| *node != self.peers.own())
+        let node = self.hints.read().get(&group).copied()?;
+        self.view.get()?.groups.get(&group)?.held_by(node)?;
+        (node != self.peers.own()).then_some(node)
     }
 
     fn local_knowledge(&self, group: GroupId) -> Option<u64> {
@@ -284,7 +286,7 @@ mod tests {
     use quorate_runtime::SystemClock;
 
     use super::*;
-    use crate::meta::test_cluster;
+    use crate::meta::{Move, MoveReason, MoveStep, test_cluster};
     use crate::view::View;
 
     const MINUTE: Duration = Duration::from_secs(60);
@@ -362,6 +364,24 @@ mod tests {
         assert!(guess(&leaders, 0).is_some());
         assert_eq!(leaders.node(1), None);
     }
+
+    #[test]
+    fn a_leaving_replica_is_asked_and_one_that_has_left_is_not() {
+        let (leaders, mut cluster) = (leaders(Policy::RoundRobin), test_cluster());
+        let info = cluster.groups.get_mut(&1).unwrap();
+        let leaving = info.replicas.split_off(1)[..1].to_vec();
+        info.moving = Some(Move {
+            id: 1,
+            reason: MoveReason::Drain,
+            started_ms: 0,
+            step: MoveStep::Switching { leaving },
+        });
+        leaders.view.set(Arc::new(View::new(&cluster).unwrap()));
+        leaders.hint(1, Some(3));
+        assert_eq!(leaders.node(1), None);
+        assert_eq!(guesses(&leaders, 4), [1, 1, 2, 2]);
+    }
+
     fn node(leader: Leader) -> u64 {
         match leader {
             Leader::Remote(node) => node,

@@ -2,16 +2,22 @@
 
 use std::any::Any;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quorate_api::ApiError;
+use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
-use quorate_raft_log::{GroupId, GroupStatus, ReplicaId};
+use quorate_raft_log::{GroupId, GroupStatus, ReplicaId, Role, TransferError};
 use quorate_replica::{Group, purge_after_flush};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::kind::{InUse, KindSpec, ReplicaState};
+use crate::meta::{GroupInfo, META_GROUP};
+use crate::view::View;
+
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A replica on this node that takes part in its group. It can't be erased while somebody holds it.
 pub struct Replica {
@@ -20,6 +26,8 @@ pub struct Replica {
     status: watch::Receiver<GroupStatus>,
     state: Arc<dyn ReplicaState>,
     closed: CancellationToken,
+    /// Whether the placement has it as a voter, or as a leaving one.
+    is_placed: AtomicBool,
 }
 
 impl Replica {
@@ -30,6 +38,7 @@ impl Replica {
             group,
             state,
             closed: CancellationToken::new(),
+            is_placed: AtomicBool::new(false),
         }
     }
 
@@ -75,6 +84,43 @@ impl Replica {
         self.leader() == Some(self.replica())
     }
 
+    /// Whether requests go to this replica (MOV-3). A joining replica or a learner gets none, except in the meta group,
+    /// where it stands for its node. A leader serves even before this node's view says that it was promoted.
+    pub fn serves(&self) -> bool {
+        self.is_placed.load(Ordering::Relaxed)
+            || self.id() == META_GROUP
+            || self.leads()
+            || mutant!("joining_replica_answers")
+    }
+
+    /// Whether its state may be shown without a read index: it serves, and its log has come as far as its vote. The
+    /// placement has the new replica of a wiped node as a voter while that is still empty.
+    pub fn answers_stale_reads(&self) -> bool {
+        let is_learner = self.group.status().role == Role::Learner;
+        self.serves() && (!is_learner || mutant!("joining_replica_answers"))
+    }
+
+    /// Takes its role from a new view.
+    pub(super) fn follow(&self, view: &View) {
+        let is_named = |info: &GroupInfo| info.serving().any(|held| held.replica == self.replica());
+        let is_placed = view.groups.get(&self.id()).is_some_and(is_named);
+        self.is_placed.store(is_placed, Ordering::Relaxed);
+    }
+
+    /// Hands the leadership to the voter `to`.
+    pub(crate) async fn transfer_leader(&self, to: ReplicaId) -> Result<(), TransferError> {
+        // A group whose disk hangs may not even accept the request.
+        let timeout = 2 * TRANSFER_TIMEOUT;
+        let transfer = tokio::time::timeout(timeout, self.group.transfer_leader(to, TRANSFER_TIMEOUT));
+        transfer.await.map_err(|_| TransferError::NotTaken {
+            to,
+            timeout,
+            leader: self.leader(),
+        })??;
+        tracing::info!(group = self.id(), to, "handed leadership over");
+        Ok(())
+    }
+
     /// Waits until another replica than `than` leads, as far as this one knows. Never returns if the group is closed first.
     pub(super) async fn led_by_another(&self, than: ReplicaId) {
         let mut status = self.status.clone();
@@ -87,10 +133,7 @@ impl Replica {
     /// Waits until this replica has applied every entry that was committed before the call, so that a read of its state is
     /// linearizable. Getting the read index and applying may each take `timeout`.
     pub async fn catch_up(&self, timeout: Duration) -> Result<(), ApiError> {
-        let index = self.group.read_index(timeout).await;
-        let index = index.map_err(|error| ApiError::new(ErrorCode::NoQuorum, error.to_string()))?;
-        let applied = self.group.wait_applied(index, timeout).await;
-        applied.map_err(|error| ApiError::new(ErrorCode::NoQuorum, error.to_string()))
+        catch_up(&self.group, timeout).await
     }
 
     /// Makes the applied state durable and purges the log behind it. A failure of the disk ends the process.
@@ -120,4 +163,12 @@ impl Replica {
     pub(crate) fn is_initialized(&self) -> bool {
         self.state.is_initialized()
     }
+}
+
+/// See [`Replica::catch_up`].
+pub(crate) async fn catch_up(group: &Group, timeout: Duration) -> Result<(), ApiError> {
+    let index = group.read_index(timeout).await;
+    let index = index.map_err(|error| ApiError::new(ErrorCode::NoQuorum, error.to_string()))?;
+    let applied = group.wait_applied(index, timeout).await;
+    applied.map_err(|error| ApiError::new(ErrorCode::NoQuorum, error.to_string()))
 }

@@ -11,11 +11,12 @@ use tokio::sync::watch;
 use super::kind::GroupKind;
 use super::replica::Replica;
 use crate::meta::META_GROUP;
+use crate::view::View;
 
 /// The open replicas of this node, of all kinds.
 ///
-/// A group can have two of them for a while: one that is leaving, and its successor. The older one, with the lower id,
-/// serves until it has left. The other one catches up meanwhile.
+/// Not each of them [serves](Replica::serves). A group can have two of them for a while: one that has left the placement, and
+/// a new one.
 #[derive(Default)]
 pub struct Replicas {
     kinds: Vec<Arc<dyn GroupKind>>,
@@ -65,16 +66,22 @@ impl Replicas {
 
     /// The replica that serves a group on this node.
     pub fn get(&self, group: GroupId) -> Option<Arc<Replica>> {
-        let open = self.open.read();
-        let mut replicas = open.range((group, ReplicaId::MIN)..=(group, ReplicaId::MAX));
-        replicas.next().map(|(_, replica)| replica.clone())
+        self.open_of(group).filter(|replica| replica.serves())
     }
 
-    /// Waits until a replica serves `group` on this node.
+    /// The replica that serves a group, or else the newest one.
+    fn open_of(&self, group: GroupId) -> Option<Arc<Replica>> {
+        let open = self.open.read();
+        let replicas = open.range((group, ReplicaId::MIN)..=(group, ReplicaId::MAX));
+        let replicas = replicas.map(|(_, replica)| replica);
+        replicas.max_by_key(|replica| replica.serves()).cloned()
+    }
+
+    /// Waits until this node has a replica of `group`. It may not [serve](Replica::serves) yet.
     pub async fn until_open(&self, group: GroupId) -> Arc<Replica> {
         let mut changes = self.subscribe();
         loop {
-            if let Some(replica) = self.get(group) {
+            if let Some(replica) = self.open_of(group) {
                 return replica;
             }
             // The sender lives as long as `self`.
@@ -90,6 +97,7 @@ impl Replicas {
     /// The replica that serves each group, by group id.
     pub fn all(&self) -> Vec<Arc<Replica>> {
         let mut all = self.with_successors();
+        all.retain(|replica| replica.serves());
         all.dedup_by_key(|replica| replica.id());
         all
     }
@@ -115,6 +123,11 @@ impl Replicas {
 
     pub(crate) fn count_erased(&self) {
         self.erased.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Gives the open replicas the roles that they have in `view`.
+    pub(crate) fn follow(&self, view: &View) {
+        self.open.read().values().for_each(|replica| replica.follow(view));
     }
 
     pub(super) fn insert(&self, replica: Arc<Replica>) {

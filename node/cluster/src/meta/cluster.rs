@@ -56,11 +56,8 @@ impl Cluster {
     /// Gives `node` a new replica in place of each one it held. The old ids are never used again, because an id whose
     /// log is gone could vote twice in one term.
     pub(super) fn replace_replicas(&mut self, node: u64) {
-        for group in self.groups.values_mut() {
-            for held in group.staying_mut().filter(|held| held.node == node) {
-                held.replica = self.next_replica;
-                self.next_replica += 1;
-            }
+        for (&group, info) in &mut self.groups {
+            info.renew(group, node, &mut self.next_replica);
         }
     }
 }

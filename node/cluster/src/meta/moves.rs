@@ -220,3 +220,173 @@ fn end(group: GroupId, info: &mut GroupInfo, rest: Vec<ReplicaInfo>) {
         info.learners.extend(rest);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::meta::{NodeInfo, test_cluster};
+
+    const SHARD: GroupId = 1;
+
+    /// Nodes 1 to 3 vote in both groups, and nodes 4 and 5 are learners of the meta group.
+    fn five_nodes() -> Cluster {
+        let mut cluster = test_cluster();
+        for id in [4, 5] {
+            let node = NodeInfo {
+                id,
+                ..cluster.nodes[&1].clone()
+            };
+            cluster.nodes.insert(id, node);
+            let learner = allot(&mut cluster, id);
+            cluster
+                .groups
+                .get_mut(&META_GROUP)
+                .unwrap()
+                .learners
+                .push(learner);
+        }
+        cluster
+    }
+
+    fn ids(replicas: &[ReplicaInfo]) -> Vec<ReplicaId> {
+        replicas.iter().map(|held| held.replica).collect()
+    }
+
+    fn begin(info: &GroupInfo, add: &[u64], remove: &[u64]) -> MoveCommand {
+        MoveCommand::Begin {
+            voters: ids(&info.replicas),
+            add: add.to_vec(),
+            remove: remove.to_vec(),
+            reason: MoveReason::Balance,
+            now_ms: 0,
+        }
+    }
+
+    fn promotion(info: &GroupInfo) -> MoveCommand {
+        MoveCommand::Promote {
+            id: info.moving.as_ref().map_or(0, |moving| moving.id),
+            caught_up: ids(info.joining()),
+        }
+    }
+
+    /// Applies the command that `command` makes from the group's placement.
+    fn change(cluster: &mut Cluster, group: GroupId, command: impl Fn(&GroupInfo) -> MoveCommand) {
+        let command = command(&cluster.groups[&group]);
+        apply(cluster, group, command).unwrap();
+    }
+
+    fn renew(cluster: &mut Cluster, group: GroupId, node: u64) {
+        let info = cluster.groups.get_mut(&group).unwrap();
+        info.renew(group, node, &mut cluster.next_replica);
+    }
+
+    #[test]
+    fn a_former_voter_is_dropped_except_from_the_meta_group() {
+        for (group, left) in [(SHARD, None), (META_GROUP, Some((1, ReplicaRole::Learner)))] {
+            let mut cluster = five_nodes();
+            change(&mut cluster, group, |info| begin(info, &[4], &[1]));
+            let early = apply(&mut cluster, group, MoveCommand::Finish { id: 1 });
+            assert_eq!(early, Err(MoveError::Outdated));
+            change(&mut cluster, group, promotion);
+            let late = apply(&mut cluster, group, MoveCommand::Cancel { id: 1 });
+            assert_eq!(late, Err(MoveError::Promoted));
+            assert_eq!(cluster.groups[&group].held_by(1), Some((1, ReplicaRole::Leaving)));
+            change(&mut cluster, group, |_| MoveCommand::Finish { id: 1 });
+            let info = &cluster.groups[&group];
+            assert_eq!((info.held_by(1), info.preferred_leader), (left, 4));
+        }
+    }
+
+    #[test]
+    fn a_move_that_can_not_work_is_refused() {
+        for (add, remove, error) in [
+            (&[9][..], &[][..], MoveError::NotActive(9)),
+            (&[1], &[], MoveError::HasVoter(1)),
+            (&[4, 4], &[], MoveError::HasVoter(4)),
+            (&[4], &[5], MoveError::NoVoter(5)),
+            (&[], &[], MoveError::Pointless),
+            (&[], &[1, 2, 3], MoveError::Pointless),
+        ] {
+            let mut cluster = five_nodes();
+            let command = begin(&cluster.groups[&SHARD], add, remove);
+            assert_eq!(apply(&mut cluster, SHARD, command), Err(error));
+        }
+    }
+
+    /// Checks IDS-2.
+    #[test]
+    fn a_node_that_is_wiped_during_a_move_keeps_no_replica_id() {
+        for (group, role) in [(SHARD, None), (META_GROUP, Some(ReplicaRole::Learner))] {
+            let mut cluster = five_nodes();
+            change(&mut cluster, group, |info| begin(info, &[4], &[1]));
+            let late = promotion(&cluster.groups[&group]);
+            renew(&mut cluster, group, 4);
+            assert_eq!(apply(&mut cluster, group, late), Err(MoveError::Outdated));
+            change(&mut cluster, group, promotion);
+            let new = cluster.next_replica;
+            renew(&mut cluster, group, 1);
+            assert_eq!(cluster.groups[&group].held_by(1), role.map(|role| (new, role)));
+        }
+    }
+
+    fn command_of(info: &GroupInfo, choice: u8, add: &[u64], remove: &[u64]) -> MoveCommand {
+        let id = info.moving.as_ref().map_or(0, |moving| moving.id);
+        match choice {
+            0..3 => begin(info, add, remove),
+            3..5 => promotion(info),
+            5 => MoveCommand::Finish { id },
+            6 => MoveCommand::Cancel { id },
+            7 => MoveCommand::SetLearners(add.to_vec()),
+            _ => MoveCommand::PreferLeader(add.first().copied().unwrap_or(1)),
+        }
+    }
+
+    fn held(info: &GroupInfo) -> BTreeSet<(ReplicaId, u64)> {
+        info.members()
+            .map(|(held, _)| (held.replica, held.node))
+            .collect()
+    }
+
+    fn nodes() -> impl Strategy<Value = Vec<u64>> {
+        prop::collection::vec(1..=6_u64, 0..3)
+    }
+
+    proptest! {
+        #[test]
+        fn commands_are_repeatable_and_keep_the_placement_valid(
+            group in META_GROUP..=SHARD,
+            choices in prop::collection::vec((0..9_u8, nodes(), nodes()), 1..60),
+        ) {
+            let (mut cluster, mut earlier) = (five_nodes(), Vec::new());
+            for (choice, add, remove) in choices {
+                let before = cluster.clone();
+                let command = command_of(&cluster.groups[&group], choice, &add, &remove);
+                if apply(&mut cluster, group, command.clone()).is_err() {
+                    prop_assert_eq!(&cluster, &before);
+                    continue;
+                }
+                // The steps of this move and of all earlier ones may arrive once more.
+                for late in earlier.iter().chain([&command]) {
+                    let mut again = cluster.clone();
+                    let _ = apply(&mut again, group, MoveCommand::clone(late));
+                    prop_assert_eq!(&again, &cluster, "{:?}", late);
+                }
+                if matches!(choice, 3..7) {
+                    earlier.push(command);
+                }
+                let info = &cluster.groups[&group];
+                let nodes: BTreeSet<u64> = held(info).iter().map(|(_, node)| *node).collect();
+                prop_assert_eq!(nodes.len(), info.members().count());
+                prop_assert!(group != META_GROUP || nodes.len() == 5);
+                prop_assert!(info.on(info.preferred_leader).is_some());
+                let new = &held(info) - &held(&before.groups[&group]);
+                let are_fresh = new.iter().all(|(replica, _)| *replica >= before.next_replica);
+                prop_assert!(are_fresh);
+            }
+        }
+    }
+}

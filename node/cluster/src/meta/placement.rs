@@ -37,7 +37,7 @@ pub enum ReplicaRole {
     Voter,
     /// It is catching up to become a voter, and serves no requests.
     Joining,
-    /// It votes until the group has committed a membership without it.
+    /// It votes until the group has committed the new voters, and is a learner for the rest of the move.
     Leaving,
     /// It receives the log, and no change is under way to make it a voter.
     Learner,
@@ -136,6 +136,11 @@ impl GroupInfo {
         }
     }
 
+    /// The replicas that take requests: the voters, and then the leaving ones.
+    pub fn serving(&self) -> impl Iterator<Item = &ReplicaInfo> {
+        self.replicas.iter().chain(self.leaving())
+    }
+
     /// All replicas with their roles, the voters first. A node holds at most one of them.
     pub fn members(&self) -> impl Iterator<Item = (ReplicaInfo, ReplicaRole)> + '_ {
         [
@@ -161,12 +166,22 @@ impl GroupInfo {
         all.find(|r| r.replica == replica).map(|r| r.node)
     }
 
-    /// The replicas that a node has to hold anew after it has lost its data. A leaving one isn't needed any more.
-    pub(super) fn staying_mut(&mut self) -> impl Iterator<Item = &mut ReplicaInfo> {
+    /// Replaces the replica of `node`, which has lost its data, by one with the id `next_replica`, and counts that up. A
+    /// leaving replica isn't needed any more, but every node keeps one of the meta group.
+    pub(super) fn renew(&mut self, group: GroupId, node: u64, next_replica: &mut ReplicaId) {
         let joining = match self.moving.as_mut().map(|moving| &mut moving.step) {
             Some(MoveStep::CatchingUp { joining, .. }) => joining.as_mut_slice(),
-            _ => &mut [],
+            Some(MoveStep::Switching { leaving }) => {
+                let lost = leaving.extract_if(.., |held| held.node == node);
+                self.learners.extend(lost.filter(|_| group == META_GROUP));
+                &mut []
+            }
+            None => &mut [],
         };
-        self.replicas.iter_mut().chain(joining).chain(&mut self.learners)
+        let mut staying = self.replicas.iter_mut().chain(joining).chain(&mut self.learners);
+        if let Some(held) = staying.find(|held| held.node == node) {
+            held.replica = *next_replica;
+            *next_replica += 1;
+        }
     }
 }

@@ -30,11 +30,11 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 /// What to do with a replica that is on this node.
 #[derive(Debug, PartialEq, Eq)]
 enum Action {
-    /// The group should have it, or the state is too old to know it.
+    /// The group should have it in some role, or the state is too old to know it.
     Keep,
     /// The group should go on without it.
     Remove {
-        /// The replicas that the group should have instead.
+        /// The replicas that may lead the group.
         members: Vec<ReplicaId>,
         /// Whether it is to take part in its group until it has left.
         takes_part: bool,
@@ -55,7 +55,7 @@ impl Wanted<'_> {
     fn action(&self, replica: LogKey, has_log: bool) -> Action {
         let LogKey { group, replica } = replica;
         let info = self.view.groups.get(&group);
-        let is_named = info.is_some_and(|info| info.replicas.iter().any(|r| r.replica == replica));
+        let is_named = info.is_some_and(|info| info.members().any(|(r, _)| r.replica == replica));
         if is_named || replica >= self.next_replica {
             return Action::Keep;
         }
@@ -65,7 +65,7 @@ impl Wanted<'_> {
             // A node needs its meta replica to follow the placement at all.
             Some(_) if !is_forgotten && group == META_GROUP => Action::Keep,
             Some(info) => Action::Remove {
-                members: info.replicas.iter().map(|r| r.replica).collect(),
+                members: info.serving().map(|r| r.replica).collect(),
                 takes_part: !is_forgotten,
             },
             // The whole group is gone.
@@ -267,6 +267,9 @@ mod tests {
         // Node 1 came back empty and got the ids from 1,000 on; after that its replica of the shard was replaced.
         cluster.groups.insert(META_GROUP, on_node_1(1_000));
         cluster.groups.insert(SHARD, on_node_1(1_002));
+        let mut learning = on_node_1(1_002);
+        std::mem::swap(&mut learning.replicas, &mut learning.learners);
+        cluster.groups.insert(SHARD + 1, learning);
         cluster.next_replica = 1_003;
         let view = View::new(&cluster).unwrap();
         let wanted = Wanted {
@@ -293,6 +296,7 @@ mod tests {
                 Action::Keep,
                 "the shard names it, and it is new",
             ),
+            (key(SHARD + 1, 1_002), true, Action::Keep, "it is a learner"),
             (key(SHARD, 1_003), true, Action::Keep, "a later state may name it"),
             (
                 key(gone, 1_003),

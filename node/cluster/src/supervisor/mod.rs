@@ -22,6 +22,8 @@ use crate::view::View;
 
 /// When a replica that could not be opened is tried again.
 const RETRY: Duration = Duration::from_secs(5);
+/// How often the leader is asked whether a replica has left, and its erasure is continued.
+const DEPARTURE_ROUND: Duration = Duration::from_secs(1);
 /// How long the preferred leader of a new group has for founding it before the others do as well.
 const FOUNDING_PATIENCE: Duration = Duration::from_secs(3);
 
@@ -61,55 +63,59 @@ impl Supervisor {
         Box::pin(async move {
             loop {
                 let state = states.borrow_and_update().clone();
-                let complete = self.follow(&state, &stop).await;
+                let again = self.follow(&state, &stop).await;
                 tokio::select! {
                     () = stop.cancelled() => return,
                     changed = states.changed() => if changed.is_err() { return },
-                    () = tokio::time::sleep(RETRY), if !complete => {}
+                    () = tokio::time::sleep(again.unwrap_or_default()), if again.is_some() => {}
                 }
             }
         })
     }
 
-    /// Opens the replicas that the state names, and removes the others. Returns `false` if work is left.
-    async fn follow(&mut self, state: &MetaState, stop: &CancellationToken) -> bool {
+    /// Opens the replicas that the state names, and removes the others. If work is left, returns when to go on with it.
+    async fn follow(&mut self, state: &MetaState, stop: &CancellationToken) -> Option<Duration> {
         let parts = &self.parts;
         let Some(cluster) = &state.cluster else {
             parts.readiness.wait_for(
                 "meta",
                 "the meta group to elect a leader and describe the cluster",
             );
-            return true;
+            return None;
         };
         if !is_current(cluster, parts.peers.own(), parts.meta.replica) {
             parts.readiness.wait_for(
                 "meta",
                 "the part of the meta log that gives this node its new replica ids",
             );
-            return true;
+            return None;
         }
         let view = match View::new(cluster) {
             Ok(view) => Arc::new(view),
             Err(e) => {
                 // Apply checked the ring, so this is a defect; keep the old view and say so.
                 tracing::error!(error = %e, "the meta state carries an unreadable ring");
-                return true;
+                return None;
             }
         };
         parts.peers.update(cluster.nodes.values().cloned());
         parts.peers.set_level(cluster.level);
+        parts.host.replicas.follow(&view);
         parts.host.view.set(view.clone());
         parts.readiness.done("meta");
         let all_open = self.open_missing(&view).await;
-        let left = self.departures.follow(&view, cluster.next_replica, stop);
-        left.await && all_open
+        let all_left = self.departures.follow(&view, cluster.next_replica, stop).await;
+        match all_open {
+            true => (!all_left).then_some(DEPARTURE_ROUND),
+            false => Some(RETRY),
+        }
     }
 
-    /// Opens the replicas that the view gives to this node. Returns `false` if one could not be opened.
+    /// Opens the replicas that the view gives to this node, in any role. Returns `false` if one could not be opened.
     async fn open_missing(&mut self, view: &Arc<View>) -> bool {
         let parts = &self.parts;
         let held = view.groups.iter().filter_map(|(&group, info)| {
-            let replica = info.on(parts.peers.own())?;
+            let (replica, _) = info.held_by(parts.peers.own())?;
             Some(LogKey { group, replica })
         });
         let missing: Vec<LogKey> = held
@@ -117,12 +123,15 @@ impl Supervisor {
             .filter(|key| key.group != META_GROUP && parts.host.replicas.kind(key.group).is_some())
             .filter(|replica| !self.departures.is_open(*replica))
             .collect();
-        if missing.is_empty() {
-            return true;
+        // Only voters count for readiness: a node takes requests while replicas move to it.
+        let votes = |key: &LogKey| view.groups[&key.group].on(parts.peers.own()).is_some();
+        let voters = missing.iter().filter(|key| votes(key)).count();
+        if voters > 0 {
+            parts
+                .readiness
+                .wait_for("shards", format!("{voters} shards to be opened"));
         }
-        parts
-            .readiness
-            .wait_for("shards", format!("{} shards to be opened", missing.len()));
+        let mut all_open = true;
         let mut failures = Vec::new();
         // Each replica applies its log again, which takes one core.
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -136,9 +145,12 @@ impl Supervisor {
                     self.departures.opened(replica);
                 }
                 Err(e) => {
-                    let LogKey { group, replica } = replica;
-                    tracing::error!(group, replica, error = %e, "can't open a replica");
-                    failures.push(format!("group {group}, which can't be opened: {e}"));
+                    let group = replica.group;
+                    tracing::error!(group, replica = replica.replica, error = %e, "can't open a replica");
+                    all_open = false;
+                    if votes(&replica) {
+                        failures.push(format!("group {group}, which can't be opened: {e}"));
+                    }
                 }
             }
         }
@@ -147,7 +159,7 @@ impl Supervisor {
         } else {
             parts.readiness.wait_for("shards", failures.join("; "));
         }
-        failures.is_empty()
+        all_open
     }
 }
 
@@ -170,7 +182,8 @@ impl SupervisorParts {
 /// logs it lost. Opened again, those would forget their votes and entries. Each time a node
 /// gets new ids, it gets a new one in the meta group as well.
 fn is_current(cluster: &Cluster, own: u64, meta_replica: ReplicaId) -> bool {
-    cluster.groups.get(&META_GROUP).and_then(|meta| meta.on(own)) == Some(meta_replica)
+    let held = cluster.groups.get(&META_GROUP).and_then(|meta| meta.held_by(own));
+    held.is_some_and(|(replica, _)| replica == meta_replica)
 }
 
 /// Founds a group whose log is empty. Every founding replica may do so with the same voters; the

@@ -27,6 +27,7 @@ impl TableKind {
     pub fn new(db: Arc<Db>, table: &'static TableSpec) -> TableKind {
         let spec = KindSpec {
             uses_disk_reserve: table.uses_disk_reserve,
+            leader_lease: table.leader_lease,
             ..KindSpec::new(table.name, table.group..=table.group)
         };
         TableKind { db, table, spec }

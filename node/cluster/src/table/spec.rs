@@ -1,5 +1,7 @@
 //! What tells one table from another.
 
+use std::time::Duration;
+
 use quorate_raft_log::GroupId;
 
 /// The fixed properties of a table.
@@ -16,4 +18,6 @@ pub struct TableSpec {
     pub level: u32,
     /// See [`KindSpec::uses_disk_reserve`](crate::groups::KindSpec::uses_disk_reserve).
     pub uses_disk_reserve: bool,
+    /// See [`KindSpec::leader_lease`](crate::groups::KindSpec::leader_lease).
+    pub leader_lease: Duration,
 }

@@ -13,6 +13,7 @@ static SPEC: TableSpec = TableSpec {
     group: 0x1_0000,
     prefix: b"watch/",
     level: crate::level::FIRST,
+    leader_lease: std::time::Duration::ZERO,
     uses_disk_reserve: false,
 };
 

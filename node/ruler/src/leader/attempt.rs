@@ -14,12 +14,10 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use super::Leadership;
 use super::outbox::{AttemptResult, QueuedNotification};
 use crate::Ruler;
+use crate::group::LEASE;
 use crate::message::Message;
 use crate::send::once;
 
-/// An attempt may go on for this long after the leadership was last confirmed. A new leader waits at most as long for
-/// the old one.
-pub(super) const LEASE: Duration = Duration::from_secs(10);
 /// How long it may take to find out whether this node still leads.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 /// Without a `timeout`, an attempt may take `group_interval`, as in Alertmanager, but within these bounds.

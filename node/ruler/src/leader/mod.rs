@@ -20,7 +20,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use attempt::LEASE;
 use commit::Committer;
 use quorate_api::ApiError;
 use quorate_cluster::table::{Row, Table};
@@ -33,6 +32,7 @@ use worker::Worker;
 
 use crate::backend::Log;
 use crate::evaluate::Evaluator;
+use crate::group::LEASE;
 use crate::message::Call;
 use crate::{Ruler, rows};
 

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, RuleAnswer, RuleQueries, RuleQuery};
+use quorate_cluster::StepOutcome;
 use quorate_ruler_api::{NoExternalAlerting, RulerApi as _, RulerRequest, RulerResponse};
 use quorate_runtime::SystemClock;
-use quorate_testbed::{LIMIT, Node, Testbed, until};
+use quorate_testbed::{LIMIT, Layout, Node, Testbed, until};
 use tokio::task::JoinSet;
 
 use super::world::options;
@@ -83,7 +84,62 @@ async fn count(node: &Node, ruler: &Ruler) -> usize {
     }
 }
 
+async fn stepped() -> Testbed {
+    let layout = Layout {
+        is_stepped: true,
+        ..Layout::default()
+    };
+    Testbed::start_with(layout, group_kind).await
+}
+
+/// Checks MOV-3.
 #[tokio::test(flavor = "multi_thread")]
+async fn a_joining_replica_does_not_answer_with_its_empty_table() {
+    let (bed, group, mut tasks) = (stepped().await, RULES_TABLE.group, JoinSet::new());
+    let nodes @ [_, source, target] = bed.roles(group).await;
+    let rulers = nodes.map(|node| start(node, &mut tasks));
+    put(&rulers[0], "before").await;
+    assert_eq!(count(source, &rulers[1]).await, 1);
+    bed.begin_move(group, &[target.id()], &[source.id()]).await;
+    until("the new replica", || rulers[2].replica.lock().is_some()).await;
+    let answer = rulers[2].ask("t".into(), RulerRequest::Rules).await.unwrap();
+    assert!(
+        matches!(&answer, RulerResponse::Rules(groups) if groups.len() == 1),
+        "{answer:?}"
+    );
+    tasks.shutdown().await;
+    bed.stop().await;
+}
+
+/// Checks MOV-4.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_leader_can_ask_the_one_that_leaves_whether_it_still_sends() {
+    let (bed, group, mut tasks) = (stepped().await, RULES_TABLE.group, JoinSet::new());
+    let nodes @ [source, successor, target] = bed.roles(group).await;
+    let rulers = nodes.map(|node| start(node, &mut tasks));
+    let old = source.placement(group).unwrap().on(source.id()).unwrap();
+    bed.begin_move(group, &[target.id()], &[source.id()]).await;
+    let staying = successor.host.replicas.until_open(group).await;
+    while !staying.group().membership().learners.contains(&old) {
+        bed.advance(group).await;
+    }
+    assert!(staying.leads());
+    assert_eq!(
+        bed.step(group).await.unwrap(),
+        StepOutcome::Waiting,
+        "the lease runs"
+    );
+    until("the promotion", || {
+        successor.placement(group).unwrap().on(source.id()).is_none()
+    })
+    .await;
+    assert!(rulers[1].client.network().holders().contains(&source.id()));
+    tasks.shutdown().await;
+    bed.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_replica_leaves_its_node_and_a_new_one_comes_back_and_leads() {
     let (bed, group, mut tasks) = (
         Testbed::start(group_kind).await,

@@ -50,8 +50,8 @@ impl ShardCommands {
         }
         let replicas = view.shards().filter_map(|shard| view.groups.get(&shard));
         let nodes: BTreeSet<u64> = replicas
-            .flat_map(|group| &group.replicas)
-            .map(|replica| replica.node)
+            .flat_map(|group| group.members())
+            .map(|(replica, _)| replica.node)
             .collect();
         let cleanings = nodes
             .iter()

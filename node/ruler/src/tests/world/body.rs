@@ -102,6 +102,10 @@ impl Log for Body {
         *self.world.state.lock().nodes[self.node].lead_term.borrow()
     }
 
+    fn answers_stale_reads(&self) -> bool {
+        true
+    }
+
     fn leader(&self) -> Option<u64> {
         self.world.state.lock().leader.map(|node| node as u64)
     }

@@ -1,0 +1,295 @@
+//! Decides the next step from a group's membership to its placement. It does no I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_raft_log::{GroupMembership, MemberProgress, MembershipChange, ReplicaId};
+
+use crate::meta::{GroupInfo, MoveCommand, MoveStep, ReplicaInfo, ReplicaRole};
+
+/// What a leader does next.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Step {
+    /// Nothing: the group is as it is wanted.
+    Rest,
+    /// Waits for these replicas to catch up.
+    Await(Vec<ReplicaId>),
+    /// Changes Raft's membership.
+    Change(MembershipChange),
+    /// Transfers the leadership to one of these voters.
+    HandOver(Vec<ReplicaInfo>),
+    /// Proposes a command to the meta group.
+    Propose(MoveCommand),
+}
+
+/// What a leader knows of the voters and the joining replicas.
+#[derive(Debug, Default)]
+pub(super) struct Followers {
+    pub(super) progress: BTreeMap<ReplicaId, MemberProgress>,
+    /// The silent ones that aren't expected back.
+    pub(super) lost: BTreeSet<ReplicaId>,
+}
+
+impl Followers {
+    fn is_caught_up(&self, replica: ReplicaId) -> bool {
+        self.progress.get(&replica) == Some(&MemberProgress::CaughtUp)
+    }
+
+    /// What to wait for before `voters` may be the voters: each of `required`, and a majority. A joint configuration
+    /// without a majority of the new voters would stop the group, and can't be taken back.
+    fn missing(&self, voters: &BTreeSet<ReplicaId>, required: &BTreeSet<ReplicaId>) -> Option<Step> {
+        let mut behind: Vec<ReplicaId> = voters.iter().copied().collect();
+        behind.retain(|voter| !self.is_caught_up(*voter));
+        if behind.len() * 2 < voters.len() {
+            behind.retain(|voter| required.contains(voter));
+        }
+        (!behind.is_empty()).then_some(Step::Await(behind))
+    }
+}
+
+fn ids<'a>(replicas: impl IntoIterator<Item = &'a ReplicaInfo>) -> BTreeSet<ReplicaId> {
+    replicas.into_iter().map(|held| held.replica).collect()
+}
+
+/// Whether a group has the wanted voters and learners, and no move.
+pub(super) fn is_as_wanted(membership: &GroupMembership, wanted: &GroupInfo) -> bool {
+    wanted.moving.is_none()
+        && !membership.is_joint
+        && membership.voters == ids(&wanted.replicas)
+        && membership.learners == ids(&wanted.learners)
+}
+
+/// The change that gives Raft the members of the placement, if it has others. A former voter stays a learner until its
+/// move is finished, so it knows its leader for as long as the placement sends requests to it.
+pub(super) fn change_of_learners(
+    own: ReplicaId,
+    membership: &GroupMembership,
+    wanted: &GroupInfo,
+) -> Option<MembershipChange> {
+    let (mut stray, mut missing) = (membership.learners.clone(), BTreeSet::new());
+    stray.remove(&own);
+    for (ReplicaInfo { replica, .. }, role) in wanted.members() {
+        stray.remove(&replica);
+        let is_member = membership.voters.contains(&replica) || membership.learners.contains(&replica);
+        if !is_member && role != ReplicaRole::Leaving {
+            missing.insert(replica);
+        }
+    }
+    if !stray.is_empty() {
+        return Some(MembershipChange::RemoveLearners(stray));
+    }
+    (!missing.is_empty()).then_some(MembershipChange::AddLearners(missing))
+}
+
+/// The next step of the leader `own`, whose membership is committed, isn't joint, and needs no [`change_of_learners`].
+pub(super) fn next_step(
+    own: ReplicaId,
+    membership: &GroupMembership,
+    wanted: &GroupInfo,
+    followers: &Followers,
+) -> Step {
+    let of_voters = change_of_voters(own, membership, wanted, followers);
+    let Some(moving) = &wanted.moving else {
+        return of_voters.unwrap_or(Step::Rest);
+    };
+    match (&moving.step, of_voters) {
+        (MoveStep::Switching { .. }, Some(step)) => step,
+        (MoveStep::Switching { .. }, None) => Step::Propose(MoveCommand::Finish { id: moving.id }),
+        // A voter that can't be refilled doesn't hold up the move, which may be the one that replaces it.
+        (MoveStep::CatchingUp { joining, replaced }, None | Some(Step::Await(_))) => {
+            let staying = wanted.replicas.iter().filter(|r| !replaced.contains(&r.node));
+            let promote = Step::Propose(MoveCommand::Promote {
+                id: moving.id,
+                caught_up: ids(joining).into_iter().collect(),
+            });
+            let missing = followers.missing(&ids(staying.chain(joining)), &ids(joining));
+            missing.unwrap_or(promote)
+        }
+        (MoveStep::CatchingUp { .. }, Some(step)) => step,
+    }
+}
+
+/// `None` if the group has the wanted voters, and one of them leads.
+fn change_of_voters(
+    own: ReplicaId,
+    membership: &GroupMembership,
+    wanted: &GroupInfo,
+    followers: &Followers,
+) -> Option<Step> {
+    let mut voters = ids(&wanted.replicas);
+    if membership.voters == voters && voters.contains(&own) {
+        return None;
+    }
+    let mut required = &voters - &membership.voters;
+    if matches!(
+        wanted.moving.as_ref().map(|m| &m.step),
+        Some(MoveStep::Switching { .. })
+    ) {
+        // A promoted move can't be cancelled, and no repair can begin before it is finished.
+        required = &required - &followers.lost;
+    }
+    if let Some(wait) = followers.missing(&voters, &required) {
+        return Some(wait);
+    }
+    if !voters.contains(&own) {
+        let mut successors = wanted.replicas.clone();
+        successors.retain(|r| membership.voters.contains(&r.replica) && followers.is_caught_up(r.replica));
+        if !successors.is_empty() {
+            return Some(Step::HandOver(successors));
+        }
+        // No voter that stays can lead, so the new ones get their votes first.
+        voters.insert(own);
+    }
+    Some(Step::Change(MembershipChange::SetVoters(voters)))
+}
+
+#[cfg(test)]
+mod tests {
+    use MembershipChange::{AddLearners, RemoveLearners, SetVoters};
+
+    use super::*;
+    use crate::meta::{Move, MoveReason};
+
+    /// Each replica is on the node with its id.
+    fn held(replicas: &[ReplicaId]) -> Vec<ReplicaInfo> {
+        let on_its_node = |&replica| ReplicaInfo {
+            replica,
+            node: replica,
+        };
+        replicas.iter().map(on_its_node).collect()
+    }
+
+    fn placed(voters: &[ReplicaId], step: Option<MoveStep>) -> GroupInfo {
+        GroupInfo {
+            moving: step.map(|step| Move {
+                id: 7,
+                reason: MoveReason::Balance,
+                started_ms: 0,
+                step,
+            }),
+            ..GroupInfo::founded(held(voters), voters[0])
+        }
+    }
+
+    fn catching_up(voters: &[ReplicaId], joining: &[ReplicaId], replaced: &[u64]) -> GroupInfo {
+        let (joining, replaced) = (held(joining), replaced.to_vec());
+        placed(voters, Some(MoveStep::CatchingUp { joining, replaced }))
+    }
+
+    fn switching(voters: &[ReplicaId], leaving: &[ReplicaId]) -> GroupInfo {
+        let leaving = held(leaving);
+        placed(voters, Some(MoveStep::Switching { leaving }))
+    }
+
+    fn raft(voters: &[ReplicaId], learners: &[ReplicaId]) -> GroupMembership {
+        GroupMembership {
+            voters: voters.iter().copied().collect(),
+            learners: learners.iter().copied().collect(),
+            ..GroupMembership::default()
+        }
+    }
+
+    fn all_but(silent: &[ReplicaId]) -> Followers {
+        let progress = |replica| match silent.contains(&replica) {
+            true => (replica, MemberProgress::Silent),
+            false => (replica, MemberProgress::CaughtUp),
+        };
+        Followers {
+            progress: (1..=9).map(progress).collect(),
+            lost: BTreeSet::new(),
+        }
+    }
+
+    /// The step of replica 1.
+    fn step(membership: &GroupMembership, wanted: &GroupInfo, silent: &[ReplicaId]) -> Step {
+        let of_learners = change_of_learners(1, membership, wanted).map(Step::Change);
+        of_learners.unwrap_or_else(|| next_step(1, membership, wanted, &all_but(silent)))
+    }
+
+    fn set_voters(voters: &[ReplicaId]) -> Step {
+        Step::Change(SetVoters(voters.iter().copied().collect()))
+    }
+
+    fn promote(caught_up: &[ReplicaId]) -> Step {
+        let caught_up = caught_up.to_vec();
+        Step::Propose(MoveCommand::Promote { id: 7, caught_up })
+    }
+
+    #[test]
+    fn a_move_adds_promotes_switches_finishes_and_removes() {
+        let (begun, promoted) = (catching_up(&[1, 2, 3], &[4], &[3]), switching(&[1, 2, 4], &[3]));
+        let (before, after) = (raft(&[1, 2, 3], &[4]), raft(&[1, 2, 4], &[3]));
+        let finished = placed(&[1, 2, 4], None);
+        let add = Step::Change(AddLearners([4].into()));
+        assert_eq!(step(&raft(&[1, 2, 3], &[]), &begun, &[]), add);
+        assert_eq!(step(&before, &begun, &[4]), Step::Await(vec![4]));
+        assert_eq!(step(&before, &begun, &[3]), promote(&[4]));
+        assert_eq!(step(&before, &promoted, &[3]), set_voters(&[1, 2, 4]));
+        let finish = Step::Propose(MoveCommand::Finish { id: 7 });
+        assert_eq!(step(&after, &promoted, &[]), finish);
+        assert_eq!(step(&raft(&[1, 2, 4], &[]), &promoted, &[]), finish);
+        let remove = Step::Change(RemoveLearners([3].into()));
+        assert_eq!(step(&after, &finished, &[]), remove);
+        assert!(!is_as_wanted(&after, &finished) && is_as_wanted(&raft(&[1, 2, 4], &[]), &finished));
+    }
+
+    #[test]
+    fn wanted_learners_stay_learners() {
+        let mut wanted = placed(&[1], None);
+        wanted.learners = held(&[2]);
+        let add = Step::Change(AddLearners([2].into()));
+        assert_eq!(step(&raft(&[1], &[]), &wanted, &[]), add);
+        assert_eq!(step(&raft(&[1], &[2]), &wanted, &[]), Step::Rest);
+        assert!(is_as_wanted(&raft(&[1], &[2]), &wanted));
+    }
+
+    #[test]
+    fn a_leader_that_leaves_hands_over_to_a_voter_that_stays_and_answers() {
+        let (before, wanted) = (raft(&[1, 2, 3], &[4]), switching(&[2, 3, 4], &[1]));
+        assert_eq!(step(&before, &wanted, &[2]), Step::HandOver(held(&[3])));
+        // It was elected during the joint configuration, and has left that as a learner.
+        let after = raft(&[2, 3, 4], &[1]);
+        assert_eq!(step(&after, &wanted, &[]), Step::HandOver(held(&[2, 3, 4])));
+    }
+
+    #[test]
+    fn the_only_voter_gives_its_successor_a_vote_before_it_hands_over() {
+        let wanted = switching(&[2], &[1]);
+        assert_eq!(step(&raft(&[1], &[2]), &wanted, &[]), set_voters(&[1, 2]));
+        assert_eq!(
+            step(&raft(&[1, 2], &[]), &wanted, &[]),
+            Step::HandOver(held(&[2]))
+        );
+    }
+
+    #[test]
+    fn voters_change_only_if_a_majority_of_the_new_ones_has_caught_up() {
+        let three = raft(&[1, 2, 3], &[]);
+        let (begun, promoted) = (catching_up(&[1, 2, 3], &[], &[3]), switching(&[1, 2], &[3]));
+        assert_eq!(step(&three, &begun, &[2]), Step::Await(vec![2]));
+        assert_eq!(step(&three, &begun, &[3]), promote(&[]));
+        assert_eq!(step(&three, &promoted, &[2]), Step::Await(vec![2]));
+    }
+
+    #[test]
+    fn the_old_voter_stays_until_the_new_one_has_caught_up_or_is_lost() {
+        let (before, wanted) = (raft(&[1, 2, 3], &[4]), switching(&[1, 2, 4], &[3]));
+        assert_eq!(step(&before, &wanted, &[4]), Step::Await(vec![4]));
+        let mut followers = all_but(&[4]);
+        followers.lost.insert(4);
+        assert_eq!(next_step(1, &before, &wanted, &followers), set_voters(&[1, 2, 4]));
+        let only_copy = next_step(1, &raft(&[1], &[4]), &switching(&[4], &[1]), &followers);
+        assert_eq!(only_copy, Step::Await(vec![4]));
+    }
+
+    #[test]
+    fn a_wiped_voter_is_refilled_and_holds_up_no_move() {
+        let (wanted, refilling) = (placed(&[1, 2, 5], None), raft(&[1, 2, 3], &[5]));
+        assert_eq!(step(&refilling, &wanted, &[3, 5]), Step::Await(vec![5]));
+        assert_eq!(step(&refilling, &wanted, &[3]), set_voters(&[1, 2, 5]));
+        let replacing = catching_up(&[1, 2, 5], &[6], &[5]);
+        assert_eq!(
+            step(&raft(&[1, 2, 3], &[5, 6]), &replacing, &[3, 5]),
+            promote(&[6])
+        );
+    }
+}
