@@ -85,6 +85,15 @@ pub enum RingError {
         replicas: usize,
     },
 
+    /// A group has a replica on a node that isn't listed.
+    #[error("group {group} has a replica on node {node}, which isn't listed: list every node")]
+    UnknownNode {
+        /// The group.
+        group: u32,
+        /// The missing node.
+        node: u64,
+    },
+
     /// The list of nodes is longer than [`MAX_NODES`].
     #[error("{count} nodes given, at most {max} are supported: use fewer, larger nodes", max = MAX_NODES)]
     TooManyNodes {

@@ -5,4 +5,5 @@
 mod corruption;
 mod golden;
 mod placement_properties;
+mod planner;
 mod table_properties;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::RingError;
 use plan::Plan;
+pub(crate) use plan::zone_limit;
 
 /// A node that can hold replicas.
 #[derive(Clone, Debug, PartialEq)]

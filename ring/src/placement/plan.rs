@@ -290,7 +290,7 @@ fn check_nodes(nodes: &[NodeSpec], replicas: usize) -> Result<Vec<&NodeSpec>, Ri
 }
 
 /// Smallest number of replicas per zone with which a shard finds room for all: 1 if there are enough zones.
-fn zone_limit(zone_sizes: &[usize], replicas: usize) -> usize {
+pub(crate) fn zone_limit(zone_sizes: &[usize], replicas: usize) -> usize {
     (1..replicas)
         .find(|&limit| zone_sizes.iter().map(|&nodes| nodes.min(limit)).sum::<usize>() >= replicas)
         .unwrap_or(replicas)

@@ -1,0 +1,187 @@
+//! What the planner is given, and what it returns.
+
+use thiserror::Error;
+
+/// Most voters of the meta group. The other nodes are its learners.
+pub const MAX_META_VOTERS: usize = 5;
+
+/// A cluster as the planner sees it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Cluster {
+    /// All members.
+    pub nodes: Vec<Node>,
+    /// All groups.
+    pub groups: Vec<Group>,
+    /// How many voters a group other than the meta group should have.
+    pub replication_factor: usize,
+    /// Whether replicas and leaders may move only to even out zones and nodes.
+    pub rebalance: bool,
+    /// Whether the number of the meta group's voters follows the number of nodes even if none of them has to leave.
+    pub resize_meta: bool,
+}
+
+/// A member of the cluster.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Node {
+    /// Its id.
+    pub id: u64,
+    /// Its share of bytes and leaders, relative to the other nodes.
+    pub weight: f64,
+    /// What fails together with it. Nodes without a zone share the empty one.
+    pub zone: String,
+    /// Whether its replicas should move to other nodes.
+    pub is_draining: bool,
+    /// Whether it answers.
+    pub health: Health,
+    /// How many more bytes its disk takes; `None` if that is unknown.
+    pub free_bytes: Option<u64>,
+}
+
+/// Whether a node answers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Health {
+    /// It answers.
+    Up,
+    /// It doesn't answer. It keeps its replicas, and gets no more.
+    Down,
+    /// It has been down for so long that its replicas are rebuilt elsewhere.
+    Lost,
+}
+
+/// Which rules apply to a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum GroupKind {
+    /// It has an odd number of voters, at most [`MAX_META_VOTERS`], and a learner on every other node.
+    Meta,
+    /// It follows the replication factor, and its replicas and its leader are balanced.
+    Shard,
+    /// It follows the replication factor, and is too small to count for the balance.
+    Other,
+}
+
+/// A Raft group. Its replicas are named by their nodes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Group {
+    /// Its id.
+    pub id: u32,
+    /// Which rules apply to it.
+    pub kind: GroupKind,
+    /// Its voters once the move under way has ended.
+    pub voters: Vec<u64>,
+    /// The voters and learners that the data is still being copied to.
+    pub joining: Vec<u64>,
+    /// Whether a move is under way.
+    pub is_moving: bool,
+    /// The replicas that have the data and no vote.
+    pub learners: Vec<u64>,
+    /// The preferred leader.
+    pub leader: u64,
+    /// The size of one replica.
+    pub bytes: u64,
+    /// What it costs to lead the group, in active series.
+    pub load: u64,
+}
+
+/// What has to change.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Plan {
+    /// The changes of voters, the most urgent first. That of a group which is moving can begin only after that move.
+    pub moves: Vec<PlannedMove>,
+    /// The groups whose learners change. None of them has a move.
+    pub learners: Vec<Learners>,
+    /// The changes of preferred leaders. There are none while a replica moves or has to.
+    pub leaders: Vec<LeaderChange>,
+    /// What is needed and can't be done.
+    pub blocked: Vec<Blocked>,
+}
+
+/// One change of a group's voters.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlannedMove {
+    /// The group.
+    pub group: u32,
+    /// The nodes that get a voter.
+    pub add: Vec<u64>,
+    /// The nodes whose voters leave.
+    pub remove: Vec<u64>,
+    /// The most urgent of its reasons.
+    pub reason: Reason,
+    /// The bytes to copy. A node that has a learner needs none.
+    pub bytes: u64,
+}
+
+/// All learners that a group should have.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Learners {
+    /// The group.
+    pub group: u32,
+    /// Their nodes.
+    pub nodes: Vec<u64>,
+}
+
+/// A new preferred leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LeaderChange {
+    /// The group.
+    pub group: u32,
+    /// The node that is preferred now.
+    pub from: u64,
+    /// The node that should be.
+    pub to: u64,
+}
+
+/// Why voters change, the most urgent first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reason {
+    /// A voter is on a node that is lost, or that is both draining and down.
+    Repair,
+    /// A voter is on a draining node.
+    Drain,
+    /// The group has more or fewer voters than it should.
+    ReplicationFactor,
+    /// Nodes or zones hold unequal shares.
+    Balance,
+}
+
+/// A change that a group needs and can't get.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Blocked {
+    /// The group.
+    pub group: u32,
+    /// The node whose voter has to leave; `None` if only the number of voters is wrong.
+    pub node: Option<u64>,
+    /// Why the change is needed.
+    pub reason: Reason,
+    /// Why it can't be made.
+    pub obstacle: Obstacle,
+}
+
+/// Why a change can't be made.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum Obstacle {
+    /// Every node that may hold a replica has one.
+    #[error(
+        "{voters} replicas need as many nodes, and the cluster has {nodes} that can hold one; add a node, or lower \
+         replication_factor"
+    )]
+    TooFewNodes {
+        /// The nodes that are neither draining nor lost.
+        nodes: usize,
+        /// The voters that the group should have.
+        voters: usize,
+    },
+    /// The disks of all possible targets are too full.
+    #[error(
+        "no node in a suitable zone has space for a replica of {bytes} bytes; free disk space, or add a node"
+    )]
+    NoSpace {
+        /// The size of the replica.
+        bytes: u64,
+    },
+    /// All possible targets are down.
+    #[error("the nodes that could take the replica are down; start them, or add a node")]
+    TargetsDown,
+    /// The group can't commit the change, or could commit nothing after it.
+    #[error("too few of the group's voters are up to change its members; start the nodes that are down")]
+    NoQuorum,
+}

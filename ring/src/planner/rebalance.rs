@@ -1,0 +1,85 @@
+//! Moves replicas of shards from nodes that hold more than their share to nodes that hold less.
+
+use std::cmp::Reverse;
+
+use super::layout::Layout;
+
+/// A replica is copied only if one of the two nodes is further from its share than this.
+const TOLERANCE_PERCENT: u128 = 5;
+
+/// The replicas that may move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// Those that the plan creates. Giving them another node copies nothing more.
+    PlannedReplicas,
+    /// Existing ones too.
+    AllReplicas,
+}
+
+/// Gives the emptiest node a replica of a fuller one, until no such move gains anything.
+pub(super) fn even_out(layout: &mut Layout, scope: Scope) {
+    let mut targets: Vec<usize> = (0..layout.nodes.len()).collect();
+    targets.retain(|&node| layout.nodes[node].is_target());
+    let mut has_moved = true;
+    while std::mem::take(&mut has_moved) {
+        // A node that can get nothing is tried again only in the next pass, which bounds the time of a pass.
+        let mut open = targets.clone();
+        while let Some(&to) = open.iter().min_by_key(|&&node| layout.nodes[node].usage.fill()) {
+            match best_move(layout, &targets, to, scope) {
+                Some((shard, from)) => {
+                    layout.remove(shard, from);
+                    layout.add(shard, to);
+                    has_moved = true;
+                }
+                None => open.retain(|&node| node != to),
+            }
+        }
+    }
+}
+
+/// A shard for `to`, and the node that it comes from: the fullest one that has a suitable shard.
+fn best_move(layout: &Layout, sources: &[usize], to: usize, scope: Scope) -> Option<(usize, usize)> {
+    let target = layout.nodes[to].usage;
+    let mut sources = sources.to_vec();
+    sources.retain(|&from| {
+        scope == Scope::PlannedReplicas || layout.nodes[from].usage.is_uneven_with(target, TOLERANCE_PERCENT)
+    });
+    sources.sort_by_cached_key(|&from| Reverse(layout.nodes[from].usage.fill()));
+    let is_fuller = |from: &usize| layout.nodes[*from].usage.fill() > target.fill();
+    let mut fuller = sources.into_iter().take_while(is_fuller);
+    fuller.find_map(|from| Some((best_shard(layout, from, to, scope)?, from)))
+}
+
+/// The largest shard that takes neither node past its share, or else the smallest one that gains something.
+fn best_shard(layout: &Layout, from: usize, to: usize, scope: Scope) -> Option<usize> {
+    let (source, target) = (layout.nodes[from].usage, layout.nodes[to].usage);
+    let gap = (source.held.saturating_sub(source.share)).min(target.share.saturating_sub(target.held));
+    let shards = layout.nodes[from].shards.iter().copied();
+    let useful = shards.filter(|&shard| {
+        may_move(layout, shard, from, to, scope) && source.gains_by_giving(target, layout.groups[shard].size)
+    });
+    useful.min_by_key(|&shard| {
+        let placed = &layout.groups[shard];
+        let is_busy = placed.input.is_moving || placed.voters != placed.before;
+        (
+            placed.has_data_on(from),
+            placed.size > gap,
+            placed.size.abs_diff(gap),
+            is_busy,
+        )
+    })
+}
+
+fn may_move(layout: &Layout, shard: usize, from: usize, to: usize, scope: Scope) -> bool {
+    let (placed, target) = (&layout.groups[shard], &layout.nodes[to]);
+    let is_planned = !placed.has_data_on(from);
+    // A move with a more urgent reason must not wait for a copy that only serves the balance.
+    let is_free =
+        scope == Scope::AllReplicas && placed.reason.is_none() && placed.voters.len() == placed.wanted;
+    // A full disk stops writes, so the balance leaves a node room to grow by a quarter.
+    let needed = u128::from(placed.input.bytes) + (target.bytes + u128::from(placed.input.bytes)) / 4;
+    (is_planned || is_free)
+        && !placed.voters.contains(&to)
+        && (layout.nodes[from].zone == target.zone || layout.zone_has_room(shard, to))
+        && u128::try_from(target.free_bytes).is_ok_and(|free| free > needed)
+}

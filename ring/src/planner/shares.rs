@@ -1,0 +1,98 @@
+//! How much each node should hold, and when it is worth moving something from one node to another.
+
+/// The fill of a node that holds exactly its share.
+const FULL: u128 = 1 << 32;
+
+/// What a node holds, of bytes or of load, and what it should hold.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Usage {
+    pub held: u128,
+    pub share: u128,
+}
+
+impl Usage {
+    /// What the node holds, relative to its share.
+    pub(super) fn fill(self) -> u128 {
+        self.fill_with(0)
+    }
+
+    /// The same with `more`.
+    pub(super) fn fill_with(self, more: u128) -> u128 {
+        (self.held + more) * FULL / self.share.max(1)
+    }
+
+    /// Whether this node holds too much, or `to` too little, by more than `percent` of its share.
+    pub(super) fn is_uneven_with(self, to: Usage, percent: u128) -> bool {
+        self.held * 100 > self.share * (100 + percent) || to.held * 100 < to.share * (100 - percent)
+    }
+
+    /// Whether both nodes are closer to their shares after `size` has moved from this one to `to`.
+    ///
+    /// With half of `size` as the margin, this says that the sum of held² / share falls, so a series of such moves ends. The
+    /// margin is larger, so that a small change of sizes doesn't make the opposite move worthwhile.
+    pub(super) fn gains_by_giving(self, to: Usage, size: u128) -> bool {
+        let margin = size * 6 / 10;
+        let held = self.held.saturating_sub(margin);
+        to.fill_with(margin) < Usage { held, ..self }.fill()
+    }
+}
+
+/// A node that gets a share.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Holder {
+    /// Its weight.
+    pub units: u64,
+    pub zone: usize,
+}
+
+/// Divides `copies` times `one_copy` by weight. No node gets more than one copy, and no zone more than `zone_limit`.
+pub(super) fn divide(holders: &[Holder], one_copy: u128, copies: usize, zone_limit: usize) -> Vec<u128> {
+    let mut shares = vec![0; holders.len()];
+    let mut open: Vec<usize> = (0..holders.len()).collect();
+    open.sort_by_key(|&index| std::cmp::Reverse(holders[index].units));
+    let zones = holders.iter().map(|holder| holder.zone + 1).max().unwrap_or(0);
+    let (mut rest, zone_cap) = (one_copy * copies as u128, one_copy * zone_limit as u128);
+    loop {
+        divide_among(holders, &open, rest, one_copy, &mut shares);
+        let mut of_zone = vec![0; zones];
+        for &index in &open {
+            of_zone[holders[index].zone] += shares[index];
+        }
+        let Some(full) = of_zone.iter().position(|&sum| sum > zone_cap) else {
+            return shares;
+        };
+        let (inside, outside): (Vec<usize>, _) = open.iter().partition(|&&index| holders[index].zone == full);
+        divide_among(holders, &inside, zone_cap, one_copy, &mut shares);
+        (open, rest) = (outside, rest.saturating_sub(zone_cap));
+    }
+}
+
+/// `among` has the heaviest first, because what they can't take goes to those behind them.
+fn divide_among(holders: &[Holder], among: &[usize], mut total: u128, cap: u128, shares: &mut [u128]) {
+    let mut units: u128 = among.iter().map(|&index| u128::from(holders[index].units)).sum();
+    for &index in among {
+        let own = u128::from(holders[index].units);
+        shares[index] = (total * own / units).min(cap);
+        total -= shares[index];
+        units -= own;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_node_or_a_zone_cannot_take_goes_to_the_others() {
+        let shares = |nodes: &[(u64, usize)], limit| {
+            let holders: Vec<_> = nodes
+                .iter()
+                .map(|&(units, zone)| Holder { units, zone })
+                .collect();
+            divide(&holders, 600, 3, limit)
+        };
+        assert_eq!(shares(&[(1, 0); 4], 3), [450; 4]);
+        assert_eq!(shares(&[(1, 0), (9, 0), (1, 0), (1, 0)], 3), [400, 600, 400, 400]);
+        assert_eq!(shares(&[(1, 0), (2, 0), (1, 1), (1, 2)], 1), [200, 400, 600, 600]);
+    }
+}

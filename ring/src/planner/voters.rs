@@ -1,0 +1,200 @@
+//! Gives each group the right number of voters, on nodes that stay, in enough zones.
+
+use std::cmp::Reverse;
+
+use super::layout::Layout;
+use super::model::{Blocked, GroupKind, Health, Obstacle, Reason};
+
+/// Replaces the voters that have to leave, and follows the replication factor. Returns what can't be done.
+pub(super) fn restore(layout: &mut Layout) -> Vec<Blocked> {
+    let mut blocked = Vec::new();
+    let mut changeable = Vec::new();
+    for group in largest_first(layout) {
+        if layout.has_quorum(&layout.groups[group].voters) && shrink(layout, group) {
+            changeable.push(group);
+        } else {
+            blocked.extend(without_quorum(layout, group));
+        }
+    }
+    // Repairs come first, so that they get the free space.
+    for reason in [Reason::Repair, Reason::Drain] {
+        for &group in &changeable {
+            for node in layout.groups[group].voters.clone() {
+                if layout.nodes[node].leaves == Some(reason) {
+                    blocked.extend(replace(layout, group, node, reason).err());
+                }
+            }
+        }
+    }
+    for &group in &changeable {
+        blocked.extend(grow(layout, group).err());
+    }
+    blocked.sort_by_key(|blocked| (blocked.reason, blocked.group));
+    blocked
+}
+
+/// Moves voters out of zones that have too many of one group. Returns what can't be done.
+pub(super) fn spread_over_zones(layout: &mut Layout) -> Vec<Blocked> {
+    let mut blocked = Vec::new();
+    for group in largest_first(layout) {
+        let placed = &layout.groups[group];
+        if placed.reason.is_some() || !layout.has_quorum(&placed.voters) {
+            continue;
+        }
+        let mut voters = placed.voters.clone();
+        voters.retain(|&node| layout.nodes[node].leaves.is_none());
+        voters.sort_by_key(|&node| Reverse(removal_rank(layout, group, node)));
+        for node in voters {
+            if excess_in_zone(layout, group, node) > 0 {
+                blocked.extend(replace(layout, group, node, Reason::Balance).err());
+            }
+        }
+    }
+    blocked
+}
+
+/// Large groups are placed first, and the small ones even out what is left.
+fn largest_first(layout: &Layout) -> Vec<usize> {
+    let mut groups: Vec<usize> = (0..layout.groups.len()).collect();
+    groups.sort_by_key(|&group| Reverse(layout.groups[group].size));
+    groups
+}
+
+/// All changes that `group` needs, as blocked ones.
+fn without_quorum(layout: &Layout, group: usize) -> Vec<Blocked> {
+    let placed = &layout.groups[group];
+    let voters = placed.voters.iter().map(|&node| &layout.nodes[node]);
+    let leaving = voters.filter_map(|node| Some((Some(node.id), node.leaves?)));
+    let resizing = (placed.voters.len() != placed.wanted).then_some((None, Reason::ReplicationFactor));
+    let blocked = |(node, reason)| Blocked {
+        group: placed.input.id,
+        node,
+        reason,
+        obstacle: Obstacle::NoQuorum,
+    };
+    leaving.chain(resizing).map(blocked).collect()
+}
+
+fn excess_in_zone(layout: &Layout, group: usize, node: usize) -> usize {
+    let limit = layout.groups[group].zone_limit;
+    layout.in_zone_of(group, node).saturating_sub(limit)
+}
+
+/// The voter with the highest rank is the first to leave.
+fn removal_rank(layout: &Layout, group: usize, node: usize) -> impl Ord + use<> {
+    let (input, voter) = (layout.groups[group].input, &layout.nodes[node]);
+    (
+        voter.leaves.is_some(),
+        voter.health != Health::Up,
+        excess_in_zone(layout, group, node),
+        (input.kind == GroupKind::Shard).then(|| voter.usage.fill()),
+        voter.id != input.leader,
+        voter.id,
+    )
+}
+
+/// Removes the voters that `group` has too many. If the rest would have no quorum, it changes nothing and returns false.
+fn shrink(layout: &mut Layout, group: usize) -> bool {
+    let mut removed = Vec::new();
+    while layout.groups[group].voters.len() > layout.groups[group].wanted {
+        let voters = layout.groups[group].voters.iter().copied();
+        let Some(node) = voters.max_by_key(|&node| removal_rank(layout, group, node)) else {
+            break;
+        };
+        layout.remove(group, node);
+        removed.push(node);
+    }
+    if !layout.has_quorum(&layout.groups[group].voters) {
+        removed.into_iter().for_each(|node| layout.add(group, node));
+        return false;
+    }
+    for node in removed {
+        let reason = layout.nodes[node].leaves.unwrap_or(Reason::ReplicationFactor);
+        layout.groups[group].note(reason);
+    }
+    true
+}
+
+fn replace(layout: &mut Layout, group: usize, node: usize, reason: Reason) -> Result<(), Blocked> {
+    let target = target(layout, group, reason).map_err(|obstacle| Blocked {
+        group: layout.groups[group].input.id,
+        node: Some(layout.nodes[node].id),
+        reason,
+        obstacle,
+    })?;
+    layout.remove(group, node);
+    layout.add(group, target);
+    layout.groups[group].note(reason);
+    Ok(())
+}
+
+/// Adds the voters that `group` lacks, as far as there are nodes.
+fn grow(layout: &mut Layout, group: usize) -> Result<(), Blocked> {
+    let reason = Reason::ReplicationFactor;
+    let mut added = Vec::new();
+    let mut outcome = Ok(());
+    while outcome.is_ok() && layout.groups[group].voters.len() < layout.groups[group].wanted {
+        outcome = target(layout, group, reason).map(|node| {
+            layout.add(group, node);
+            added.push(node);
+        });
+    }
+    // An even number of voters survives no more failures than one voter fewer, so the last one waits as a learner.
+    if outcome.is_err()
+        && layout.groups[group].voters.len().is_multiple_of(2)
+        && let Some(node) = added.pop()
+    {
+        let placed = &mut layout.groups[group];
+        if !placed.learners.contains(&node) {
+            placed.learners.push(node);
+        }
+        layout.remove(group, node);
+    }
+    if !added.is_empty() {
+        layout.groups[group].note(reason);
+    }
+    outcome.map_err(|obstacle| Blocked {
+        group: layout.groups[group].input.id,
+        node: None,
+        reason,
+        obstacle,
+    })
+}
+
+/// The best node for one more voter of `group`.
+fn target(layout: &Layout, group: usize, reason: Reason) -> Result<usize, Obstacle> {
+    let placed = &layout.groups[group];
+    let staying = || (0..layout.nodes.len()).filter(|&node| layout.nodes[node].leaves.is_none());
+    let mut nodes: Vec<usize> = staying().filter(|node| !placed.voters.contains(node)).collect();
+    // A missing copy is worse than two copies in a zone, so only a repair may crowd a zone.
+    nodes.retain(|&node| reason == Reason::Repair || layout.zone_has_room(group, node));
+    if nodes.is_empty() {
+        return Err(Obstacle::TooFewNodes {
+            nodes: staying().count(),
+            voters: placed.wanted,
+        });
+    }
+    nodes.retain(|&node| layout.nodes[node].health == Health::Up);
+    if nodes.is_empty() {
+        return Err(Obstacle::TargetsDown);
+    }
+    // A tenth more leaves room for what is written during the copy.
+    let bytes = placed.input.bytes;
+    let needed = |node| match placed.has_data_on(node) {
+        true => 0,
+        false => i128::from(bytes) + i128::from(bytes / 10),
+    };
+    nodes.retain(|&node| layout.nodes[node].free_bytes > needed(node));
+    let rank = |&node: &usize| {
+        let fill = layout.nodes[node].usage.fill_with(placed.size / 2);
+        (
+            !layout.zone_has_room(group, node),
+            !placed.has_data_on(node),
+            fill,
+        )
+    };
+    nodes
+        .into_iter()
+        .min_by_key(rank)
+        .ok_or(Obstacle::NoSpace { bytes })
+}
