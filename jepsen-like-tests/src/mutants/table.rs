@@ -262,6 +262,11 @@ pub const TESTED: &[Tested] = &[
         "a_merge_takes_effect_only_when_its_deletions_are_durable",
     ),
     (
+        "judged_dead_by_one_node",
+        "node/cluster/src/planner/tests.rs",
+        "a_node_that_only_the_leader_misses_is_not_replaced",
+    ),
+    (
         "shortened_log_unnoticed",
         "raft-log/src/log/journal/tests.rs",
         "a_segment_that_is_cut_at_the_end_of_a_record_is_refused",

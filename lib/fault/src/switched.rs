@@ -28,6 +28,7 @@ pub const MUTANTS: &[&str] = &[
     "ids_from_hash_order",
     "index_misses_two_matchers",
     "joining_replica_answers",
+    "judged_dead_by_one_node",
     "last_sample_of_chunk",
     "late_sample_unmarked",
     "left_before_commit",

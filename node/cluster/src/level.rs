@@ -12,7 +12,7 @@
 //! | 3 | the rules group, which holds rules and alerts |
 //! | 4 | parts with deltas; meta commands with their audit record; version 4 of the meta state, which holds what is scraped |
 //! | 5 | version 5 of the meta state, which holds documents; the journal |
-//! | 6 | changes of the rules group that take several entries; its intents without texts; the meta command `AddReplicas`; an origin for a cluster that is founded at it; returns of quota, and version 6 of the meta state, which holds them; learners, moves and the states of nodes, also in that version |
+//! | 6 | changes of the rules group that take several entries; its intents without texts; an origin for a cluster that is founded at it; returns of quota, and version 6 of the meta state, which holds them; learners, moves and the states of nodes, also in that version |
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;

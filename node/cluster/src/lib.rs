@@ -27,6 +27,7 @@ mod meta_replica;
 mod ownership;
 mod peers;
 mod pending_join;
+pub mod planner;
 mod reconcile;
 mod roster;
 mod roster_keeper;

@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use quorate_access::AccessControl;
 use quorate_admin::{Invitations, Reports};
 use quorate_cluster::groups::GroupServer;
+use quorate_cluster::planner::Planner;
 use quorate_cluster::{Binding, CurrentView, Gate, Leaders, MetaReplica, Peers};
 use quorate_grpc::Frontend;
 use quorate_proto::{ErrorCode, status};
@@ -20,6 +21,7 @@ pub struct ForPeers {
     pub(crate) view: Arc<CurrentView>,
     pub(crate) meta: MetaReplica,
     pub(crate) invitations: Invitations,
+    pub(crate) planner: Arc<Planner>,
     pub(crate) leaders: Arc<Leaders>,
     pub(crate) batchers: Arc<Batchers>,
     pub(crate) commands: Arc<ShardCommands>,

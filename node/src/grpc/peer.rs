@@ -16,8 +16,8 @@ use quorate_proto::internal::{
     HelloRequest, HelloResponse, MetaRequest, MetaResponse, ReadChangesRequest, ReadChangesResponse,
     ReadExtrasRequest, ReadExtrasResponse, ReadIndexRequest, ReadIndexResponse, ReadShardRequest,
     ReadShardResponse, RefusalsRequest, RefusalsResponse, ReportRequest, ReportResponse, ScrapedRequest,
-    ScrapedResponse, ShardCommandRequest, ShardCommandResponse, VouchRequest, VouchResponse,
-    WatchCallRequest, WatchCallResponse,
+    ScrapedResponse, ShardCommandRequest, ShardCommandResponse, UsageRequest, UsageResponse, VouchRequest,
+    VouchResponse, WatchCallRequest, WatchCallResponse,
 };
 use quorate_proto::{ErrorCode, status};
 use quorate_read::{serve_changes, serve_extras, serve_part, serve_shard};
@@ -219,6 +219,10 @@ impl Peer for PeerService {
     async fn report(&self, request: Request<ReportRequest>) -> Result<Response<ReportResponse>, Status> {
         let node = self.node(request.metadata())?;
         Ok(Response::new(report_to_proto(node.reports.own())))
+    }
+
+    async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageResponse>, Status> {
+        Ok(Response::new(self.node(request.metadata())?.planner.usage()))
     }
 
     type ReadExtrasStream = Replies<ReadExtrasResponse>;

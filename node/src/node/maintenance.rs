@@ -9,6 +9,7 @@ use quorate_cluster as cluster;
 use quorate_cluster::groups::FLUSH_INTERVAL;
 use quorate_cluster::memory::monitor_memory;
 use quorate_cluster::meta::MetaState;
+use quorate_cluster::planner::{Planner, PlannerParts};
 use quorate_cluster::{Identity, LevelKeeper, Reconciler, Supervisor, SupervisorParts};
 use quorate_config::Config;
 use quorate_replica::{CompactionStats, FlushPolicy, run_flushes};
@@ -23,6 +24,7 @@ use crate::server::{Kind, Tasks, until};
 pub(super) struct Maintenance {
     pub reconciler: Arc<Reconciler>,
     pub level: Arc<LevelKeeper>,
+    pub planner: Arc<Planner>,
     pub compaction: Arc<CompactionStats>,
 }
 
@@ -84,9 +86,24 @@ impl Maintenance {
         Ok(Maintenance {
             reconciler,
             level,
+            planner: start_planner(groups, cells, tasks),
             compaction: start_flushes(config, groups, tasks),
         })
     }
+}
+
+fn start_planner(groups: &Groups, cells: &grpc::Cells, tasks: &Tasks) -> Arc<Planner> {
+    let planner = Arc::new(Planner::new(PlannerParts {
+        view: groups.view.clone(),
+        peers: groups.peers.clone(),
+        meta: groups.meta.clone(),
+        replicas: groups.replicas.clone(),
+        shards: groups.shards.clone(),
+        gate: groups.gate.clone(),
+        clock: cells.clock.clone(),
+    }));
+    tasks.essential("planner", planner.clone().run());
+    planner
 }
 
 fn start_flushes(config: &Config, groups: &Groups, tasks: &Tasks) -> Arc<CompactionStats> {

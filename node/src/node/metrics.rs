@@ -83,6 +83,7 @@ impl MetricSource for NodeMetrics {
             gauges: gauges(&node, &log)
                 .into_iter()
                 .chain(extras.gauges())
+                .chain(node.maintenance.planner.gauges())
                 .chain(rewrite_gauges(tombstones, rewrite_bytes))
                 .collect(),
             counters: log_counters(&log)

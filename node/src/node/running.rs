@@ -112,6 +112,7 @@ impl Node {
             invitations,
             view: self.groups.view.clone(),
             meta: self.groups.meta.clone(),
+            planner: self.maintenance.planner.clone(),
             leaders: self.groups.leaders.clone(),
             batchers: self.paths.batchers.clone(),
             commands: self.paths.commands.clone(),

@@ -1,4 +1,5 @@
-//! The leader of the meta group adds the groups that kinds want to the placement, with as many replicas as a shard has.
+//! The leader of the meta group adds the groups that kinds want to the placement, with as many replicas as a shard has. From
+//! then on, the [planner](crate::planner) decides where they are.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,8 +9,7 @@ use quorate_ring::{NodeSpec, place};
 
 use super::host::GroupHost;
 use super::replicas::Replicas;
-use crate::level;
-use crate::meta::{Command, Reply};
+use crate::meta::{Command, NodeInfo, NodeState, Reply};
 use crate::meta_replica::MetaReplica;
 use crate::peers::Peers;
 use crate::view::View;
@@ -17,7 +17,7 @@ use crate::view::View;
 /// The time between two attempts while something is missing.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Founds missing groups, and adds replicas to those that have too few. It never returns.
+/// Founds missing groups. It never returns.
 pub async fn found_groups(host: GroupHost, meta: MetaReplica, peers: Arc<Peers>) {
     loop {
         let lacks_something = |view: &View| !commands(&host.replicas, view).is_empty();
@@ -38,43 +38,47 @@ pub async fn found_groups(host: GroupHost, meta: MetaReplica, peers: Arc<Peers>)
     }
 }
 
-/// The commands that give the cluster all wanted groups with all their replicas, as far as its format level allows.
+/// The commands that give the cluster all wanted groups.
 fn commands(replicas: &Replicas, view: &View) -> Vec<(GroupId, Command)> {
-    let copies = (view.replication_factor as usize).max(1).min(view.nodes.len());
     let mut commands = Vec::new();
     for kind in replicas.kinds() {
         let wanted = kind.wanted_groups(view);
-        for &group in &wanted {
-            let nodes = || holders(view, &wanted, group, copies);
-            let command = match view.groups.get(&group) {
-                None => Command::AddGroup {
-                    group,
-                    nodes: nodes(),
-                },
-                // An earlier release gave the rules group at most three replicas.
-                Some(info) if info.replicas.len() < copies && view.level >= level::STAGED_CHANGES => {
-                    Command::AddReplicas {
-                        group,
-                        nodes: nodes(),
-                    }
-                }
-                Some(_) => continue,
-            };
-            commands.push((group, command));
+        for &group in wanted.iter().filter(|group| !view.groups.contains_key(group)) {
+            let nodes = holders(view, &wanted, group);
+            commands.push((group, Command::AddGroup { group, nodes }));
         }
     }
     commands
 }
 
-/// The nodes that should hold `group`, in as many zones as possible. All `groups` of a kind are placed together, so that
-/// they are spread evenly.
-fn holders(view: &View, groups: &[GroupId], group: GroupId, copies: usize) -> Vec<u64> {
-    let nodes = view.nodes.values().map(|node| NodeSpec {
+/// The active nodes that should hold `group`, in as many zones as possible. All `groups` of a kind are placed together, so
+/// that they are spread evenly.
+fn holders(view: &View, groups: &[GroupId], group: GroupId) -> Vec<u64> {
+    let is_active = |node: &&NodeInfo| view.members.state(node.id) == NodeState::Active;
+    let nodes = view.nodes.values().filter(is_active).map(|node| NodeSpec {
         id: node.id,
         weight: node.weight,
         zone: node.zone.clone(),
     });
-    let placed = place(groups, &nodes.collect::<Vec<_>>(), copies).ok();
+    let nodes: Vec<NodeSpec> = nodes.collect();
+    let copies = (view.replication_factor as usize).max(1).min(nodes.len());
+    let placed = place(groups, &nodes, copies).ok();
     let placed = placed.and_then(|placement| placement.assignments.get(&group).cloned());
-    placed.unwrap_or_else(|| view.nodes.keys().copied().take(copies).collect())
+    placed.unwrap_or_else(|| nodes.iter().map(|node| node.id).take(copies).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::meta::{RULES_GROUP, test_cluster};
+
+    #[test]
+    fn a_draining_node_founds_no_group() {
+        let mut cluster = test_cluster();
+        let members = Arc::make_mut(&mut cluster.members);
+        members.nodes.entry(2).or_default().state = NodeState::Draining;
+        let mut nodes = holders(&View::new(&cluster).unwrap(), &[RULES_GROUP], RULES_GROUP);
+        nodes.sort_unstable();
+        assert_eq!(nodes, [1, 3]);
+    }
 }

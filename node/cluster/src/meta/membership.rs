@@ -2,11 +2,19 @@
 
 use std::sync::Arc;
 
+use quorate_ring::{MAX_WEIGHT, MIN_WEIGHT};
 use serde::{Deserialize, Serialize};
 
 use super::cluster::Cluster;
 use super::nodes::{ClusterSettings, NodeSettings, NodeState};
 use super::placement::{META_GROUP, ReplicaRole};
+
+/// The highest replication factor, as in the configuration.
+const MAX_REPLICATION_FACTOR: u32 = 7;
+/// The longest name of a zone: that of a domain name.
+const MAX_ZONE_BYTES: usize = 253;
+/// Nodes look for each other once a second, so they can't measure a shorter absence.
+const MIN_REPLACE_AFTER_MS: u64 = 1_000;
 
 /// A change of nodes or settings. Stored by position: append only.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -47,12 +55,12 @@ pub enum Setting {
     ReplicationFactor(u32),
     /// [`ClusterSettings::replace_after_ms`]
     ReplaceAfterMs(u64),
-    /// [`ClusterSettings::rebalance`]
+    /// [`ClusterSettings::rebalance`]. `true` also asks for the balance of a cluster that is as it was founded.
     Rebalance(bool),
 }
 
 /// Why a [`MemberCommand`] is refused.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub(super) enum MemberError {
     #[error("node {0} is not a member; `quorate cluster status` lists the members")]
     Unknown(u64),
@@ -60,6 +68,14 @@ pub(super) enum MemberError {
     LastNode,
     #[error("node {0} isn't being removed, or still holds replicas")]
     NotRemovable(u64),
+    #[error("weight {0} is out of range; use a number from {MIN_WEIGHT} to {MAX_WEIGHT}")]
+    Weight(f64),
+    #[error("the zone is too long or has control characters; use a name of at most {MAX_ZONE_BYTES} bytes")]
+    Zone,
+    #[error("replication_factor {0} is out of range; use 1 to {MAX_REPLICATION_FACTOR}")]
+    ReplicationFactor(u32),
+    #[error("replace_after of {0} ms is too short; use at least 1s, or 0 for never")]
+    ReplaceAfter(u64),
 }
 
 /// Applies a command. After an error, nothing has changed.
@@ -83,16 +99,42 @@ pub(super) fn apply(cluster: &mut Cluster, command: MemberCommand) -> Result<(),
             settings_of(cluster, node)?.maintenance_until_ms = until_ms;
         }
         MemberCommand::SetNode { node, zone, weight } => {
+            check_node(zone.as_deref(), weight)?;
             let settings = settings_of(cluster, node)?;
             settings.zone = zone.or(settings.zone.take());
             settings.weight = weight.or(settings.weight);
             if let Some(info) = cluster.nodes.get_mut(&node) {
                 *info = cluster.members.overridden(info.clone());
             }
+            Arc::make_mut(&mut cluster.members).balance_requested = true;
         }
-        MemberCommand::Set(settings) => settings.into_iter().for_each(|setting| set(cluster, setting)),
+        MemberCommand::Set(settings) => {
+            settings.iter().copied().try_for_each(check_setting)?;
+            settings.into_iter().for_each(|setting| set(cluster, setting));
+        }
     }
     Ok(())
+}
+
+fn check_node(zone: Option<&str>, weight: Option<f64>) -> Result<(), MemberError> {
+    if zone.is_some_and(|zone| zone.len() > MAX_ZONE_BYTES || zone.contains(char::is_control)) {
+        return Err(MemberError::Zone);
+    }
+    // NaN is in no range.
+    match weight.filter(|weight| !(MIN_WEIGHT..=MAX_WEIGHT).contains(weight)) {
+        Some(weight) => Err(MemberError::Weight(weight)),
+        None => Ok(()),
+    }
+}
+
+fn check_setting(setting: Setting) -> Result<(), MemberError> {
+    match setting {
+        Setting::ReplicationFactor(factor) if !(1..=MAX_REPLICATION_FACTOR).contains(&factor) => {
+            Err(MemberError::ReplicationFactor(factor))
+        }
+        Setting::ReplaceAfterMs(ms @ 1..MIN_REPLACE_AFTER_MS) => Err(MemberError::ReplaceAfter(ms)),
+        _ => Ok(()),
+    }
 }
 
 fn settings_of(cluster: &mut Cluster, node: u64) -> Result<&mut NodeSettings, MemberError> {
@@ -103,11 +145,26 @@ fn settings_of(cluster: &mut Cluster, node: u64) -> Result<&mut NodeSettings, Me
 }
 
 fn set(cluster: &mut Cluster, setting: Setting) {
-    let settings: &mut ClusterSettings = &mut Arc::make_mut(&mut cluster.members).settings;
+    let members = Arc::make_mut(&mut cluster.members);
+    let settings: &mut ClusterSettings = &mut members.settings;
     match setting {
         Setting::ReplicationFactor(factor) => cluster.replication_factor = factor,
         Setting::ReplaceAfterMs(ms) => settings.replace_after_ms = ms,
-        Setting::Rebalance(enabled) => settings.rebalance = enabled,
+        Setting::Rebalance(enabled) => {
+            settings.rebalance = enabled;
+            members.balance_requested |= enabled;
+        }
+    }
+}
+
+impl Cluster {
+    /// Whether `node` is being removed, and holds nothing but a learner of the meta group.
+    pub(crate) fn is_removable(&self, node: u64) -> bool {
+        self.members.state(node) == NodeState::Removing
+            && self.groups.iter().all(|(&group, info)| {
+                let held = info.held_by(node);
+                held.is_none_or(|(_, role)| (group, role) == (META_GROUP, ReplicaRole::Learner))
+            })
     }
 }
 
@@ -115,14 +172,7 @@ fn remove(cluster: &mut Cluster, node: u64) -> Result<(), MemberError> {
     if cluster.members.removed.contains(&node) {
         return Ok(());
     }
-    let holds_replicas = cluster
-        .groups
-        .iter()
-        .any(|(&group, info)| match info.held_by(node) {
-            None => false,
-            Some((_, role)) => (group, role) != (META_GROUP, ReplicaRole::Learner),
-        });
-    if holds_replicas || cluster.members.state(node) != NodeState::Removing {
+    if !cluster.is_removable(node) {
         return Err(MemberError::NotRemovable(node));
     }
     if let Some(meta) = cluster.groups.get_mut(&META_GROUP) {
@@ -134,4 +184,73 @@ fn remove(cluster: &mut Cluster, node: u64) -> Result<(), MemberError> {
     members.nodes.remove(&node);
     members.removed.insert(node);
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::meta::state::tests::cluster;
+
+    fn set_state(nodes: &[u64], state: NodeState) -> MemberCommand {
+        let nodes = nodes.to_vec();
+        MemberCommand::SetState { nodes, state }
+    }
+
+    fn set_node(node: u64, zone: Option<&str>, weight: Option<f64>) -> MemberCommand {
+        let zone = zone.map(str::to_owned);
+        MemberCommand::SetNode { node, zone, weight }
+    }
+
+    #[test]
+    fn a_refused_command_changes_nothing() {
+        let after_a_good_one = |setting| MemberCommand::Set(vec![Setting::Rebalance(false), setting]);
+        for (command, why) in [
+            (set_state(&[1, 9], NodeState::Draining), "node 9 is not a member"),
+            (set_state(&[1, 2, 3], NodeState::Removing), "no active node"),
+            (MemberCommand::Remove(1), "isn't being removed"),
+            (set_node(9, None, Some(1.0)), "node 9 is not a member"),
+            (set_node(1, Some("a"), Some(0.0)), "weight 0 is out of range"),
+            (set_node(1, None, Some(f64::NAN)), "weight NaN is out of range"),
+            (set_node(1, Some(&"z".repeat(254)), Some(2.0)), "253 bytes"),
+            (set_node(1, Some("a\nb"), None), "control characters"),
+            (after_a_good_one(Setting::ReplicationFactor(0)), "use 1 to 7"),
+            (after_a_good_one(Setting::ReplicationFactor(8)), "use 1 to 7"),
+            (after_a_good_one(Setting::ReplaceAfterMs(999)), "at least 1s"),
+        ] {
+            let mut changed = cluster();
+            let error = apply(&mut changed, command).unwrap_err().to_string();
+            assert!(error.contains(why), "{error}");
+            assert_eq!(changed, cluster(), "{error}");
+        }
+    }
+
+    #[test]
+    fn zone_and_weight_are_set_one_at_a_time_and_outlast_an_announcement() {
+        let mut cluster = cluster();
+        let announced = cluster.nodes[&2].clone();
+        apply(&mut cluster, set_node(2, Some("b"), None)).unwrap();
+        apply(&mut cluster, set_node(2, None, Some(2.5))).unwrap();
+        let node = &cluster.nodes[&2];
+        assert_eq!((node.zone.as_str(), node.weight), ("b", 2.5));
+        assert_eq!(cluster.members.overridden(announced), *node);
+        assert!(cluster.members.balance_requested);
+    }
+
+    #[test]
+    fn a_node_is_removed_only_when_it_is_empty_and_then_for_good() {
+        let mut cluster = cluster();
+        apply(&mut cluster, set_state(&[3], NodeState::Removing)).unwrap();
+        let remove = |cluster: &mut Cluster| apply(cluster, MemberCommand::Remove(3));
+        for group in [META_GROUP, 1] {
+            assert_eq!(remove(&mut cluster), Err(MemberError::NotRemovable(3)));
+            let info = cluster.groups.get_mut(&group).unwrap();
+            info.learners = info.replicas.split_off(2);
+        }
+        assert_eq!(remove(&mut cluster), Err(MemberError::NotRemovable(3)));
+        cluster.groups.get_mut(&1).unwrap().learners.clear();
+        assert_eq!((remove(&mut cluster), remove(&mut cluster)), (Ok(()), Ok(())));
+        assert!(cluster.members.removed.contains(&3) && cluster.groups[&META_GROUP].learners.is_empty());
+        let back = apply(&mut cluster, set_state(&[3], NodeState::Active));
+        assert_eq!(back, Err(MemberError::Unknown(3)));
+    }
 }

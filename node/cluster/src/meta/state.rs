@@ -92,14 +92,6 @@ pub enum Command {
     },
     /// Puts or removes a document. Not to be proposed below [`level::DOCUMENTS`]: it would stop older nodes.
     SetDocument(DocumentChange),
-    /// Gives a group replicas on more nodes, until it has `replication_factor`. Not to be proposed below
-    /// [`level::STAGED_CHANGES`]: it would stop older nodes.
-    AddReplicas {
-        /// The group.
-        group: GroupId,
-        /// The nodes, the best first. Those that hold a replica already are passed over.
-        nodes: Vec<u64>,
-    },
     /// A shard has returned quota. Not to be proposed below [`level::ACTIVE_SERIES`]: it would stop older nodes.
     ReturnQuota(QuotaReturn),
     /// Changes nodes or settings. Not to be proposed below [`level::MEMBERS`]: it would stop older nodes.
@@ -189,7 +181,6 @@ impl MetaState {
                 access.remove_user(&name);
                 Ok(())
             }),
-            (Command::AddReplicas { group, nodes }, Some(cluster)) => cluster.add_replicas(group, &nodes),
             (Command::Members(_) | Command::Move(..) | Command::Admission(_), Some(cluster))
                 if cluster.level < level::MEMBERS =>
             {
@@ -303,20 +294,6 @@ impl Cluster {
         self.next_replica += replicas.len() as u64;
         self.groups
             .insert(group, GroupInfo::founded(replicas, preferred_leader));
-        Reply::Done
-    }
-
-    fn add_replicas(&mut self, group: GroupId, nodes: &[u64]) -> Reply {
-        let Some(info) = self.groups.get_mut(&group) else {
-            return Reply::Refused(format!("there is no group {group}"));
-        };
-        for &node in nodes.iter().filter(|node| self.nodes.contains_key(node)) {
-            if info.replicas.len() < self.replication_factor as usize && info.on(node).is_none() {
-                let replica = self.next_replica;
-                self.next_replica += 1;
-                info.replicas.push(ReplicaInfo { replica, node });
-            }
-        }
         Reply::Done
     }
 
@@ -545,24 +522,5 @@ pub(crate) mod tests {
             }),
             Reply::Refused(_)
         ));
-    }
-
-    #[test]
-    fn a_group_gets_replicas_up_to_the_replication_factor_and_no_more_founders() {
-        let (mut state, group) = (MetaState::default(), 0x1_0000);
-        let mut two_copies = cluster();
-        two_copies.replication_factor = 2;
-        state.apply(Command::Bootstrap(Box::new(two_copies)));
-        state.apply(Command::AddGroup {
-            group,
-            nodes: vec![2],
-        });
-        for _ in 0..2 {
-            let nodes = vec![9, 2, 3, 1];
-            assert_eq!(state.apply(Command::AddReplicas { group, nodes }), Reply::Done);
-        }
-        let info = &state.cluster.unwrap().groups[&group];
-        assert_eq!((info.on(3), info.on(1)), (Some(FIRST_ALLOTTED_REPLICA + 1), None));
-        assert_eq!(info.founders.len(), 1);
     }
 }

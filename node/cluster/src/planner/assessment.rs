@@ -1,0 +1,144 @@
+//! The plan for a meta state and a survey.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_raft_log::GroupId;
+use quorate_ring::planner::{self as ring, GroupKind, Health, Plan, Reason};
+use quorate_ring::{MAX_WEIGHT, MIN_WEIGHT, RingError};
+
+use super::healing::{Healing, HealingBlocked, judge};
+use super::survey::Survey;
+use crate::meta::{Cluster, GroupInfo, META_GROUP, MoveReason, MoveStep, NodeState, ReplicaInfo, is_shard};
+
+/// What a cluster needs.
+pub(super) struct Assessment<'a> {
+    pub cluster: &'a Cluster,
+    pub survey: &'a Survey,
+    /// For each active node that is down.
+    pub healing: BTreeMap<u64, Healing>,
+    pub plan: Plan,
+}
+
+impl<'a> Assessment<'a> {
+    /// `now_ms` is the time since 1970, for maintenance windows.
+    pub(super) fn new(cluster: &'a Cluster, survey: &'a Survey, now_ms: i64) -> Result<Self, RingError> {
+        let is_active = |node| cluster.members.state(node) == NodeState::Active;
+        let down = cluster
+            .nodes
+            .keys()
+            .filter(|&&node| is_active(node) && !survey.is_up(node));
+        let mut healing: BTreeMap<u64, Healing> = down
+            .map(|&node| (node, judge(cluster, survey, node, now_ms)))
+            .collect();
+        let nodes = cluster.nodes.values().map(|node| ring::Node {
+            id: node.id,
+            // A configuration may have any positive weight, which must not stop all repairs.
+            weight: node.weight.clamp(MIN_WEIGHT, MAX_WEIGHT),
+            zone: node.zone.clone(),
+            is_draining: !is_active(node.id),
+            health: match healing.get(&node.id) {
+                Some(Healing::Rebuilding) => Health::Lost,
+                _ if survey.is_up(node.id) => Health::Up,
+                _ => Health::Down,
+            },
+            free_bytes: survey.free_bytes(node.id),
+        });
+        let groups = cluster.groups.iter().map(|(&id, info)| group(id, info, survey));
+        let has_changed = !is_as_founded(cluster);
+        let plan = ring::plan(&ring::Cluster {
+            nodes: nodes.collect(),
+            groups: groups.collect(),
+            replication_factor: cluster.replication_factor as usize,
+            rebalance: has_changed && cluster.members.settings.rebalance,
+            resize_meta: has_changed,
+        })?;
+        for blocked in plan
+            .blocked
+            .iter()
+            .filter(|blocked| blocked.reason == Reason::Repair)
+        {
+            if let Some(healing @ Healing::Rebuilding) = blocked.node.and_then(|node| healing.get_mut(&node))
+            {
+                *healing = Healing::Blocked(HealingBlocked::NoTarget(blocked.obstacle));
+            }
+        }
+        Ok(Assessment {
+            cluster,
+            survey,
+            healing,
+            plan,
+        })
+    }
+}
+
+/// Whether the cluster has its first nodes and its first placement, and nobody has asked for another. It is left alone then,
+/// so that an upgrade copies no data.
+pub(super) fn is_as_founded(cluster: &Cluster) -> bool {
+    let nodes = |replicas: &[ReplicaInfo]| replicas.iter().map(|r| r.node).collect::<BTreeSet<u64>>();
+    let mut groups = cluster
+        .groups
+        .iter()
+        .filter(|(id, _)| kind(**id) != GroupKind::Other);
+    !cluster.members.balance_requested
+        && groups.all(|(_, info)| {
+            info.moving.is_none()
+                && info.learners.is_empty()
+                && nodes(&info.replicas) == nodes(&info.founders)
+        })
+}
+
+fn kind(group: GroupId) -> GroupKind {
+    match group {
+        META_GROUP => GroupKind::Meta,
+        _ if is_shard(group) => GroupKind::Shard,
+        _ => GroupKind::Other,
+    }
+}
+
+/// The nodes whose voters the move under way takes away.
+pub(super) fn replaced(info: &GroupInfo) -> Vec<u64> {
+    match info.moving.as_ref().map(|moving| &moving.step) {
+        Some(MoveStep::CatchingUp { replaced, .. }) => replaced.clone(),
+        Some(MoveStep::Switching { leaving }) => leaving.iter().map(|replica| replica.node).collect(),
+        None => Vec::new(),
+    }
+}
+
+/// The nodes that have a voter once the move under way has ended.
+pub(super) fn future_voters(info: &GroupInfo) -> Vec<u64> {
+    let replaced = replaced(info);
+    let nodes = info
+        .replicas
+        .iter()
+        .chain(info.joining())
+        .map(|replica| replica.node);
+    nodes.filter(|node| !replaced.contains(node)).collect()
+}
+
+fn group(id: GroupId, info: &GroupInfo, survey: &Survey) -> ring::Group {
+    // A learner that is being filled takes space like a joining replica.
+    let receiving = info.joining().iter().chain(&info.learners);
+    let receiving = receiving.filter(|&&replica| survey.is_copying(info, replica));
+    ring::Group {
+        id,
+        kind: kind(id),
+        voters: future_voters(info),
+        joining: receiving.map(|replica| replica.node).collect(),
+        is_moving: info.moving.is_some(),
+        learners: info.learners.iter().map(|replica| replica.node).collect(),
+        leader: info.preferred_leader,
+        bytes: survey.bytes(info),
+        load: survey.highest(info, |usage| usage.active_series),
+    }
+}
+
+impl From<Reason> for MoveReason {
+    fn from(reason: Reason) -> MoveReason {
+        match reason {
+            Reason::Repair => MoveReason::Repair,
+            Reason::Drain => MoveReason::Drain,
+            Reason::ReplicationFactor => MoveReason::ReplicationFactor,
+            Reason::Balance => MoveReason::Balance,
+        }
+    }
+}

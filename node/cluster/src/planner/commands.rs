@@ -1,0 +1,148 @@
+//! The part of a plan that begins now, as commands for the meta group.
+
+use std::collections::BTreeMap;
+
+use quorate_raft_log::GroupId;
+use quorate_ring::planner::Reason;
+
+use super::assessment::Assessment;
+use super::healing::Absence;
+use crate::meta::{
+    Command, GroupInfo, META_GROUP, MemberCommand, MoveCommand, MoveReason, MoveStep, NodeState,
+};
+
+/// Most replicas that are copied to one node at once. Repairs are counted apart, so that they never wait for other moves.
+const MAX_RECEIVING: usize = 2;
+/// The same for the copies from one node.
+const MAX_SENDING: usize = 4;
+/// Most commands of one round, because they are proposed one after the other and the survey ages meanwhile.
+const MAX_COMMANDS: usize = 32;
+/// Most leaders that change in one round, because a new leader has to warm up.
+const MAX_LEADER_CHANGES: usize = 4;
+/// A move waits this long for a target that is down, which may just be restarting.
+const TARGET_TIMEOUT_MS: u64 = 60_000;
+
+/// What the leader of the meta group proposes in this round, the most urgent first.
+pub(super) fn commands(assessment: &Assessment, now_ms: i64) -> Vec<Command> {
+    let Assessment { cluster, plan, .. } = assessment;
+    let mut changes: Vec<(GroupId, MoveCommand)> = Vec::new();
+    for (&group, info) in &cluster.groups {
+        changes.extend(move_to_cancel(assessment, group, info).map(|id| (group, MoveCommand::Cancel { id })));
+    }
+    let mut copies = Copies::under_way(assessment);
+    let idle = |group: GroupId| cluster.groups.get(&group).filter(|info| info.moving.is_none());
+    for planned in &plan.moves {
+        let Some(info) = idle(planned.group) else { continue };
+        // Every node has the meta group's data already.
+        if planned.group == META_GROUP || copies.admit(info, &planned.add, planned.reason == Reason::Repair) {
+            let begin = MoveCommand::Begin {
+                voters: info.replicas.iter().map(|voter| voter.replica).collect(),
+                add: planned.add.clone(),
+                remove: planned.remove.clone(),
+                reason: planned.reason.into(),
+                now_ms,
+            };
+            changes.push((planned.group, begin));
+        }
+    }
+    for learners in &plan.learners {
+        if idle(learners.group).is_some_and(|info| copies.admit(info, &learners.nodes, false)) {
+            changes.push((learners.group, MoveCommand::SetLearners(learners.nodes.clone())));
+        }
+    }
+    let leaders = plan.leaders.iter().take(MAX_LEADER_CHANGES);
+    changes.extend(leaders.map(|change| (change.group, MoveCommand::PreferLeader(change.to))));
+    let removable = cluster.nodes.keys().filter(|&&node| cluster.is_removable(node));
+    let removals = removable.map(|&node| Command::Members(MemberCommand::Remove(node)));
+    let changes = changes
+        .into_iter()
+        .map(|(group, command)| Command::Move(group, command));
+    changes.chain(removals).take(MAX_COMMANDS).collect()
+}
+
+/// The id of the group's move, if it can't finish, isn't needed any more, or keeps a repair waiting.
+fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> Option<u64> {
+    let Assessment { cluster, survey, .. } = assessment;
+    let moving = info.moving.as_ref()?;
+    let MoveStep::CatchingUp { joining, replaced } = &moving.step else {
+        return None;
+    };
+    let is_active = |node: u64| cluster.members.state(node) == NodeState::Active;
+    let timeout_ms = match cluster.members.settings.replace_after_ms {
+        0 => TARGET_TIMEOUT_MS,
+        after_ms => after_ms.min(TARGET_TIMEOUT_MS),
+    };
+    let is_gone = |node: u64| {
+        let missed_ms = Absence::of(cluster, survey, node).confirmed_ms();
+        !survey.is_up(node) && missed_ms.is_some_and(|ms| ms >= timeout_ms)
+    };
+    let lacks_target = joining.iter().any(|&target| {
+        let is_full = survey.free_bytes(target.node) == Some(0) && survey.is_copying(info, target);
+        !is_active(target.node) || is_gone(target.node) || is_full
+    });
+    let is_needless = matches!(moving.reason, MoveReason::Repair | MoveReason::Drain)
+        && replaced.iter().all(|&node| is_active(node) && survey.is_up(node));
+    // The plan starts from the end of this move, so it has a repair only if this move leaves a lost voter in place.
+    let mut repairs = assessment
+        .plan
+        .moves
+        .iter()
+        .take_while(|planned| planned.reason == Reason::Repair);
+    let delays_repair = moving.reason != MoveReason::Repair && repairs.any(|planned| planned.group == group);
+    (lacks_target || is_needless || delays_repair).then_some(moving.id)
+}
+
+/// The copies under way, by node and by whether they are repairs.
+#[derive(Default)]
+struct Copies {
+    receiving: BTreeMap<(u64, bool), usize>,
+    sending: BTreeMap<(u64, bool), usize>,
+}
+
+impl Copies {
+    fn under_way(Assessment { cluster, survey, .. }: &Assessment) -> Copies {
+        let mut copies = Copies::default();
+        for (_, info) in cluster.groups.iter().filter(|(group, _)| **group != META_GROUP) {
+            let is_repair = info
+                .moving
+                .as_ref()
+                .is_some_and(|moving| moving.reason == MoveReason::Repair);
+            for replica in info.joining() {
+                copies.count(info, replica.node, is_repair);
+            }
+            for &learner in &info.learners {
+                if survey.is_up(learner.node) && survey.is_copying(info, learner) {
+                    copies.count(info, learner.node, false);
+                }
+            }
+        }
+        copies
+    }
+
+    fn count(&mut self, group: &GroupInfo, to: u64, is_repair: bool) {
+        *self.receiving.entry((to, is_repair)).or_default() += 1;
+        *self
+            .sending
+            .entry((group.preferred_leader, is_repair))
+            .or_default() += 1;
+    }
+
+    /// Counts copies of `group` to those of `nodes` that hold no replica yet, unless a node is at its limit.
+    fn admit(&mut self, group: &GroupInfo, nodes: &[u64], is_repair: bool) -> bool {
+        let targets = nodes
+            .iter()
+            .copied()
+            .filter(|&node| group.held_by(node).is_none());
+        let sent = self.sending.get(&(group.preferred_leader, is_repair));
+        let has_room = |node: u64| {
+            let received = self.receiving.get(&(node, is_repair));
+            received.is_none_or(|&count| count < MAX_RECEIVING)
+                && sent.is_none_or(|&count| count < MAX_SENDING)
+        };
+        let is_admitted = targets.clone().all(has_room);
+        if is_admitted {
+            targets.for_each(|node| self.count(group, node, is_repair));
+        }
+        is_admitted
+    }
+}

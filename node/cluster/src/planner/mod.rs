@@ -1,0 +1,19 @@
+//! Decides which replicas and leaders move, and begins those moves (`docs/internals/planner.md`).
+//!
+//! The nodes' reports form a survey. An assessment of the meta state with a survey says which nodes are lost, and has the
+//! plan of [`quorate_ring::planner`]. Any node can show it as a [`Status`], and the leader of the meta group turns it into
+//! commands. Only the [`Planner`] itself reads a clock or the network.
+
+mod assessment;
+mod commands;
+mod healing;
+mod status;
+mod survey;
+mod task;
+#[cfg(test)]
+mod tests;
+
+pub use healing::{Healing, HealingBlocked};
+pub use quorate_ring::planner::{Blocked, LeaderChange, Obstacle, PlannedMove, Reason};
+pub use status::{MoveStatus, NodeStatus, Status};
+pub use task::{Planner, PlannerParts};

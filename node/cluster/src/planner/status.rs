@@ -1,0 +1,196 @@
+//! What operators are shown of moves, plans and healing.
+
+use std::collections::BTreeMap;
+
+use quorate_raft_log::GroupId;
+use quorate_ring::planner::{Blocked, LeaderChange, PlannedMove};
+
+use super::assessment::{Assessment, future_voters, replaced};
+use super::healing::{Absence, Healing};
+use super::survey::Survey;
+use crate::meta::{GroupInfo, META_GROUP, MoveReason, MoveStep, ReplicaRole};
+
+/// Where the replicas of a cluster are going.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Status {
+    /// The moves under way.
+    pub moves: Vec<MoveStatus>,
+    /// The moves that haven't begun, the most urgent first.
+    pub planned: Vec<PlannedMove>,
+    /// The changes of preferred leaders. They are planned once no move is left.
+    pub leaders: Vec<LeaderChange>,
+    /// What is needed and can't be done.
+    pub blocked: Vec<Blocked>,
+    /// All members, by id.
+    pub nodes: Vec<NodeStatus>,
+    /// The groups of which fewer voters are up than they have, or than the replication factor asks for.
+    pub under_replicated: Vec<GroupId>,
+    /// The bytes that `moves` and `planned` still have to copy.
+    pub remaining_bytes: u64,
+}
+
+/// A move under way.
+#[derive(Debug, Clone, PartialEq)]
+pub struct MoveStatus {
+    /// The group.
+    pub group: GroupId,
+    /// The move's id.
+    pub id: u64,
+    /// Why it was begun.
+    pub reason: MoveReason,
+    /// When it was begun, in milliseconds since 1970.
+    pub started_ms: i64,
+    /// The nodes whose replicas are catching up.
+    pub add: Vec<u64>,
+    /// The nodes whose voters leave.
+    pub remove: Vec<u64>,
+    /// Whether the new replicas have caught up and are voters. `add` is empty then.
+    pub is_switching: bool,
+    /// The bytes that the nodes in `add` will hold.
+    pub bytes: u64,
+    /// The bytes that they hold now. A snapshot counts once it is installed.
+    pub copied_bytes: u64,
+}
+
+/// What a node holds.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct NodeStatus {
+    /// Its id.
+    pub id: u64,
+    /// Whether it has answered.
+    pub is_up: bool,
+    /// If it is down, the longest time that a voter of the meta group has missed it.
+    pub down_for_ms: Option<u64>,
+    /// Its replicas in any role, without that of the meta group.
+    pub replicas: usize,
+    /// How many of them are preferred leaders.
+    pub leaders: usize,
+    /// The size of those replicas.
+    pub bytes: u64,
+    /// Their size after all moves.
+    pub planned_bytes: u64,
+    /// Its free disk space beyond the reserve, if it is known.
+    pub free_bytes: Option<u64>,
+    /// What happens to its replicas, if it is active and down, and has any to rebuild.
+    pub healing: Option<Healing>,
+}
+
+impl Status {
+    pub(super) fn new(assessment: &Assessment) -> Status {
+        let Assessment {
+            cluster,
+            survey,
+            plan,
+            ..
+        } = assessment;
+        let groups = cluster.groups.iter();
+        let moves: Vec<_> = groups
+            .filter_map(|(&id, info)| move_status(id, info, survey))
+            .collect();
+        let copying = moves.iter().map(|moving| moving.bytes - moving.copied_bytes);
+        Status {
+            remaining_bytes: copying
+                .chain(plan.moves.iter().map(|planned| planned.bytes))
+                .sum(),
+            moves,
+            planned: plan.moves.clone(),
+            leaders: plan.leaders.clone(),
+            blocked: plan.blocked.clone(),
+            nodes: nodes(assessment),
+            under_replicated: under_replicated(&cluster.groups, cluster.replication_factor, |node| {
+                survey.is_up(node)
+            }),
+        }
+    }
+
+    /// Whether nothing moves, and nothing is about to.
+    pub fn is_at_rest(&self) -> bool {
+        self.moves.is_empty() && self.planned.is_empty() && self.leaders.is_empty()
+    }
+
+    /// Why a replica that has to leave `node` can't.
+    pub fn obstacle_for(&self, node: u64) -> Option<&Blocked> {
+        let all = self.blocked.iter().filter(|blocked| blocked.node == Some(node));
+        // The reason of a shard says more than that of the meta group.
+        all.min_by_key(|blocked| blocked.group == META_GROUP)
+    }
+}
+
+/// See [`Status::under_replicated`].
+pub(super) fn under_replicated(
+    groups: &BTreeMap<GroupId, GroupInfo>,
+    replication_factor: u32,
+    is_up: impl Fn(u64) -> bool,
+) -> Vec<GroupId> {
+    let lacking = groups.iter().filter(|&(&group, info)| {
+        let wanted = match group {
+            META_GROUP => info.replicas.len(),
+            _ => info.replicas.len().max(replication_factor as usize),
+        };
+        info.replicas.iter().filter(|voter| is_up(voter.node)).count() < wanted
+    });
+    lacking.map(|(&group, _)| group).collect()
+}
+
+fn move_status(group: GroupId, info: &GroupInfo, survey: &Survey) -> Option<MoveStatus> {
+    let moving = info.moving.as_ref()?;
+    let (joining, bytes) = (info.joining(), survey.bytes(info));
+    Some(MoveStatus {
+        group,
+        id: moving.id,
+        reason: moving.reason,
+        started_ms: moving.started_ms,
+        add: joining.iter().map(|replica| replica.node).collect(),
+        remove: replaced(info),
+        is_switching: matches!(moving.step, MoveStep::Switching { .. }),
+        bytes: bytes * joining.len() as u64,
+        copied_bytes: joining
+            .iter()
+            .map(|&replica| survey.usage(replica).bytes.min(bytes))
+            .sum(),
+    })
+}
+
+fn nodes(assessment: &Assessment) -> Vec<NodeStatus> {
+    let Assessment { cluster, survey, .. } = assessment;
+    let empty = |&id: &u64| {
+        let status = NodeStatus {
+            id,
+            is_up: survey.is_up(id),
+            down_for_ms: (!survey.is_up(id)).then(|| Absence::of(cluster, survey, id).longest_ms()),
+            free_bytes: survey.free_bytes(id),
+            ..NodeStatus::default()
+        };
+        (id, status)
+    };
+    let mut nodes: BTreeMap<u64, NodeStatus> = cluster.nodes.keys().map(empty).collect();
+    let planned: BTreeMap<_, _> = assessment.plan.moves.iter().map(|m| (m.group, m)).collect();
+    for (&group, info) in &cluster.groups {
+        let bytes = survey.bytes(info);
+        for (replica, role) in info.members() {
+            let Some(node) = nodes.get_mut(&replica.node) else {
+                continue;
+            };
+            if matches!(role, ReplicaRole::Voter | ReplicaRole::Leaving) {
+                node.healing = assessment.healing.get(&node.id).copied();
+            }
+            if group != META_GROUP {
+                node.replicas += 1;
+                node.leaders += usize::from(info.preferred_leader == node.id);
+                node.bytes += match role {
+                    ReplicaRole::Voter | ReplicaRole::Leaving => bytes,
+                    ReplicaRole::Joining | ReplicaRole::Learner => survey.usage(replica).bytes,
+                };
+            }
+        }
+        let mut voters = future_voters(info);
+        if let Some(planned) = planned.get(&group) {
+            voters.retain(|node| !planned.remove.contains(node));
+            voters.extend(&planned.add);
+        }
+        for voter in voters {
+            nodes.entry(voter).and_modify(|node| node.planned_bytes += bytes);
+        }
+    }
+    nodes.into_values().collect()
+}

@@ -1,0 +1,63 @@
+//! What the nodes report: their replicas, their free space, and which other nodes they miss.
+
+use std::collections::BTreeMap;
+
+use quorate_proto::internal::{ReplicaUsage, UsageResponse};
+
+use crate::meta::{GroupInfo, ReplicaInfo};
+
+/// A replica that is at most this many entries behind the voters has caught up.
+const MAX_LAG_ENTRIES: u64 = 5_000;
+
+/// The reports of the nodes that answered, by node.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Survey(pub BTreeMap<u64, UsageResponse>);
+
+impl Survey {
+    pub(super) fn is_up(&self, node: u64) -> bool {
+        self.0.contains_key(&node)
+    }
+
+    pub(super) fn free_bytes(&self, node: u64) -> Option<u64> {
+        self.0.get(&node)?.free_bytes
+    }
+
+    /// What the node of `replica` reports of it; zeros if it reports nothing.
+    pub(super) fn usage(&self, replica: ReplicaInfo) -> ReplicaUsage {
+        let report = self.0.get(&replica.node);
+        let usage = report.and_then(|report| report.replicas.get(&replica.replica));
+        usage.copied().unwrap_or_default()
+    }
+
+    /// The highest `figure` among the voters of a group, because one of them may be behind or down.
+    pub(super) fn highest(&self, group: &GroupInfo, figure: impl Fn(ReplicaUsage) -> u64) -> u64 {
+        let voters = group.replicas.iter().chain(group.leaving());
+        voters.map(|&voter| figure(self.usage(voter))).max().unwrap_or(0)
+    }
+
+    /// The size of one replica of a group.
+    pub(super) fn bytes(&self, group: &GroupInfo) -> u64 {
+        self.highest(group, |usage| usage.bytes)
+    }
+
+    /// Whether the group's data is still being copied to `replica`.
+    pub(super) fn is_copying(&self, group: &GroupInfo, replica: ReplicaInfo) -> bool {
+        let applied = self.usage(replica).applied_index;
+        let newest = self.highest(group, |usage| usage.applied_index);
+        applied == 0 || newest.saturating_sub(applied) > MAX_LAG_ENTRIES
+    }
+
+    /// For how long each voter of the meta group that misses `node` has missed it, the longest first.
+    pub(super) fn absences_ms(&self, meta: &GroupInfo, node: u64) -> Vec<u64> {
+        let reports = meta.replicas.iter().filter_map(|voter| self.0.get(&voter.node));
+        let absences = reports.filter_map(|report| report.absent_ms.get(&node).copied());
+        let mut absences: Vec<u64> = absences.collect();
+        absences.sort_unstable_by(|a, b| b.cmp(a));
+        absences
+    }
+
+    /// For how long the leader of the meta group has led. If a former leader claims it too, the shorter time counts.
+    pub(super) fn leading_ms(&self) -> Option<u64> {
+        self.0.values().filter_map(|report| report.leading_ms).min()
+    }
+}

@@ -1,0 +1,365 @@
+//! The planner of a node: it reports to other nodes, surveys them, and proposes moves while this node leads the meta group.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use quorate_proto::internal::{ReplicaUsage, UsageRequest, UsageResponse};
+use quorate_raft_log::Role;
+use quorate_replica::Shards;
+use quorate_ring::planner::Reason;
+use quorate_runtime::{Clock, next_round};
+
+use super::assessment::{Assessment, is_as_founded};
+use super::commands::commands;
+use super::healing::{Healing, HealingBlocked};
+use super::status::{Status, under_replicated};
+use super::survey::Survey;
+use crate::groups::replicas::Replicas;
+use crate::health::Gate;
+use crate::level;
+use crate::meta::{Cluster, Command, MemberCommand, MetaState, Reply, UNFINISHED};
+use crate::meta_replica::MetaReplica;
+use crate::peers::{Peers, Purpose};
+use crate::view::{CurrentView, View};
+
+/// How often a node notes which peers it misses, and the time between two plans while something moves.
+const ROUND: Duration = Duration::from_secs(1);
+/// The time between two plans while a node is down or a change is blocked.
+const WATCHFUL_PAUSE: Duration = Duration::from_secs(3);
+/// The time between two plans while only sizes and loads can change the outcome.
+const QUIET_PAUSE: Duration = Duration::from_secs(60);
+/// The same for a cluster that isn't balanced. Only a change of the placement or a node that is down matters to it.
+const IDLE_PAUSE: Duration = Duration::from_secs(3_600);
+/// A node that takes longer to report counts as down.
+const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a survey serves for the status, because many clients may ask at once.
+const SURVEY_LIFETIME: Duration = Duration::from_secs(1);
+/// About what the labels of a series take on disk.
+const SERIES_BYTES: u64 = 100;
+
+/// What a [`Planner`] works with.
+pub struct PlannerParts {
+    /// The placement.
+    pub view: Arc<CurrentView>,
+    /// The other nodes.
+    pub peers: Arc<Peers>,
+    /// This node's replica of the meta group.
+    pub meta: MetaReplica,
+    /// The open replicas of all groups.
+    pub replicas: Arc<Replicas>,
+    /// The storage of the shards among them.
+    pub shards: Arc<Shards>,
+    /// Knows the free disk space.
+    pub gate: Arc<Gate>,
+    /// The time for maintenance windows.
+    pub clock: Arc<dyn Clock>,
+}
+
+/// Plans the moves of a cluster. Every node has one, and that of the meta group's leader acts.
+pub struct Planner {
+    parts: PlannerParts,
+    observed: Mutex<Observed>,
+    /// The status of the last plan, while this node leads.
+    led: Mutex<Option<Status>>,
+    cached: tokio::sync::Mutex<Option<(Instant, Arc<Survey>)>>,
+}
+
+/// What this node has seen without a break, by the monotonic clock.
+#[derive(Default)]
+struct Observed {
+    absent_since: BTreeMap<u64, Instant>,
+    /// The term in which it leads the meta group, and since when.
+    leading: Option<(u64, Instant)>,
+}
+
+/// What the last plan was made for.
+struct Planned {
+    view: Arc<View>,
+    absent: Vec<u64>,
+    next: Instant,
+}
+
+impl Planned {
+    /// Most changes of the view are those of documents, which need no new plan.
+    fn holds_for(&mut self, view: &Arc<View>, absent: &[u64]) -> bool {
+        let old = std::mem::replace(&mut self.view, view.clone());
+        let is_same = Arc::ptr_eq(&old, view)
+            || (old.replication_factor, &old.nodes, &old.members, &old.groups)
+                == (view.replication_factor, &view.nodes, &view.members, &view.groups);
+        is_same && self.absent == absent && Instant::now() < self.next
+    }
+}
+
+impl Planner {
+    /// A planner that does nothing until it [runs](Planner::run).
+    pub fn new(parts: PlannerParts) -> Planner {
+        Planner {
+            parts,
+            observed: Mutex::default(),
+            led: Mutex::default(),
+            cached: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// The moves under way and those that are needed, by the meta state that this node has applied.
+    pub async fn status(&self) -> Result<Status, ApiError> {
+        self.preview(&[]).await
+    }
+
+    /// The status as it would be after `commands`. It fails if the meta group would refuse one of them.
+    pub async fn preview(&self, commands: &[MemberCommand]) -> Result<Status, ApiError> {
+        let view = self.parts.view.known()?;
+        if view.level < level::MEMBERS {
+            return Err(ApiError::new(ErrorCode::BadData, UNFINISHED));
+        }
+        let survey = {
+            // Callers that arrive while the nodes are asked wait for the same responses.
+            let mut cached = self.cached.lock().await;
+            match cached.as_ref().filter(|(at, _)| at.elapsed() < SURVEY_LIFETIME) {
+                Some((_, survey)) => survey.clone(),
+                None => {
+                    let survey = Arc::new(self.survey(&view).await);
+                    *cached = Some((Instant::now(), survey.clone()));
+                    survey
+                }
+            }
+        };
+        let cluster = changed(self.parts.meta.machine.state(), commands)?;
+        let assessment = Assessment::new(&cluster, &survey, self.parts.clock.now_ms());
+        let assessment = assessment.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+        Ok(Status::new(&assessment))
+    }
+
+    /// What this node reports to a survey.
+    pub fn usage(&self) -> UsageResponse {
+        let mut replicas = BTreeMap::new();
+        for replica in self.parts.replicas.with_successors() {
+            let usage = ReplicaUsage {
+                applied_index: replica
+                    .group()
+                    .status()
+                    .applied
+                    .map_or(0, |applied| applied.index),
+                ..ReplicaUsage::default()
+            };
+            replicas.insert(replica.replica(), usage);
+        }
+        for shard in self.parts.shards.with_successors() {
+            let (stats, usage) = (
+                shard.storage().stats(),
+                replicas.entry(shard.replica()).or_default(),
+            );
+            let series = stats.series + stats.ended_series + stats.indexed_series;
+            // A sample in the head counts about the byte that it will take, so that a flush doesn't change the size.
+            usage.bytes = stats.flushed_bytes + stats.head_samples + series * SERIES_BYTES;
+            usage.active_series = stats.active_series;
+        }
+        let ms = |since: &Instant| u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let observed = self.observed.lock();
+        UsageResponse {
+            free_bytes: self.parts.gate.disk_headroom_bytes(),
+            replicas: replicas.into_iter().collect(),
+            absent_ms: observed
+                .absent_since
+                .iter()
+                .map(|(&node, since)| (node, ms(since)))
+                .collect(),
+            leading_ms: observed.leading.as_ref().map(|(_, since)| ms(since)),
+        }
+    }
+
+    /// The planner's gauges, each with its name and help. They ask no other node.
+    pub fn gauges(&self) -> [(&'static str, &'static str, f64); 5] {
+        let of_view =
+            |count: &dyn Fn(&View) -> usize| self.parts.view.get().map_or(0, |view| count(&view)) as f64;
+        let of_plan = |count: &dyn Fn(&Status) -> usize| self.led.lock().as_ref().map_or(0, count) as f64;
+        let is_up = |node| self.parts.peers.reachable(node);
+        [
+            (
+                "quorate_under_replicated_groups",
+                "Groups of which this node reaches fewer voters than they have, or than the replication factor asks for",
+                of_view(&|view| under_replicated(&view.groups, view.replication_factor, is_up).len()),
+            ),
+            (
+                "quorate_replica_moves",
+                "Moves of replicas that are under way in the cluster",
+                of_view(&|view| {
+                    view.groups
+                        .values()
+                        .filter(|group| group.moving.is_some())
+                        .count()
+                }),
+            ),
+            (
+                "quorate_replica_moves_planned",
+                "Moves of replicas that have not begun yet; 0 except on the leader of the meta group",
+                of_plan(&|status| status.planned.len()),
+            ),
+            (
+                "quorate_replica_moves_blocked",
+                "Replicas on lost or draining nodes that can't be replaced; 0 except on the leader of the meta group",
+                of_plan(&|status| {
+                    status
+                        .blocked
+                        .iter()
+                        .filter(|b| b.reason <= Reason::Drain)
+                        .count()
+                }),
+            ),
+            (
+                "quorate_healing_blocked_nodes",
+                "Nodes down for longer than replace_after whose replicas can't be rebuilt; 0 except on the leader of the meta group",
+                of_plan(&|status| blocked_healing(status).len()),
+            ),
+        ]
+    }
+
+    /// Notes which peers are missing, and plans while this node leads the meta group. It never returns.
+    pub async fn run(self: Arc<Self>) {
+        // The loops are separate, so that a slow proposal doesn't hide that a peer has answered.
+        tokio::join!(self.keep_observing(), self.keep_planning());
+    }
+
+    async fn keep_observing(&self) {
+        loop {
+            next_round(ROUND).await;
+            let (now, peers, status) = (Instant::now(), &self.parts.peers, self.parts.meta.group.status());
+            let mut absent = peers.others();
+            absent.retain(|&node| !peers.reachable(node));
+            let mut observed = self.observed.lock();
+            let since = |node| (node, observed.absent_since.get(&node).copied().unwrap_or(now));
+            observed.absent_since = absent.into_iter().map(since).collect();
+            let leading = observed.leading.filter(|(term, _)| *term == status.term);
+            observed.leading = (status.role == Role::Leader).then(|| leading.unwrap_or((status.term, now)));
+        }
+    }
+
+    async fn keep_planning(&self) {
+        let mut last: Option<Planned> = None;
+        loop {
+            next_round(ROUND).await;
+            let view = self.parts.view.get();
+            let Some(view) = view.filter(|view| view.level >= level::MEMBERS && self.leads()) else {
+                last = None;
+                *self.led.lock() = None;
+                continue;
+            };
+            let absent: Vec<u64> = self.observed.lock().absent_since.keys().copied().collect();
+            if !last.as_mut().is_some_and(|last| last.holds_for(&view, &absent)) {
+                let pause = self.plan(&view).await;
+                let next = Instant::now() + pause;
+                last = Some(Planned { view, absent, next });
+            }
+        }
+    }
+
+    fn leads(&self) -> bool {
+        self.parts.meta.group.status().role == Role::Leader
+    }
+
+    /// Makes a plan and begins what it can. Returns the time until the next one, unless something changes.
+    async fn plan(&self, view: &View) -> Duration {
+        let survey = self.survey(view).await;
+        // The view may still lack the moves of the last round.
+        let Some(cluster) = self.parts.meta.machine.state().cluster else {
+            return Duration::ZERO;
+        };
+        let now_ms = self.parts.clock.now_ms();
+        let assessment = match Assessment::new(&cluster, &survey, now_ms) {
+            Ok(assessment) => assessment,
+            Err(error) => {
+                tracing::error!(%error, "no moves can be planned");
+                return QUIET_PAUSE;
+            }
+        };
+        let (status, commands) = (Status::new(&assessment), commands(&assessment, now_ms));
+        let pause = if !status.is_at_rest() || !commands.is_empty() || !assessment.plan.learners.is_empty() {
+            Duration::ZERO
+        } else if !status.blocked.is_empty() || status.nodes.iter().any(|node| !node.is_up) {
+            WATCHFUL_PAUSE
+        } else if cluster.members.settings.rebalance && !is_as_founded(&cluster) {
+            QUIET_PAUSE
+        } else {
+            IDLE_PAUSE
+        };
+        self.publish(status);
+        self.propose(commands).await;
+        pause
+    }
+
+    /// Keeps `status` for the gauges, and logs the obstacles that are new.
+    fn publish(&self, status: Status) {
+        let mut led = self.led.lock();
+        let known = led.as_ref().map(blocked_healing).unwrap_or_default();
+        for (node, reason) in blocked_healing(&status) {
+            if known.get(&node).is_none_or(|known| known.name() != reason.name()) {
+                tracing::warn!(node, %reason, "the replicas of a node that is down can't be rebuilt");
+            }
+        }
+        *led = Some(status);
+    }
+
+    async fn propose(&self, commands: Vec<Command>) {
+        for command in commands {
+            if !self.leads() {
+                return;
+            }
+            match self.parts.meta.command(&self.parts.peers, &command).await {
+                Ok(Reply::Done) => tracing::info!(?command, "the planner changed the placement"),
+                // The state has changed since the plan was made, and the next plan starts from the new one.
+                Ok(reply) => tracing::info!(?command, ?reply, "a command of the planner was refused"),
+                Err(error) => {
+                    tracing::warn!(?command, %error, "a command of the planner isn't committed yet");
+                    return;
+                }
+            }
+        }
+    }
+
+    async fn survey(&self, view: &View) -> Survey {
+        let peers = &self.parts.peers;
+        let others = view.nodes.keys().copied().filter(|&node| node != peers.own());
+        let calls = others.map(|node| async move {
+            let call = peers.call(
+                node,
+                Purpose::Read,
+                UsageRequest {},
+                SURVEY_TIMEOUT,
+                |mut peer, request| async move { peer.usage(request).await },
+            );
+            let failed = |error: &tonic::Status| tracing::debug!(node, %error, "a node reports no usage");
+            Some((node, call.await.inspect_err(failed).ok()?))
+        });
+        let calls: Vec<_> = calls.collect();
+        let mut reports: BTreeMap<_, _> = join_all(calls).await.into_iter().flatten().collect();
+        reports.insert(peers.own(), self.usage());
+        Survey(reports)
+    }
+}
+
+/// The cluster of `state` after `commands`.
+fn changed(mut state: MetaState, commands: &[MemberCommand]) -> Result<Cluster, ApiError> {
+    for command in commands {
+        if let Reply::Refused(why) = state.apply(Command::Members(command.clone())) {
+            return Err(ApiError::new(ErrorCode::BadData, why));
+        }
+    }
+    let forming = || ApiError::new(ErrorCode::Starting, "the cluster is still forming; retry");
+    state.cluster.ok_or_else(forming)
+}
+
+/// The nodes that should be healed and can't be. A leader finds no leader only in the first round of its term.
+fn blocked_healing(status: &Status) -> BTreeMap<u64, HealingBlocked> {
+    let blocked = status.nodes.iter().filter_map(|node| match node.healing? {
+        Healing::Blocked(why) if !why.is_intended() && why != HealingBlocked::NoLeader => {
+            Some((node.id, why))
+        }
+        _ => None,
+    });
+    blocked.collect()
+}

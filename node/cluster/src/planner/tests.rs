@@ -1,0 +1,380 @@
+//! The planner's decisions, applied to a real meta state.
+
+use std::collections::BTreeSet;
+
+use quorate_proto::internal::{ReplicaUsage, UsageResponse};
+
+use super::assessment::Assessment;
+use super::commands::commands;
+use super::survey::Survey;
+use super::{Healing, HealingBlocked, Obstacle, Status};
+use crate::level;
+use crate::meta::{
+    Cluster, Command, GroupInfo, META_GROUP, MemberCommand, MetaState, MoveCommand, MoveReason, NodeInfo,
+    NodeState, RULES_GROUP, ReplicaInfo, ReplicaRole, Reply, Setting, test_cluster,
+};
+
+const GB: u64 = 1_000_000_000;
+const MINUTE: u64 = 60_000;
+const NOW_MS: i64 = 1_700_000_000_000;
+
+struct Bed {
+    state: MetaState,
+    /// The nodes that are down, and for how long.
+    down: Vec<(u64, u64)>,
+    leading_ms: u64,
+}
+
+impl Bed {
+    /// `nodes` founders, of which the first three hold all of six shards and the rules group. Shard N has N GB.
+    fn new(nodes: u64) -> Bed {
+        let mut cluster = Cluster {
+            level: level::MEMBERS,
+            replication_factor: nodes.min(3) as u32,
+            ..test_cluster()
+        };
+        let like = cluster.nodes[&1].clone();
+        cluster.nodes = (1..=nodes)
+            .map(|id| (id, NodeInfo { id, ..like.clone() }))
+            .collect();
+        let group = |id: u32, first: u64, nodes: u64| {
+            let replicas = (1..=nodes).map(|node| ReplicaInfo {
+                replica: first + node,
+                node,
+            });
+            (id, GroupInfo::founded(replicas.collect(), 1))
+        };
+        let others = (1..=6).chain([RULES_GROUP]).zip(1..);
+        let others = others.map(|(id, index)| group(id, index * 100, nodes.min(3)));
+        cluster.groups = others.chain([group(META_GROUP, 0, nodes)]).collect();
+        Bed {
+            state: MetaState {
+                cluster: Some(cluster),
+            },
+            down: Vec::new(),
+            leading_ms: 60 * MINUTE,
+        }
+    }
+
+    fn cluster(&self) -> &Cluster {
+        self.state.cluster.as_ref().unwrap()
+    }
+
+    fn join(&mut self) {
+        let cluster = self.state.cluster.as_mut().unwrap();
+        let id = cluster.nodes.len() as u64 + 1;
+        let like = cluster.nodes[&1].clone();
+        cluster.nodes.insert(id, NodeInfo { id, ..like });
+        let meta = cluster.groups.get_mut(&META_GROUP).unwrap();
+        meta.learners.push(ReplicaInfo {
+            replica: id,
+            node: id,
+        });
+    }
+
+    fn apply(&mut self, command: Command) {
+        assert_eq!(self.state.apply(command.clone()), Reply::Done, "{command:?}");
+    }
+
+    fn change(&mut self, command: MemberCommand) {
+        self.apply(Command::Members(command));
+    }
+
+    fn set_state(&mut self, node: u64, state: NodeState) {
+        let nodes = vec![node];
+        self.change(MemberCommand::SetState { nodes, state });
+    }
+
+    /// Only voters have data. Node 1 leads.
+    fn survey(&self) -> Survey {
+        let report = |node: u64| {
+            let replicas = self.cluster().groups.iter().filter_map(|(&group, info)| {
+                let (replica, role) = info.held_by(node)?;
+                let usage = ReplicaUsage {
+                    bytes: u64::from(group % RULES_GROUP) * GB,
+                    active_series: 0,
+                    applied_index: 9,
+                };
+                matches!(role, ReplicaRole::Voter | ReplicaRole::Leaving).then_some((replica, usage))
+            });
+            UsageResponse {
+                free_bytes: Some(1_000 * GB),
+                replicas: replicas.collect(),
+                absent_ms: self.down.iter().copied().collect(),
+                leading_ms: (node == 1).then_some(self.leading_ms),
+            }
+        };
+        let nodes = self.cluster().nodes.keys().copied();
+        let up = nodes.filter(|node| self.down.iter().all(|(down, _)| down != node));
+        Survey(up.map(|node| (node, report(node))).collect())
+    }
+
+    fn decide(&self, survey: &Survey, now_ms: i64) -> (Status, Vec<Command>) {
+        let assessment = Assessment::new(self.cluster(), survey, now_ms).unwrap();
+        (Status::new(&assessment), commands(&assessment, now_ms))
+    }
+
+    fn status(&self) -> Status {
+        self.decide(&self.survey(), NOW_MS).0
+    }
+
+    fn healing(&self, node: usize) -> Option<Healing> {
+        self.status().nodes[node - 1].healing
+    }
+
+    /// Applies the commands of one round, and returns them.
+    fn round(&mut self) -> Vec<Command> {
+        let (_, commands) = self.decide(&self.survey(), NOW_MS);
+        commands.iter().for_each(|command| self.apply(command.clone()));
+        commands
+    }
+
+    /// Plans, and finishes all moves as their leaders would, until nothing is left to do.
+    fn settle(&mut self) {
+        for _ in 0..50 {
+            for (group, info) in self.cluster().groups.clone() {
+                let Some(id) = info.moving.as_ref().map(|moving| moving.id) else {
+                    continue;
+                };
+                let caught_up = info.joining().iter().map(|joining| joining.replica).collect();
+                self.apply(Command::Move(group, MoveCommand::Promote { id, caught_up }));
+                self.apply(Command::Move(group, MoveCommand::Finish { id }));
+            }
+            if self.round().is_empty() {
+                return;
+            }
+        }
+        panic!("the planner doesn't come to rest: {:?}", self.status());
+    }
+
+    /// The moves of shards and of the rules group that have this reason.
+    fn moving(&self, reason: MoveReason) -> usize {
+        let moves = self.status().moves.into_iter();
+        moves
+            .filter(|m| m.group != META_GROUP && m.reason == reason)
+            .count()
+    }
+}
+
+fn are_cancellations(commands: &[Command]) -> bool {
+    let is_one = |command: &Command| matches!(command, Command::Move(_, MoveCommand::Cancel { .. }));
+    !commands.is_empty() && commands.iter().all(is_one)
+}
+
+#[test]
+fn a_cluster_stays_as_it_was_founded_until_somebody_asks() {
+    for nodes in 1..=7 {
+        assert_eq!(Bed::new(nodes).round(), [], "{nodes} nodes");
+    }
+    let mut bed = Bed::new(4);
+    bed.change(MemberCommand::Set(vec![Setting::Rebalance(true)]));
+    let before = bed.status();
+    assert_eq!(before.nodes[3].planned_bytes, before.remaining_bytes);
+    bed.settle();
+    let after = bed.status();
+    assert!(after.is_at_rest() && after.nodes.iter().all(|node| node.leaders > 0));
+    assert!(
+        after
+            .nodes
+            .iter()
+            .all(|node| (15 * GB..=17 * GB).contains(&node.bytes)),
+        "{after:?}"
+    );
+    assert_eq!(bed.cluster().groups[&META_GROUP].replicas.len(), 3);
+}
+
+#[test]
+fn the_rules_group_of_an_earlier_release_gets_its_replicas_and_nothing_else_changes() {
+    let mut bed = Bed::new(4);
+    let cluster = bed.state.cluster.as_mut().unwrap();
+    cluster.groups.get_mut(&RULES_GROUP).unwrap().replicas.truncate(1);
+    bed.settle();
+    assert_eq!(bed.cluster().groups[&RULES_GROUP].replicas.len(), 3);
+    assert_eq!(bed.cluster().members.last_move, 1);
+}
+
+#[test]
+fn one_node_grows_to_three_through_learners() {
+    let mut bed = Bed::new(1);
+    bed.change(MemberCommand::Set(vec![Setting::ReplicationFactor(3)]));
+    bed.join();
+    assert_eq!(bed.round().len(), 2);
+    assert_eq!(bed.round(), [], "the first learners are still being filled");
+    assert_eq!(bed.status().under_replicated.len(), 7);
+    bed.join();
+    bed.settle();
+    let groups = &bed.cluster().groups;
+    assert!(
+        groups
+            .values()
+            .all(|info| info.replicas.len() == 3 && info.learners.is_empty())
+    );
+    assert_eq!(bed.cluster().members.last_move, groups.len() as u64);
+    assert!(bed.status().under_replicated.is_empty());
+}
+
+#[test]
+fn a_node_is_healed_after_replace_after_and_stays_a_member() {
+    let mut bed = Bed::new(4);
+    bed.down = vec![(3, 9 * MINUTE)];
+    assert_eq!(bed.healing(3), Some(Healing::Waiting { remaining_ms: MINUTE }));
+    assert_eq!(bed.round(), []);
+    (bed.down, bed.leading_ms) = (vec![(3, 10 * MINUTE)], 8 * MINUTE);
+    let remaining_ms = 2 * MINUTE;
+    assert_eq!(bed.healing(3), Some(Healing::Waiting { remaining_ms }));
+    assert_eq!(bed.round(), []);
+    bed.leading_ms = 10 * MINUTE;
+    assert_eq!(bed.healing(3), Some(Healing::Rebuilding));
+    assert_eq!(
+        (bed.status().under_replicated.len(), bed.status().remaining_bytes),
+        (8, 21 * GB)
+    );
+    bed.settle();
+    let status = bed.status();
+    assert_eq!((status.nodes[2].replicas, status.nodes[2].healing), (0, None));
+    assert!(status.under_replicated.is_empty());
+    bed.down.clear();
+    bed.settle();
+    assert!(bed.status().nodes[2].replicas > 0, "it gets its share again");
+}
+
+#[test]
+fn a_node_that_only_the_leader_misses_is_not_replaced() {
+    let bed = Bed::new(5);
+    let mut survey = bed.survey();
+    survey.0.remove(&3);
+    survey.0.get_mut(&1).unwrap().absent_ms.insert(3, 60 * MINUTE);
+    let (status, commands) = bed.decide(&survey, NOW_MS);
+    assert_eq!(commands, []);
+    let (witnesses, needed) = (1, 3);
+    let unconfirmed = HealingBlocked::NotConfirmed { witnesses, needed };
+    assert_eq!(status.nodes[2].healing, Some(Healing::Blocked(unconfirmed)));
+}
+
+#[test]
+fn healing_says_why_it_does_not_act() {
+    let check = |bed: &mut Bed, why| {
+        assert_eq!(bed.healing(3), Some(Healing::Blocked(why)));
+        assert_eq!(bed.round(), [], "{why}");
+    };
+    let mut bed = Bed::new(3);
+    bed.down = vec![(3, 60 * MINUTE)];
+    check(
+        &mut bed,
+        HealingBlocked::NoTarget(Obstacle::TooFewNodes { nodes: 2, voters: 3 }),
+    );
+
+    let mut bed = Bed::new(5);
+    bed.down = vec![(3, 60 * MINUTE), (5, MINUTE)];
+    check(&mut bed, HealingBlocked::TooManyNodes { down: 2, nodes: 5 });
+    bed.down.pop();
+    let until_ms = NOW_MS + 1;
+    bed.change(MemberCommand::SetMaintenance {
+        node: 3,
+        until_ms: Some(until_ms),
+    });
+    check(&mut bed, HealingBlocked::Maintenance { until_ms });
+    assert!(!bed.decide(&bed.survey(), until_ms).1.is_empty());
+    bed.change(MemberCommand::Set(vec![Setting::ReplaceAfterMs(0)]));
+    check(&mut bed, HealingBlocked::Disabled);
+
+    let mut bed = Bed::new(7);
+    bed.down = vec![(3, 60 * MINUTE), (7, 60 * MINUTE)];
+    assert_eq!(bed.healing(3), Some(Healing::Rebuilding));
+    bed.state
+        .cluster
+        .as_mut()
+        .unwrap()
+        .nodes
+        .get_mut(&7)
+        .unwrap()
+        .zone = "b".into();
+    check(&mut bed, HealingBlocked::SeveralZones { zones: 2 });
+}
+
+#[test]
+fn a_dead_node_that_is_removed_is_replaced_at_once() {
+    let mut bed = Bed::new(3);
+    bed.down = vec![(3, 1)];
+    bed.set_state(3, NodeState::Removing);
+    let obstacle = bed.status().obstacle_for(3).map(|blocked| blocked.obstacle);
+    assert_eq!(obstacle, Some(Obstacle::TooFewNodes { nodes: 2, voters: 3 }));
+    bed.join();
+    bed.settle();
+    assert_eq!(bed.cluster().members.removed, BTreeSet::from([3]));
+    assert!(
+        bed.cluster()
+            .groups
+            .values()
+            .all(|info| info.replicas.len() == 3 && info.on(4).is_some())
+    );
+}
+
+#[test]
+fn a_node_receives_few_replicas_at_once_and_repairs_do_not_wait() {
+    let mut bed = Bed::new(3);
+    bed.join();
+    bed.down = vec![(4, 1)];
+    bed.settle();
+    assert_eq!(
+        bed.cluster().members.last_move,
+        0,
+        "the new node hasn't started yet"
+    );
+    bed.down.clear();
+    assert_eq!((bed.round().len(), bed.round().len()), (2, 0));
+    assert_eq!(bed.moving(MoveReason::Balance), 2);
+    bed.down = vec![(3, 10 * MINUTE)];
+    bed.round();
+    assert_eq!(bed.moving(MoveReason::Repair), 2);
+    bed.settle();
+    assert_eq!(bed.status().nodes[2].replicas, 0);
+}
+
+#[test]
+fn a_move_that_keeps_a_repair_of_its_group_waiting_is_cancelled() {
+    let mut bed = Bed::new(5);
+    let begin = MoveCommand::Begin {
+        voters: vec![101, 102, 103],
+        add: vec![4],
+        remove: vec![2],
+        reason: MoveReason::Balance,
+        now_ms: NOW_MS,
+    };
+    bed.apply(Command::Move(1, begin));
+    bed.down = vec![(3, 10 * MINUTE)];
+    assert_eq!(bed.round()[0], Command::Move(1, MoveCommand::Cancel { id: 1 }));
+}
+
+#[test]
+fn moves_are_cancelled_when_their_target_or_their_reason_is_gone() {
+    let draining = || {
+        let mut bed = Bed::new(3);
+        bed.join();
+        bed.change(MemberCommand::Set(vec![Setting::Rebalance(false)]));
+        bed.set_state(3, NodeState::Draining);
+        bed.round();
+        assert_eq!(bed.moving(MoveReason::Drain), 2);
+        bed
+    };
+    let mut bed = draining();
+    bed.down = vec![(4, MINUTE - 1)];
+    assert_eq!(bed.round(), []);
+    bed.down = vec![(4, MINUTE)];
+    assert!(are_cancellations(&bed.round()));
+    assert_eq!(bed.round(), []);
+
+    let mut bed = draining();
+    bed.set_state(4, NodeState::Draining);
+    assert!(are_cancellations(&bed.round()));
+
+    let mut bed = draining();
+    bed.set_state(3, NodeState::Active);
+    assert!(are_cancellations(&bed.round()));
+    assert!(bed.status().is_at_rest());
+
+    let bed = draining();
+    let mut survey = bed.survey();
+    survey.0.get_mut(&4).unwrap().free_bytes = Some(0);
+    assert!(are_cancellations(&bed.decide(&survey, NOW_MS).1));
+}
