@@ -320,6 +320,19 @@ fn leaders_follow_the_load() {
     );
 }
 
+/// The first move of a plan once gained something only together with a later one, so the next plan undid it.
+#[test]
+fn a_plan_that_is_only_begun_is_not_undone() {
+    let weights = [
+        2.722_428, 2.423_956, 9.723_661, 0.386_147, 0.494_707, 0.1, 1.946_411,
+    ];
+    let megabytes = [
+        0, 0, 0, 0, 0, 27_832, 23_322, 0, 0, 0, 64_034, 0, 0, 5_404, 0, 43_158,
+    ];
+    let mut cluster = founded(in_zones(&weights, 1), &megabytes.map(|mb| mb * 1_000_000), 3);
+    assert!(settle(&mut cluster, 1) > 0);
+}
+
 #[derive(Debug, Clone)]
 enum Event {
     Join(f64, usize),
@@ -404,6 +417,7 @@ proptest! {
         at_once in 1..4_usize,
     ) {
         let mut cluster = founded(in_zones(&weights, zones), &sizes, 3);
+        cluster.groups.iter_mut().for_each(|group| group.load = group.bytes % 1_000_000);
         for (event, settles) in &events {
             happen(&mut cluster, event, zones);
             if *settles {

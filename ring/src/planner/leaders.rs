@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use super::layout::{Layout, MAX_AMOUNT};
 use super::model::{GroupKind, LeaderChange};
-use super::shares::Usage;
+use super::shares::{Directions, Usage};
 
 /// Shards with fewer active series count as having this many, so that they are balanced by their number.
 const MIN_LOAD: u64 = 10_000;
@@ -21,6 +21,7 @@ struct Led {
 pub(super) fn even_out(layout: &Layout) -> Vec<LeaderChange> {
     let mut shards = led_shards(layout);
     let mut usage = usage(layout, &shards);
+    let mut directions = Directions::default();
     let mut has_changed = true;
     while std::mem::take(&mut has_changed) {
         for shard in &mut shards {
@@ -28,12 +29,14 @@ pub(super) fn even_out(layout: &Layout) -> Vec<LeaderChange> {
             let from = usage[shard.leader];
             let better = voters.filter(|&node| {
                 layout.nodes[node].is_target()
+                    && directions.allow(shard.leader, node)
                     && from.is_uneven_with(usage[node], TOLERANCE_PERCENT)
                     && from.gains_by_giving(usage[node], shard.load)
             });
             if let Some(to) = better.min_by_key(|&node| usage[node].fill_with(shard.load / 2)) {
                 usage[shard.leader].held -= shard.load;
                 usage[to].held += shard.load;
+                directions.note(shard.leader, to);
                 shard.leader = to;
                 has_changed = true;
             }

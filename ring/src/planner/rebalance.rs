@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use super::layout::Layout;
+use super::shares::Directions;
 
 /// A replica is copied only if one of the two nodes is further from its share than this.
 const TOLERANCE_PERCENT: u128 = 5;
@@ -20,15 +21,20 @@ pub(super) enum Scope {
 pub(super) fn even_out(layout: &mut Layout, scope: Scope) {
     let mut targets: Vec<usize> = (0..layout.nodes.len()).collect();
     targets.retain(|&node| layout.nodes[node].is_target());
+    let mut directions = Directions::default();
     let mut has_moved = true;
     while std::mem::take(&mut has_moved) {
         // A node that can get nothing is tried again only in the next pass, which bounds the time of a pass.
         let mut open = targets.clone();
         while let Some(&to) = open.iter().min_by_key(|&&node| layout.nodes[node].usage.fill()) {
-            match best_move(layout, &targets, to, scope) {
+            let sources = targets.iter().copied().filter(|&from| directions.allow(from, to));
+            match best_move(layout, sources.collect(), to, scope) {
                 Some((shard, from)) => {
                     layout.remove(shard, from);
                     layout.add(shard, to);
+                    if scope == Scope::AllReplicas {
+                        directions.note(from, to);
+                    }
                     has_moved = true;
                 }
                 None => open.retain(|&node| node != to),
@@ -38,9 +44,8 @@ pub(super) fn even_out(layout: &mut Layout, scope: Scope) {
 }
 
 /// A shard for `to`, and the node that it comes from: the fullest one that has a suitable shard.
-fn best_move(layout: &Layout, sources: &[usize], to: usize, scope: Scope) -> Option<(usize, usize)> {
+fn best_move(layout: &Layout, mut sources: Vec<usize>, to: usize, scope: Scope) -> Option<(usize, usize)> {
     let target = layout.nodes[to].usage;
-    let mut sources = sources.to_vec();
     sources.retain(|&from| {
         scope == Scope::PlannedReplicas || layout.nodes[from].usage.is_uneven_with(target, TOLERANCE_PERCENT)
     });

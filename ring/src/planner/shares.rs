@@ -1,5 +1,7 @@
 //! How much each node should hold, and when it is worth moving something from one node to another.
 
+use std::collections::BTreeSet;
+
 /// The fill of a node that holds exactly its share.
 const FULL: u128 = 1 << 32;
 
@@ -34,6 +36,27 @@ impl Usage {
         let margin = size * 6 / 10;
         let held = self.held.saturating_sub(margin);
         to.fill_with(margin) < Usage { held, ..self }.fill()
+    }
+}
+
+/// The nodes that give and those that take in one plan. No node may do both.
+///
+/// Only a part of a plan is carried out before the next one is made. A move that gains something only after another one
+/// would be undone by the next plan, again and again. Without such moves, every part of a plan is a gain.
+#[derive(Debug, Default)]
+pub(super) struct Directions {
+    givers: BTreeSet<usize>,
+    takers: BTreeSet<usize>,
+}
+
+impl Directions {
+    pub(super) fn allow(&self, from: usize, to: usize) -> bool {
+        !self.takers.contains(&from) && !self.givers.contains(&to)
+    }
+
+    pub(super) fn note(&mut self, from: usize, to: usize) {
+        self.givers.insert(from);
+        self.takers.insert(to);
     }
 }
 
