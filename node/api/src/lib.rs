@@ -13,6 +13,7 @@ pub mod histogram_message;
 mod inflight;
 pub mod limits;
 mod matcher;
+mod membership;
 mod overview;
 pub mod parsing;
 mod pushgateway;
@@ -40,6 +41,7 @@ pub use error::ApiError;
 pub use inflight::{BytesInFlight, Charge};
 pub use limits::{LIMITS, Limit, RETENTION};
 pub use matcher::{matcher_from_proto, matcher_to_proto};
+pub use membership::{EnumName, MembershipApi, MembershipChange, membership_json};
 pub use overview::{NodeReport, ReplicaReport};
 pub use pushgateway::{GroupPush, GroupingKey, PushedGroup, PushgatewayApi};
 pub use query::{

@@ -6,7 +6,8 @@
 use std::sync::Arc;
 
 use quorate_api::{
-    AccessApi, AdminApi, CleaningApi, ClusterApi, PushgatewayApi, QueryApi, ScrapeApi, WriteApi,
+    AccessApi, AdminApi, CleaningApi, ClusterApi, MembershipApi, PushgatewayApi, QueryApi, ScrapeApi,
+    WriteApi,
 };
 use quorate_ruler_api::RulerApi;
 
@@ -25,6 +26,8 @@ pub struct Apis {
     pub admin: Arc<dyn AdminApi>,
     /// Administration of the cluster.
     pub cluster: Arc<dyn ClusterApi>,
+    /// Drains and removes nodes, and shows the moves of replicas.
+    pub membership: Arc<dyn MembershipApi>,
     /// Administration of credentials.
     pub access: Arc<dyn AccessApi>,
     /// Rules, alerts and notifications.

@@ -1,4 +1,5 @@
-//! The gRPC frontend: the public services Write, Query, StreamingQuery, Cluster, Alerts, Scrape and Cleaning, and that of OpenTelemetry.
+//! The gRPC frontend: the public services Write, Query, StreamingQuery, Cluster, Membership, Alerts, Scrape and Cleaning,
+//! and that of OpenTelemetry.
 //!
 //! The node behind them is reached through the traits in [`quorate_api`] alone.
 
@@ -12,6 +13,7 @@ mod gate;
 mod health;
 mod histogram;
 mod labels;
+mod membership;
 mod otlp;
 mod pieces;
 mod query;
@@ -31,6 +33,7 @@ use quorate_proto::ErrorCode;
 use quorate_proto::v1::alerts_server::{Alerts, AlertsServer};
 use quorate_proto::v1::cleaning_server::{Cleaning, CleaningServer};
 use quorate_proto::v1::cluster_server::{Cluster, ClusterServer};
+use quorate_proto::v1::membership_server::{Membership, MembershipServer};
 use quorate_proto::v1::query_server::{Query, QueryServer};
 use quorate_proto::v1::scrape_server::{Scrape, ScrapeServer};
 use quorate_proto::v1::streaming_query_server::{StreamingQuery, StreamingQueryServer};
@@ -89,6 +92,11 @@ impl Frontend {
     /// `quorate.v1.Cluster`.
     pub fn cluster(&self) -> ClusterServer<impl Cluster + use<>> {
         ClusterServer::new(cluster::ClusterService(self.clone())).accept_compressed(Gzip)
+    }
+
+    /// `quorate.v1.Membership`.
+    pub fn membership(&self) -> MembershipServer<impl Membership + use<>> {
+        MembershipServer::new(membership::MembershipService(self.clone())).accept_compressed(Gzip)
     }
 
     /// `quorate.v1.Alerts`.

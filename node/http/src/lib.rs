@@ -17,6 +17,7 @@ mod federate;
 mod formats;
 mod json;
 mod long_uri;
+mod membership;
 mod origins;
 mod overview;
 mod params;

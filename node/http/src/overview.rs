@@ -11,8 +11,8 @@ use super::app::App;
 use super::query;
 
 pub(super) async fn cluster(State(app): State<App>) -> Response {
-    let api = match app.backend.apis() {
-        Ok(apis) => &apis.cluster,
+    let apis = match app.backend.apis() {
+        Ok(apis) => apis,
         // The cluster forms, or this node reads its log. The response says what the node waits for.
         Err(error) if error.code == ErrorCode::Starting => {
             let settings = app.limits.settings.iter();
@@ -23,8 +23,12 @@ pub(super) async fn cluster(State(app): State<App>) -> Response {
         }
         Err(error) => return query::failure(&error),
     };
-    match api.overview().await {
-        Ok(found) => query::constant(overview(api.node(), &found).to_string()),
+    match apis.cluster.overview().await {
+        Ok(found) => {
+            let mut data = overview(apis.cluster.node(), &found);
+            data["isChanging"] = apis.membership.is_changing().into();
+            query::constant(data.to_string())
+        }
         Err(error) => query::failure(&error),
     }
 }

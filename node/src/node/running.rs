@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_admin::{Administration, Credentials, Invitations, Reports};
+use quorate_admin::{Administration, Credentials, Invitations, Membership, Reports};
 use quorate_api::Readiness;
 use quorate_backend::Apis;
 use quorate_cluster as cluster;
@@ -152,6 +152,14 @@ impl Core for Node {
                 level: self.maintenance.level.clone(),
                 reports: self.reports.clone(),
                 timeout: self.write_timeout,
+            }),
+            membership: Arc::new(Membership {
+                audit: audit.clone(),
+                peers: self.groups.peers.clone(),
+                view: self.groups.view.clone(),
+                meta: self.groups.meta.clone(),
+                leaders: self.groups.leaders.clone(),
+                planner: self.maintenance.planner.clone(),
             }),
             access: Arc::new(Credentials {
                 audit,

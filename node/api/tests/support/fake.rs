@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use quorate_api::*;
 use quorate_backend::Apis;
 use quorate_ingest::{Batch, DecodeLimits};
-use quorate_proto::ErrorCode;
+use quorate_proto::{ErrorCode, v1};
 use quorate_query::value::Value;
 use quorate_ruler_api::{RulerApi, RulerRequest, RulerResponse};
 use quorate_series::{Exemplar, Labels, Metadata, MetricType, SampleColumns, SeriesExemplars};
@@ -77,6 +77,7 @@ impl Fake {
             query: self.clone(),
             admin: self.clone(),
             cluster: self.clone(),
+            membership: self.clone(),
             access: self.clone(),
             cleaning: self.clone(),
             scrape: Arc::new(NoScraping),
@@ -359,12 +360,57 @@ impl QueryApi for Fake {
     }
 }
 
+impl MembershipApi for Fake {
+    fn status(&self) -> BoxFuture<'_, Result<v1::MembershipStatus, ApiError>> {
+        let reason = v1::replica_move::Reason::Repair.into();
+        let status = v1::MembershipStatus {
+            members: vec![v1::Member {
+                state: v1::member::State::Active.into(),
+                healing: Some(v1::Healing {
+                    state: v1::healing::State::Rebuilding.into(),
+                    message: "its replicas are being rebuilt".into(),
+                }),
+                ..Default::default()
+            }],
+            groups: vec![Default::default()],
+            moves: vec![v1::ReplicaMove {
+                reason,
+                step: v1::replica_move::Step::Copying.into(),
+                ..Default::default()
+            }],
+            leader_moves: vec![Default::default()],
+            blocked: vec![v1::BlockedMove {
+                reason,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        self.done("membership".into(), status)
+    }
+
+    fn is_changing(&self) -> bool {
+        true
+    }
+
+    fn endpoints(&self) -> Result<Vec<v1::NodeEndpoint>, ApiError> {
+        self.ask("endpoints".into(), Vec::new())
+    }
+
+    fn plan(&self, change: v1::PlanMovesRequest) -> BoxFuture<'_, Result<v1::MembershipStatus, ApiError>> {
+        self.done(format!("{change:?}"), Default::default())
+    }
+
+    fn change(&self, _: MembershipChange, record: Change) -> BoxFuture<'_, Result<u64, ApiError>> {
+        self.done(record.what, 1)
+    }
+}
+
 impl CleaningApi for Fake {
     fn apply(&self, _: String, _: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(async { Ok(()) })
     }
 
-    fn describe(&self, _: &str) -> Result<quorate_proto::v1::GetCleaningResponse, ApiError> {
+    fn describe(&self, _: &str) -> Result<v1::GetCleaningResponse, ApiError> {
         Ok(Default::default())
     }
 }

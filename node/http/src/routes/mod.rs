@@ -5,6 +5,7 @@
 
 mod alertmanager;
 mod description;
+mod membership;
 mod node;
 mod parameters;
 pub(crate) mod push;

@@ -7,6 +7,7 @@ use quorate_api::Need;
 
 use super::description::Body::{Data, Empty, Media};
 use super::description::{Body, ErrorFormat, Parameter, optional, required};
+use super::membership::MEMBERSHIP;
 use super::parameters::{END, SELECTORS, START};
 use super::route::Method::{Get, Post, Put};
 use super::route::{ADMIN, READ, READ_ALL, Section, group, route};
@@ -16,7 +17,7 @@ use super::schema::Schema::{
 use super::schema::{LABELS, Schema, TEXTS};
 use crate::app::App;
 use crate::long_uri::HeadError;
-use crate::{admin, features, overview, query, status, targets, tenant_links, ui};
+use crate::{admin, features, membership, overview, query, status, targets, tenant_links, ui};
 
 const OPTIONAL_ID: Schema = AnyOf(&[Integer, Null]);
 const TARGET: Schema = Named(
@@ -159,6 +160,7 @@ const CLUSTER: Schema = Named(
         ("ringEpoch?", Integer),
         ("formatLevel?", Integer),
         ("highestFormatLevel?", Integer),
+        ("isChanging?", Boolean),
         ("nodes?", Array(&NODE)),
         ("groups?", Array(&RAFT_GROUP)),
     ]),
@@ -244,8 +246,18 @@ pub(super) fn status() -> Section {
             .describe("Get the state of all nodes and replicas", 200, Data(CLUSTER))
             .details(
                 "The route works without a majority. For a node that does not respond, `silent` gives the reason. A \
-                 node that is starting returns only `node`, `version` and `waitsFor`.",
+                 node that is starting returns only `node`, `version` and `waitsFor`. `isChanging` is true while a \
+                 replica moves, or a node is in maintenance or not active.",
             ),
+        route(&[Get], "/api/v1/status/membership", membership::membership)
+            .guard(READ_ALL, "status")
+            .describe("Get the states of nodes and the moves of replicas", 200, Data(MEMBERSHIP))
+            .details(
+                "The route works without a majority, and returns 400 until an upgrade to format level 6 is finalized. \
+                 Group 0 is the meta group, and group 65536 is the rules group. For a node that is down, `healing` says \
+                 whether its replicas are rebuilt, or why not.",
+            )
+            .errors(&[400]),
         route(&[Get], "/api/v1/status/config", admin::config)
             .guard(READ_ALL, "status")
             .describe("Get the node's configuration as YAML", 200, Data(Object(&[("yaml", Text)]))),
@@ -273,7 +285,7 @@ pub(super) fn status() -> Section {
     ];
     Section {
         title: "Status",
-        introduction: "`/api/v1/status/cluster` is Quorate's own. The other routes follow Prometheus's API.",
+        introduction: "`/api/v1/status/cluster` and `/api/v1/status/membership` are Quorate's own. The other routes follow Prometheus's API.",
         error_format: ErrorFormat::Prometheus,
         routes,
     }

@@ -74,6 +74,7 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("POST", "/api/v1/admin/tsdb/clean_tombstones", Scope("admin@a")),
     ("GET", "/metrics", Scope("read@*")),
     ("GET", "/api/v1/status/cluster", Scope("read@*")),
+    ("GET", "/api/v1/status/membership", Scope("read@*")),
     ("GET", "/api/v1/status/config", Scope("read@*")),
     ("GET", "/api/v1/status/flags", Scope("read@*")),
     ("GET", "/api/v1/status/runtimeinfo", Scope("read@*")),

@@ -1,0 +1,184 @@
+//! Turns an operator's request into commands of the meta group, or refuses it.
+
+use std::collections::BTreeSet;
+
+use quorate_api::{ApiError, MembershipChange};
+use quorate_cluster::level;
+use quorate_cluster::meta::{Cluster, Command, MemberCommand, MetaState, NodeState, Reply, Setting};
+use quorate_proto::ErrorCode;
+use quorate_proto::v1::{PlanMovesRequest, SetNodeRequest, SetSettingsRequest};
+
+/// A forgotten window would turn healing off for a node, so each one ends.
+const MAX_MAINTENANCE_DAYS: u64 = 30;
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// Why a request is refused.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(super) enum MembershipError {
+    #[error("the cluster is still forming; retry")]
+    Forming,
+    #[error("nodes can't change while an upgrade isn't finished; run `quorate cluster finalize` first")]
+    Unfinalized,
+    #[error("the request names no {0}")]
+    Empty(&'static str),
+    #[error(
+        "a maintenance window lasts at most {MAX_MAINTENANCE_DAYS} days; drain a node that is away for longer"
+    )]
+    LongMaintenance,
+    #[error(
+        "lowering the replication factor from {from} to {to} deletes replicas; confirm it with allow_fewer_replicas"
+    )]
+    Unconfirmed { from: u32, to: u32 },
+    #[error("the replicas of node {node} can't be moved, so nothing was changed: {obstacle}")]
+    Undrainable { node: u64, obstacle: String },
+    /// The meta group's own message.
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl From<MembershipError> for ApiError {
+    fn from(error: MembershipError) -> ApiError {
+        let code = match error {
+            MembershipError::Forming => ErrorCode::Starting,
+            _ => ErrorCode::BadData,
+        };
+        ApiError::new(code, error.to_string())
+    }
+}
+
+/// The cluster, if all its nodes understand the commands.
+pub(super) fn supported(cluster: Option<Cluster>) -> Result<Cluster, MembershipError> {
+    match cluster {
+        None => Err(MembershipError::Forming),
+        Some(cluster) if cluster.level < level::MEMBERS => Err(MembershipError::Unfinalized),
+        Some(cluster) => Ok(cluster),
+    }
+}
+
+/// The cluster as it would be after `commands`.
+pub(super) fn applied(cluster: Cluster, commands: &[MemberCommand]) -> Result<Cluster, MembershipError> {
+    let mut state = MetaState {
+        cluster: Some(cluster),
+    };
+    for command in commands {
+        if let Reply::Refused(why) = state.apply(Command::Members(command.clone())) {
+            return Err(MembershipError::Refused(why));
+        }
+    }
+    supported(state.cluster)
+}
+
+/// The nodes whose replicas have to move because of `command`.
+pub(super) fn drained_by(command: &MemberCommand) -> &[u64] {
+    match command {
+        MemberCommand::SetState { nodes, state } if *state != NodeState::Active => nodes,
+        _ => &[],
+    }
+}
+
+/// The commands whose effect a plan shows.
+pub(super) fn for_plan(request: PlanMovesRequest) -> Vec<MemberCommand> {
+    let states = [
+        (request.undrain, NodeState::Active),
+        (request.drain, NodeState::Draining),
+    ];
+    let states = states.into_iter().filter(|(nodes, _)| !nodes.is_empty());
+    let states = states.map(|(nodes, state)| set_state(nodes.into_iter().collect(), state));
+    let rebalance = request
+        .rebalance
+        .then(|| MemberCommand::Set(vec![Setting::Rebalance(true)]));
+    states.chain(rebalance).collect()
+}
+
+/// The command that makes a change. `None` if all nodes that it would remove are gone already, as after a retry.
+pub(super) fn for_change(
+    change: MembershipChange,
+    cluster: &Cluster,
+    now_ms: i64,
+) -> Result<Option<MemberCommand>, MembershipError> {
+    use MembershipChange::{Drain, Maintenance, Node, Remove, Settings, Undrain};
+    Ok(Some(match change {
+        Drain(nodes) | Undrain(nodes) | Remove(nodes) if nodes.is_empty() => {
+            return Err(MembershipError::Empty("node"));
+        }
+        Drain(nodes) => set_state(nodes, NodeState::Draining),
+        Undrain(nodes) => set_state(nodes, NodeState::Active),
+        Remove(nodes) if nodes.is_subset(&cluster.members.removed) => return Ok(None),
+        Remove(nodes) => set_state(&nodes - &cluster.members.removed, NodeState::Removing),
+        Maintenance { duration_ms, .. } if duration_ms > MAX_MAINTENANCE_DAYS * DAY_MS => {
+            return Err(MembershipError::LongMaintenance);
+        }
+        Maintenance { node, duration_ms } => MemberCommand::SetMaintenance {
+            node,
+            until_ms: (duration_ms > 0).then(|| now_ms.saturating_add_unsigned(duration_ms)),
+        },
+        Node(SetNodeRequest {
+            zone: None,
+            weight: None,
+            ..
+        }) => return Err(MembershipError::Empty("zone or weight")),
+        Node(SetNodeRequest { node, zone, weight }) => MemberCommand::SetNode { node, zone, weight },
+        Settings(request) => set(request, cluster.replication_factor)?,
+    }))
+}
+
+fn set_state(nodes: BTreeSet<u64>, state: NodeState) -> MemberCommand {
+    let nodes = nodes.into_iter().collect();
+    MemberCommand::SetState { nodes, state }
+}
+
+fn set(request: SetSettingsRequest, from: u32) -> Result<MemberCommand, MembershipError> {
+    // The meta group has a better message for 0.
+    if let Some(to) = request.replication_factor.filter(|to| (1..from).contains(to))
+        && !request.allow_fewer_replicas
+    {
+        return Err(MembershipError::Unconfirmed { from, to });
+    }
+    let settings = [
+        request.replication_factor.map(Setting::ReplicationFactor),
+        request.replace_after_ms.map(Setting::ReplaceAfterMs),
+        request.rebalance.map(Setting::Rebalance),
+    ];
+    let settings: Vec<Setting> = settings.into_iter().flatten().collect();
+    match settings.is_empty() {
+        true => Err(MembershipError::Empty("setting")),
+        false => Ok(MemberCommand::Set(settings)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lower_replication_factor_needs_confirming() {
+        let request = |factor, allow_fewer_replicas| SetSettingsRequest {
+            replication_factor: Some(factor),
+            allow_fewer_replicas,
+            ..SetSettingsRequest::default()
+        };
+        assert_eq!(
+            set(request(1, false), 3),
+            Err(MembershipError::Unconfirmed { from: 3, to: 1 })
+        );
+        for (factor, is_confirmed) in [(1, true), (3, false), (5, false)] {
+            let command = MemberCommand::Set(vec![Setting::ReplicationFactor(factor)]);
+            assert_eq!(set(request(factor, is_confirmed), 3), Ok(command));
+        }
+        assert_eq!(
+            set(SetSettingsRequest::default(), 3),
+            Err(MembershipError::Empty("setting"))
+        );
+    }
+
+    #[test]
+    fn a_plan_takes_nodes_back_before_it_drains_others() {
+        let commands = for_plan(PlanMovesRequest {
+            drain: vec![5, 4, 5],
+            undrain: vec![3],
+            rebalance: false,
+        });
+        let drained: Vec<&[u64]> = commands.iter().map(drained_by).collect();
+        assert_eq!(drained, [&[][..], &[4, 5]]);
+    }
+}

@@ -1,0 +1,148 @@
+//! Implements [`MembershipApi`]: checks an operator's change against the plan, and proposes it to the meta group.
+
+mod commands;
+mod status;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_api::{ApiError, Change, MembershipApi, MembershipChange};
+use quorate_cluster::meta::{Cluster, Command, MemberCommand, NodeState, Reply};
+use quorate_cluster::planner::{Planner, Status};
+use quorate_cluster::{Audit, CurrentView, Leaders, MetaReplica, Peers};
+use quorate_proto::ErrorCode;
+use quorate_proto::v1::{MembershipStatus, NodeEndpoint, PlanMovesRequest};
+use quorate_runtime::{Clock as _, SystemClock};
+
+use commands::MembershipError;
+
+/// The timeout of each step of a linearizable read of the meta state.
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The members of the cluster, and what changes them.
+pub struct Membership {
+    /// Records changes.
+    pub audit: Audit,
+    /// The other nodes.
+    pub peers: Arc<Peers>,
+    /// This node's view of the meta group's state.
+    pub view: Arc<CurrentView>,
+    /// This node's replica of the meta group.
+    pub meta: MetaReplica,
+    /// The known leaders of all groups.
+    pub leaders: Arc<Leaders>,
+    /// Plans the moves.
+    pub planner: Arc<Planner>,
+}
+
+impl Membership {
+    /// Waits until this node has applied every change that was committed before, and returns the index of the last.
+    async fn catch_up(&self) -> Result<u64, ApiError> {
+        let failed = |why: String| ApiError::new(ErrorCode::NoQuorum, format!("meta group: {why}"));
+        let group = &self.meta.group;
+        let index = group.read_index(READ_TIMEOUT).await;
+        let index = index.map_err(|error| failed(error.to_string()))?;
+        let applied = group.wait_applied(index, READ_TIMEOUT).await;
+        applied.map_err(|error| failed(error.to_string()))?;
+        Ok(index)
+    }
+
+    /// The meta state as this node has applied it.
+    fn cluster(&self) -> Result<Cluster, MembershipError> {
+        commands::supported(self.meta.machine.state().cluster)
+    }
+
+    /// The plan after `commands`. Fails if a node that they drain can't be emptied.
+    async fn preview(&self, commands: &[MemberCommand]) -> Result<Status, ApiError> {
+        let plan = self.planner.preview(commands).await?;
+        for node in commands.iter().flat_map(commands::drained_by).copied() {
+            if let Some(blocked) = plan.obstacle_for(node) {
+                let obstacle = blocked.obstacle.to_string();
+                return Err(MembershipError::Undrainable { node, obstacle }.into());
+            }
+        }
+        Ok(plan)
+    }
+
+    fn describe(&self, meta_index: u64, cluster: &Cluster, plan: &Status) -> MembershipStatus {
+        MembershipStatus {
+            node: self.peers.own(),
+            meta_index,
+            ..status::describe(
+                cluster,
+                plan,
+                |group| self.leaders.node(group),
+                SystemClock.now_ms(),
+            )
+        }
+    }
+}
+
+impl MembershipApi for Membership {
+    fn status(&self) -> BoxFuture<'_, Result<MembershipStatus, ApiError>> {
+        async {
+            // The index is read first, so that everything else is at least as new.
+            let meta_index = self.meta.machine.applied_index();
+            let plan = self.planner.status().await?;
+            Ok(self.describe(meta_index, &self.cluster()?, &plan))
+        }
+        .boxed()
+    }
+
+    fn is_changing(&self) -> bool {
+        let now_ms = SystemClock.now_ms();
+        self.view.get().is_some_and(|view| {
+            let members = &view.members;
+            let is_special = |&node: &u64| {
+                members.state(node) != NodeState::Active || members.is_in_maintenance(node, now_ms)
+            };
+            view.nodes.keys().any(is_special) || view.groups.values().any(|group| group.moving.is_some())
+        })
+    }
+
+    fn endpoints(&self) -> Result<Vec<NodeEndpoint>, ApiError> {
+        let view = self.view.known()?;
+        let endpoints = view.nodes.values().map(|node| NodeEndpoint {
+            id: node.id,
+            grpc: node.grpc.clone(),
+            weight: node.weight,
+            active: view.members.state(node.id) == NodeState::Active,
+        });
+        Ok(endpoints.collect())
+    }
+
+    fn plan(&self, change: PlanMovesRequest) -> BoxFuture<'_, Result<MembershipStatus, ApiError>> {
+        async move {
+            let meta_index = self.catch_up().await?;
+            let commands = commands::for_plan(change);
+            let cluster = commands::applied(self.cluster()?, &commands)?;
+            let plan = self.preview(&commands).await?;
+            Ok(self.describe(meta_index, &cluster, &plan))
+        }
+        .boxed()
+    }
+
+    fn change(&self, change: MembershipChange, record: Change) -> BoxFuture<'_, Result<u64, ApiError>> {
+        async move {
+            // The operator's previous change may have gone through another node.
+            let meta_index = self.catch_up().await?;
+            let cluster = self.cluster()?;
+            let Some(command) = commands::for_change(change, &cluster, SystemClock.now_ms())? else {
+                return Ok(meta_index);
+            };
+            let commands = std::slice::from_ref(&command);
+            commands::applied(cluster, commands)?;
+            if !commands::drained_by(&command).is_empty() {
+                self.preview(commands).await?;
+            }
+            let command = self.audit.recorded(record, Command::Members(command)).await?;
+            if let Reply::Refused(why) = self.meta.command(&self.peers, &command).await? {
+                return Err(MembershipError::Refused(why).into());
+            }
+            self.catch_up().await
+        }
+        .boxed()
+    }
+}
