@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::connect::ConnectArgs;
 use super::invite::{self, InviteArgs};
 use super::limits::{self, LimitsCommand};
+use super::membership::{self, MembershipCommand, StatusPart};
 use super::table;
 use crate::print;
 
@@ -30,7 +31,7 @@ pub struct ClusterArgs {
 
 #[derive(Debug, Subcommand)]
 enum ClusterCommand {
-    /// Show nodes, shards and leaders, as one node sees them.
+    /// Show nodes, shards, leaders and moves, as one node sees them.
     Status {
         /// Print JSON.
         #[arg(long)]
@@ -50,6 +51,8 @@ enum ClusterCommand {
     ///
     /// The token in it admits one node, and is valid for an hour.
     Invite(InviteArgs),
+    #[command(flatten)]
+    Membership(MembershipCommand),
     /// Show and change the limits of tenants.
     #[command(subcommand)]
     Limits(LimitsCommand),
@@ -74,6 +77,7 @@ pub async fn run(args: ClusterArgs) -> anyhow::Result<()> {
         ClusterCommand::Status { json, connect } => status(&connect, json).await,
         ClusterCommand::Checksums { json, connect } => checksums(&connect, json).await,
         ClusterCommand::Invite(args) => invite::run(args).await,
+        ClusterCommand::Membership(command) => membership::run(command).await,
         ClusterCommand::Limits(command) => limits::run(command).await,
         ClusterCommand::Finalize(connect) => {
             let level = connect.client().await?.finalize().await?;
@@ -92,10 +96,12 @@ pub async fn run(args: ClusterArgs) -> anyhow::Result<()> {
 }
 
 async fn status(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
-    let status = connect.client().await?.status().await?;
+    let client = connect.client().await?;
+    let status = client.status().await?;
+    let members = StatusPart::fetch(&client, &status).await;
     match json {
-        true => print::line(status_json(&status)),
-        false => print::text(describe(&status)),
+        true => print::line(members.add_to(status_json(&status))),
+        false => print::text(describe(&status) + &members.text()),
     }
 }
 

@@ -64,7 +64,7 @@ pub enum Command {
     Audit(crate::audit::AuditArgs),
     /// Create and revoke TLS certificates for nodes and clients.
     Cert(crate::cert::CertArgs),
-    /// Show the cluster's status, set limits, compare replicas, transfer leaders, or finalize an upgrade.
+    /// Show the cluster's status, add or remove nodes, set limits, compare replicas, transfer leaders, or finalize an upgrade.
     Cluster(crate::cluster::ClusterArgs),
 }
 

@@ -153,6 +153,15 @@ impl ConnectArgs {
         probe_endpoints(&client).await?;
         Ok(client)
     }
+
+    /// A client with these flags for other nodes, of which some may be down.
+    pub(super) fn client_for_all(&self, endpoints: Vec<String>) -> anyhow::Result<Client> {
+        let login = self.nodes.login.choose();
+        Ok(self
+            .nodes
+            .builder(endpoints, self.named_tenant(), login)?
+            .connect()?)
+    }
 }
 
 impl NodesArgs {

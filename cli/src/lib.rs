@@ -23,6 +23,7 @@ pub mod labels;
 mod limits;
 mod listing;
 mod login;
+mod membership;
 pub mod print;
 pub mod query;
 pub mod rules;

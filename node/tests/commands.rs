@@ -28,6 +28,12 @@ const ONLY_PARSED: &[(&str, &str)] = &[
         "quorate access user",
         "from the first user on, the other commands would need a token",
     ),
+    ("quorate cluster drain", "membership/mod.rs runs it"),
+    ("quorate cluster undrain", "membership/mod.rs runs it"),
+    ("quorate cluster remove", "membership/mod.rs runs it"),
+    ("quorate cluster resize", "membership/mod.rs runs it"),
+    ("quorate cluster maintenance", "membership/mod.rs runs it"),
+    ("quorate cluster set", "membership/mod.rs runs it"),
     ("quorate cert", "makes folders, once"),
     ("quorate alerts test", "tells a receiver"),
     (
@@ -60,6 +66,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("retention={wanted}", "retention=90d"),
     ("retention={undo}", "retention=90d"),
     ("{tenant}", "team"),
+    ("{ids}", "4 5"),
     ("old.om.gz", "samples.om.gz"),
 ];
 

@@ -1,0 +1,240 @@
+//! The states of nodes, and the moves of replicas, as text.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_api::EnumName as _;
+use quorate_client::replica_move::Step;
+use quorate_client::{BlockedMove, Member, MembershipStatus, ReplicaMove};
+use quorate_config::duration;
+
+use crate::print;
+use crate::table::{self, counted, show_rounded};
+use crate::time::show_second;
+
+const META_GROUP: u32 = 0;
+const RULES_GROUP: u32 = 0x1_0000;
+/// The status lists this many moves at most. A plan lists all.
+const MAX_STATUS_MOVES: usize = 20;
+
+/// Ids as a command line takes them: `4 5`.
+pub(super) fn words(ids: &[u64]) -> String {
+    ids.iter().map(u64::to_string).collect::<Vec<_>>().join(" ")
+}
+
+/// `node 4`, or `nodes 4, 5`.
+pub(super) fn name_nodes(ids: &[u64]) -> String {
+    let noun = if ids.len() == 1 { "node" } else { "nodes" };
+    format!("{noun} {}", words(ids).replace(' ', ", "))
+}
+
+pub(super) fn show_bytes(bytes: u64) -> String {
+    format!("{}B", show_rounded(bytes as f64))
+}
+
+/// A duration, rounded up to seconds.
+pub(super) fn show_seconds(ms: u64) -> String {
+    duration::format_ms(ms.div_ceil(1_000).saturating_mul(1_000))
+}
+
+fn name_group(group: u32) -> String {
+    match group {
+        META_GROUP => "meta".to_owned(),
+        RULES_GROUP => "rules".to_owned(),
+        shard => shard.to_string(),
+    }
+}
+
+/// The part of `quorate cluster status`.
+pub(super) fn status(status: &MembershipStatus) -> String {
+    let mut members = table::table(["node", "membership", "replicas", "size", "remarks"], &[2, 3]);
+    for member in &status.members {
+        members.add_row([
+            member.id.to_string(),
+            member.state().name(),
+            member.replicas.to_string(),
+            show_bytes(member.bytes),
+            remarks(member),
+        ]);
+    }
+    let settings = status.settings.unwrap_or_default();
+    let mut lines = vec![
+        members.to_string(),
+        format!(
+            "replication_factor={} replace_after={} rebalance={}",
+            settings.replication_factor,
+            duration::format_ms(settings.replace_after_ms),
+            settings.rebalance
+        ),
+    ];
+    if let Some(rules) = status.groups.iter().find(|group| group.group == RULES_GROUP) {
+        let leader = rules.leader_node.map(|node| format!("node {node} leads it"));
+        let leader = leader.unwrap_or_else(|| format!("node {} knows no leader of it", status.node));
+        lines.push(format!(
+            "The rules group is on {}, and {leader}.",
+            name_nodes(&rules.voters)
+        ));
+    }
+    if !status.under_replicated.is_empty() {
+        let groups = counted(status.under_replicated.len() as u64, "group");
+        lines.push(format!("Under-replicated: {groups}."));
+    }
+    for member in &status.members {
+        if let Some(healing) = &member.healing {
+            let message = print::one_line(&healing.message);
+            lines.push(format!("Node {} is down: {message}", member.id));
+        }
+    }
+    lines.extend(obstacles(&status.blocked));
+    lines.extend(moves(&status.moves, MAX_STATUS_MOVES));
+    lines.join("\n") + "\n"
+}
+
+fn remarks(member: &Member) -> String {
+    let down = (!member.up).then(|| match member.down_for_ms {
+        Some(ms) => format!("down for {}", show_seconds(ms)),
+        None => "down".to_owned(),
+    });
+    let until = member.maintenance_until_ms.map(show_second);
+    let maintenance = until.map(|until| format!("in maintenance until {until}"));
+    down.into_iter().chain(maintenance).collect::<Vec<_>>().join(", ")
+}
+
+/// The result of a dry run.
+pub(super) fn plan(status: &MembershipStatus) -> String {
+    let mut lines = moves(&status.moves, usize::MAX);
+    if !status.moves.is_empty() {
+        let mut sizes = table::table(["node", "weight", "size now", "size afterwards"], &[1, 2, 3]);
+        for member in &status.members {
+            sizes.add_row([
+                member.id.to_string(),
+                member.weight.to_string(),
+                show_bytes(member.bytes),
+                show_bytes(member.planned_bytes),
+            ]);
+        }
+        lines.push(sizes.to_string());
+    }
+    lines.extend(status.leader_moves.iter().map(|moving| {
+        let (group, from, to) = (name_group(moving.group), moving.from_node, moving.to_node);
+        format!("The leadership of group {group} moves from node {from} to node {to}.")
+    }));
+    lines.extend(obstacles(&status.blocked));
+    lines.push("This was a dry run, and nothing was changed.".to_owned());
+    lines.join("\n") + "\n"
+}
+
+/// The bytes that moves have yet to copy.
+pub(super) fn remaining_bytes<'a>(moves: impl IntoIterator<Item = &'a ReplicaMove>) -> u64 {
+    let copying = moves
+        .into_iter()
+        .filter(|moving| moving.step() != Step::Switching);
+    copying
+        .map(|moving| moving.bytes.saturating_sub(moving.copied_bytes))
+        .sum()
+}
+
+/// A table of the first `limit` moves, and a summary of all.
+fn moves(moves: &[ReplicaMove], limit: usize) -> Vec<String> {
+    if moves.is_empty() {
+        return vec!["No replica has to move.".to_owned()];
+    }
+    let mut rows = table::table(["group", "from node", "to node", "reason", "step", "size"], &[5]);
+    for moving in moves.iter().take(limit) {
+        rows.add_row([
+            name_group(moving.group),
+            words(&moving.from_nodes),
+            words(&moving.to_nodes),
+            moving.reason().name(),
+            moving.step().name(),
+            show_bytes(moving.bytes),
+        ]);
+    }
+    let shown = match moves.len() > limit {
+        true => format!(" The table has the first {limit}."),
+        false => String::new(),
+    };
+    let (count, bytes) = (
+        counted(moves.len() as u64, "move"),
+        show_bytes(remaining_bytes(moves)),
+    );
+    vec![
+        rows.to_string(),
+        format!("{count}, with {bytes} left to copy.{shown}"),
+    ]
+}
+
+/// A sentence for each distinct reason why moves are blocked.
+pub(super) fn obstacles<'a>(blocked: impl IntoIterator<Item = &'a BlockedMove>) -> Vec<String> {
+    let mut groups: BTreeMap<(Option<u64>, &str), BTreeSet<u32>> = BTreeMap::new();
+    for blocked in blocked {
+        groups
+            .entry((blocked.node, &blocked.message))
+            .or_default()
+            .insert(blocked.group);
+    }
+    let sentence = |((node, message), groups): ((Option<u64>, &str), BTreeSet<u32>)| {
+        let (groups, message) = (counted(groups.len() as u64, "group"), print::one_line(message));
+        match node {
+            Some(node) => format!("Blocked: {groups} can't move off node {node}: {message}"),
+            None => format!("Blocked: {groups} can't get more replicas: {message}"),
+        }
+    };
+    groups.into_iter().map(sentence).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_client::replica_move::Reason;
+    use quorate_client::{GroupPlacement, Healing, member};
+
+    use super::*;
+
+    #[test]
+    fn the_status_shows_states_moves_and_what_is_in_the_way() {
+        let blocked = |group| BlockedMove {
+            group,
+            node: Some(3),
+            message: "add a node".into(),
+            ..BlockedMove::default()
+        };
+        let moving = ReplicaMove {
+            group: RULES_GROUP,
+            reason: Reason::Drain.into(),
+            step: Step::Copying.into(),
+            bytes: 3_000,
+            copied_bytes: 1_000,
+            ..ReplicaMove::default()
+        };
+        let text = status(&MembershipStatus {
+            members: vec![Member {
+                id: 3,
+                state: member::State::Draining.into(),
+                down_for_ms: Some(61_500),
+                healing: Some(Healing {
+                    message: "healing is off".into(),
+                    ..Healing::default()
+                }),
+                ..Member::default()
+            }],
+            groups: vec![GroupPlacement {
+                group: RULES_GROUP,
+                leader_node: Some(2),
+                voters: vec![1, 2],
+                ..GroupPlacement::default()
+            }],
+            moves: vec![moving; MAX_STATUS_MOVES + 1],
+            blocked: vec![blocked(1), blocked(2)],
+            ..MembershipStatus::default()
+        });
+        for part in [
+            "draining",
+            "down for 1m2s",
+            "The rules group is on nodes 1, 2, and node 2 leads it.",
+            "Node 3 is down: healing is off",
+            "2 groups can't move off node 3: add a node",
+            "21 moves, with 42kB left to copy. The table has the first 20.",
+        ] {
+            assert!(text.contains(part), "{part} is not in\n{text}");
+        }
+    }
+}

@@ -1,0 +1,334 @@
+//! The commands of `quorate cluster` that drain, remove and change nodes, and that move replicas.
+
+mod describe;
+mod progress;
+mod settings;
+mod wait;
+
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use clap::{Args, Subcommand};
+use quorate_api::membership_json;
+use quorate_client::member::State;
+use quorate_client::{Client, MembershipStatus, PlanMovesRequest, SetSettingsRequest, StatusResponse};
+use quorate_config::duration;
+use serde_json::Value;
+
+use crate::connect::{ConnectArgs, needs_newer_node, parse_duration};
+use crate::print;
+use crate::table::counted;
+use describe::name_nodes;
+use progress::Goal;
+use settings::{Assignment, Changes};
+
+/// From this format level on, nodes can change.
+const MEMBERS_LEVEL: u32 = 6;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum MembershipCommand {
+    /// Move all replicas off nodes, which stay members.
+    ///
+    /// Nothing changes if a replica has nowhere to go. If you interrupt the command, the cluster continues.
+    Drain(DrainArgs),
+    /// Let drained nodes hold replicas again, or cancel a drain or a removal.
+    Undrain {
+        /// The ids of the nodes.
+        #[arg(required = true, value_name = "NODE")]
+        nodes: Vec<u64>,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+    /// Drain nodes, and then remove them from the cluster for good.
+    ///
+    /// A node that is down can be removed too. A removed node exits, and can't rejoin with its data. If you interrupt
+    /// the command, the cluster continues.
+    Remove(DrainArgs),
+    /// Shrink the cluster to a number of nodes, by removing those with the highest ids.
+    ///
+    /// An unfinished removal of one of the remaining nodes is cancelled.
+    Resize {
+        /// The number of nodes that remain.
+        #[arg(value_parser = clap::value_parser!(u16).range(1..))]
+        size: u16,
+        /// Show the moves, and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+    /// Announce that a node will be down, so that its replicas aren't rebuilt elsewhere.
+    Maintenance {
+        /// The id of the node.
+        node: u64,
+        /// The length of the window from now, at most 30d.
+        #[arg(long = "for", value_parser = parse_duration, value_name = "DURATION", required_unless_present = "end")]
+        length: Option<Duration>,
+        /// End the window now.
+        #[arg(long, conflicts_with = "length")]
+        end: bool,
+        #[command(flatten)]
+        connect: ConnectArgs,
+    },
+    /// Change the replication factor, healing and balancing, or the zone and weight of a node.
+    ///
+    /// The cluster's keys are replication_factor (1 to 7), replace_after (a duration; 0 turns healing off) and
+    /// rebalance (true or false). With --node, the keys are zone and weight.
+    Set {
+        /// The new values.
+        #[arg(required = true, value_parser = settings::parse, value_name = "KEY=VALUE")]
+        values: Vec<Assignment>,
+        /// The node to change. The values override its configuration.
+        #[arg(long, value_name = "NODE")]
+        node: Option<u64>,
+        /// Lower the replication factor without asking.
+        #[arg(long, short)]
+        yes: bool,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+    /// Even out replicas and leaders by the weights of the nodes.
+    ///
+    /// This also turns the setting rebalance on. If you interrupt the command, the cluster continues.
+    Rebalance {
+        /// Show the moves, and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DrainArgs {
+    /// The ids of the nodes.
+    #[arg(required = true, value_name = "NODE")]
+    nodes: Vec<u64>,
+    /// Show the moves, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    wait: WaitArgs,
+}
+
+/// The flags of the commands that move replicas.
+#[derive(Debug, Args)]
+pub(crate) struct WaitArgs {
+    /// Return as soon as the change is stored, without waiting for the moves.
+    #[arg(long)]
+    no_wait: bool,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// A client that knows all members, so that it outlives the removal of the node that it began with.
+struct Session {
+    client: Client,
+    /// The status before any change.
+    before: MembershipStatus,
+    waits: bool,
+}
+
+impl Session {
+    async fn open(args: &WaitArgs) -> anyhow::Result<Session> {
+        let first = args.connect.client().await?;
+        let before = first.membership().await;
+        let before = before.map_err(|error| needs_newer_node(error, "change nodes"))?;
+        let mut endpoints: Vec<String> = first.endpoints().map(str::to_owned).collect();
+        for member in before.members.iter().filter(|member| member.up) {
+            if !endpoints.contains(&member.grpc) {
+                endpoints.push(member.grpc.clone());
+            }
+        }
+        Ok(Session {
+            client: args.connect.client_for_all(endpoints)?,
+            before,
+            waits: !args.no_wait,
+        })
+    }
+
+    /// Prints the moves that a change would cause.
+    async fn show_plan(&self, change: PlanMovesRequest) -> anyhow::Result<()> {
+        print::text(describe::plan(&self.client.plan_moves(&change).await?))
+    }
+
+    /// Waits for the moves of the change at `meta_index`, unless the user doesn't want that.
+    async fn follow(&self, goal: Goal, meta_index: u64) -> anyhow::Result<()> {
+        match self.waits {
+            true => wait::until(&self.client, &goal, meta_index).await,
+            false => print::line("The change is stored. `quorate cluster status` shows the moves."),
+        }
+    }
+}
+
+/// Runs a command.
+pub(crate) async fn run(command: MembershipCommand) -> anyhow::Result<()> {
+    match command {
+        MembershipCommand::Drain(args) | MembershipCommand::Remove(args) if args.dry_run => {
+            let change = PlanMovesRequest {
+                drain: args.nodes,
+                ..PlanMovesRequest::default()
+            };
+            Session::open(&args.wait).await?.show_plan(change).await
+        }
+        MembershipCommand::Drain(DrainArgs { nodes, wait, .. }) => {
+            let session = Session::open(&wait).await?;
+            let meta_index = session.client.drain_nodes(&nodes).await?;
+            session.follow(Goal::Drained(nodes), meta_index).await
+        }
+        MembershipCommand::Remove(DrainArgs { nodes, wait, .. }) => {
+            let session = Session::open(&wait).await?;
+            let meta_index = session.client.remove_nodes(&nodes).await?;
+            session.follow(Goal::Removed(nodes), meta_index).await
+        }
+        MembershipCommand::Undrain { nodes, wait } => {
+            let session = Session::open(&wait).await?;
+            let meta_index = session.client.undrain_nodes(&nodes).await?;
+            print::line(format_args!("Replicas may move to {} again.", name_nodes(&nodes)))?;
+            session.follow(Goal::Settled, meta_index).await
+        }
+        MembershipCommand::Resize { size, dry_run, wait } => {
+            resize(&Session::open(&wait).await?, size.into(), dry_run).await
+        }
+        MembershipCommand::Maintenance {
+            node,
+            length,
+            connect,
+            ..
+        } => maintenance(&connect, node, length).await,
+        MembershipCommand::Set {
+            values,
+            node,
+            yes,
+            wait,
+        } => {
+            let changes = Changes::new(values, node)?;
+            set(&Session::open(&wait).await?, changes, yes).await
+        }
+        MembershipCommand::Rebalance { dry_run, wait } => {
+            rebalance(&Session::open(&wait).await?, dry_run).await
+        }
+    }
+}
+
+/// Removes nodes, shows the progress, and returns when they are no members any more.
+pub(crate) async fn remove_and_wait(client: &Client, nodes: &[u64]) -> anyhow::Result<()> {
+    let meta_index = client.remove_nodes(nodes).await?;
+    wait::until(client, &Goal::Removed(nodes.to_vec()), meta_index).await
+}
+
+async fn resize(session: &Session, size: usize, dry_run: bool) -> anyhow::Result<()> {
+    let members = &session.before.members;
+    let (staying, leaving) = members.split_at_checked(size).with_context(|| {
+        let has = counted(members.len() as u64, "node");
+        format!("the cluster has only {has}; add one with `quorate cluster invite`")
+    })?;
+    let taken_back = staying.iter().filter(|member| member.state() == State::Removing);
+    let change = PlanMovesRequest {
+        drain: leaving.iter().map(|member| member.id).collect(),
+        undrain: taken_back.map(|member| member.id).collect(),
+        rebalance: false,
+    };
+    if dry_run {
+        return session.show_plan(change).await;
+    }
+    if !change.undrain.is_empty() {
+        // These are two calls, and neither is made unless both can work.
+        session.client.plan_moves(&change).await?;
+        session.client.undrain_nodes(&change.undrain).await?;
+        print::line(format_args!(
+            "The removal of {} is cancelled.",
+            name_nodes(&change.undrain)
+        ))?;
+    }
+    if change.drain.is_empty() {
+        return print::line(format_args!("The cluster has {}.", counted(size as u64, "node")));
+    }
+    let meta_index = session.client.remove_nodes(&change.drain).await?;
+    print::note(format_args!("Removing {}.", name_nodes(&change.drain)));
+    session.follow(Goal::Removed(change.drain), meta_index).await
+}
+
+async fn maintenance(connect: &ConnectArgs, node: u64, length: Option<Duration>) -> anyhow::Result<()> {
+    let client = connect.client().await?;
+    let stored = client.set_maintenance(node, length.unwrap_or_default()).await;
+    stored.map_err(|error| needs_newer_node(error, "announce maintenance"))?;
+    match length.map(duration::format) {
+        Some(length) => print::line(format_args!(
+            "For {length}, the replicas of node {node} aren't rebuilt elsewhere when it is down."
+        )),
+        None => print::line(format_args!("Node {node} isn't in maintenance any more.")),
+    }
+}
+
+async fn set(session: &Session, changes: Changes, yes: bool) -> anyhow::Result<()> {
+    let moves_replicas = changes.may_move_replicas();
+    let meta_index = match changes {
+        Changes::Node(change) => session.client.set_node(&change).await?,
+        Changes::Cluster(mut change) => {
+            let from = session.before.settings.unwrap_or_default().replication_factor;
+            let lowered = change.replication_factor.filter(|to| (1..from).contains(to));
+            if let Some(to) = lowered.filter(|_| !yes) {
+                ensure!(settings::confirm_lowering(from, to)?, "nothing was changed");
+            }
+            change.allow_fewer_replicas = yes || lowered.is_some();
+            session.client.set_settings(change).await?
+        }
+    };
+    match moves_replicas {
+        true => session.follow(Goal::Settled, meta_index).await,
+        false => print::line("The change is stored."),
+    }
+}
+
+async fn rebalance(session: &Session, dry_run: bool) -> anyhow::Result<()> {
+    if dry_run {
+        let change = PlanMovesRequest {
+            rebalance: true,
+            ..PlanMovesRequest::default()
+        };
+        return session.show_plan(change).await;
+    }
+    let change = SetSettingsRequest {
+        rebalance: Some(true),
+        ..SetSettingsRequest::default()
+    };
+    let meta_index = session.client.set_settings(change).await?;
+    if session
+        .before
+        .settings
+        .is_some_and(|settings| !settings.rebalance)
+    {
+        print::note("The setting rebalance was off, and is on now.");
+    }
+    session.follow(Goal::Settled, meta_index).await
+}
+
+/// The part of `quorate cluster status` about node states and moves. It is empty until an upgrade is finalized.
+pub(crate) struct StatusPart(Option<MembershipStatus>);
+
+impl StatusPart {
+    /// Asks the cluster that has answered with `status`. A failure is only a warning, as the rest of the status is
+    /// needed most when the cluster is unwell.
+    pub(crate) async fn fetch(client: &Client, status: &StatusResponse) -> StatusPart {
+        if status.format_level < MEMBERS_LEVEL {
+            return StatusPart(None);
+        }
+        let found = client.membership().await.inspect_err(|error| {
+            print::note(format_args!(
+                "warning: the states of nodes and the moves are unknown: {error}"
+            ));
+        });
+        StatusPart(found.ok())
+    }
+
+    pub(crate) fn text(&self) -> String {
+        self.0.as_ref().map(describe::status).unwrap_or_default()
+    }
+
+    /// Adds the field `membership` to the JSON of the status.
+    pub(crate) fn add_to(&self, mut status: Value) -> Value {
+        status["membership"] = self.0.as_ref().map_or(Value::Null, membership_json);
+        status
+    }
+}
