@@ -61,6 +61,8 @@ export interface Status {
   clusterId: string;
   formatLevel: number;
   highestFormatLevel: number;
+  /** Whether a replica is moving, or a node is in maintenance or not active. */
+  isChanging?: boolean;
   nodes: Node[];
   groups: Group[];
 }

@@ -4,6 +4,7 @@ import type { FunctionComponent } from 'preact';
 import type { View } from './routes';
 
 export { Explain } from './views/explore/explain';
+export { Membership } from './views/overview/membership';
 export { TenantOverview } from './views/overview/tenant';
 
 const files = import.meta.glob<FunctionComponent>(

@@ -108,6 +108,7 @@ test('a cluster forms, and loses one node after the other', async (t) => {
   await t.test('the unreachable node is named without a click, and the map has its zone', async () => {
     kill(2);
     await says(/^Node 3 is unreachable\. The cluster is still available/);
+    await page.getByRole('region', { name: 'Membership' }).getByText('Node 3 is down.').waitFor();
     await page.getByRole('link', { name: 'Map' }).click();
     await page
       .getByRole('row', { name: /paris \d+ unreachable/ })
@@ -121,7 +122,7 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     kill(1);
     await says(/^No shard has a leader: only 1 of 3 nodes is up\./);
     assert.match(
-      await page.locator('.issues').innerText(),
+      await page.getByRole('region', { name: 'What to do' }).innerText(),
       /Node 2 .*is unreachable[\s\S]*Node 3 .*is unreachable/,
     );
     await assertAccessible(page, 'alone');

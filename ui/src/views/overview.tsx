@@ -6,6 +6,7 @@ import {
   type Health,
   healthOf,
   type Issue,
+  isUp,
   leaderOf,
   type Node,
   type Starting,
@@ -213,6 +214,9 @@ export default function Overview() {
         <Placeholder height={304}>Loading cluster status…</Placeholder>
       )}
       <Issues issues={issues} />
+      {seen && (seen.status.isChanging || !seen.status.nodes.every(isUp)) && (
+        <Lazy render={(more) => <more.Membership />} />
+      )}
       {seen && <NodeCards seen={seen} />}
       {/* The charts load without waiting for the status. */}
       <Charts key="charts" nodes={seen?.status.nodes} />
