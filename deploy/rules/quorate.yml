@@ -20,6 +20,17 @@ groups:
           description: The node has stored no metrics for a minute. Restart or replace it before another node fails.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateNodeSilent.md
 
+      - alert: QuorateHealingBlocked
+        # Only the leader of the meta group reports more than 0. `max` keeps the alert when the leader changes.
+        expr: max(last_over_time(quorate_healing_blocked_nodes[1m])) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The replicas of a node that is down can't be rebuilt
+          description: Its shards have one copy fewer until you act. `quorate cluster status` gives the reason.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateHealingBlocked.md
+
       - alert: QuorateMajorityLost
         expr: max by (group) (quorate_group_quorum_lost) == 1
         for: 1m

@@ -24,6 +24,25 @@ tests:
       - {eval_time: 7m, alertname: QuorateNodeSilent, exp_alerts: *silent}
       - {eval_time: 8m, alertname: QuorateNodeSilent}
 
+  - name: healing is blocked, also across a change of the leader, until a node is added
+    interval: 15s
+    input_series:
+      - series: quorate_healing_blocked_nodes{instance="a:7400"}
+        values: 1x12 0x40
+      - series: quorate_healing_blocked_nodes{instance="b:7400"}
+        values: 0x12 1x15 0x24
+    alert_rule_test:
+      - {eval_time: 4m, alertname: QuorateHealingBlocked}
+      - eval_time: 6m
+        alertname: QuorateHealingBlocked
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: The replicas of a node that is down can't be rebuilt
+              description: Its shards have one copy fewer until you act. `quorate cluster status` gives the reason.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateHealingBlocked.md
+      - {eval_time: 9m, alertname: QuorateHealingBlocked}
+
   - name: a group loses its majority for a while
     interval: 15s
     input_series:
