@@ -17,6 +17,7 @@ mod joining;
 mod lifecycle;
 mod limits;
 mod log_reader;
+mod membership;
 mod moving;
 mod no_mutants;
 mod open_files;

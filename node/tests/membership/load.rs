@@ -1,0 +1,86 @@
+//! Continuous writes, each followed by a linearizable read that must see all samples that were acknowledged.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use quorate_client::{Client, QueryOptions, ReadLevel, Series, Value};
+
+use crate::support::{now_ms, say};
+
+/// Enough targets for every shard to get some.
+const TARGETS: u64 = 32;
+/// Leaves the processor to the nodes.
+const PAUSE: Duration = Duration::from_millis(50);
+/// How long the client retries a call.
+const CALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The thread that writes and reads.
+pub(super) struct Load {
+    stop: Arc<AtomicBool>,
+    thread: JoinHandle<()>,
+}
+
+impl Load {
+    pub(super) fn start(endpoints: Vec<String>) -> Load {
+        let stop = Arc::new(AtomicBool::new(false));
+        let stopped = stop.clone();
+        let thread = std::thread::spawn(move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            runtime.unwrap().block_on(run(endpoints, &stopped));
+        });
+        Load { stop, thread }
+    }
+
+    /// Does a last round, and fails if any round has failed.
+    pub(super) fn finish(self) {
+        self.stop.store(true, Ordering::Relaxed);
+        assert!(
+            self.thread.join().is_ok(),
+            "a write failed, or a read missed a sample"
+        );
+    }
+}
+
+async fn run(endpoints: Vec<String>, stop: &AtomicBool) {
+    let client = Client::builder()
+        .endpoints(endpoints)
+        .timeout(CALL_TIMEOUT)
+        .connect()
+        .unwrap();
+    let (start_ms, mut slowest) = (now_ms(), Duration::ZERO);
+    for round in 1..=u32::MAX {
+        let (is_last, began) = (stop.load(Ordering::Relaxed), Instant::now());
+        let time_ms = start_ms + i64::from(round);
+        let series = (0..TARGETS).map(|target| {
+            let series = Series::new("rounds").label("job", "load");
+            series
+                .label("instance", target.to_string())
+                .sample(time_ms, round.into())
+        });
+        let written = client.write(series.collect()).await.unwrap();
+        assert_eq!(written.samples_rejected(), 0, "round {round}");
+
+        let options = QueryOptions {
+            read: ReadLevel::Linearizable,
+            time_ms: Some(time_ms),
+            ..QueryOptions::default()
+        };
+        let answer = client
+            .instant("scalar(sum(count_over_time(rounds[1h])))", &options)
+            .await;
+        let Value::Scalar(count) = answer.unwrap().value else {
+            panic!("the answer is no scalar");
+        };
+        assert_eq!(count.value as u64, TARGETS * u64::from(round), "round {round}");
+        slowest = slowest.max(began.elapsed());
+        if is_last {
+            say(format_args!(
+                "{round} rounds of a write and a read; the slowest took {slowest:.1?}"
+            ));
+            return;
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}

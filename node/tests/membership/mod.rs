@@ -1,0 +1,182 @@
+//! The commands of the guides on adding nodes, removing nodes and healing, with real processes under load.
+
+mod load;
+mod nodes;
+
+use std::io::{BufRead as _, BufReader, Read as _};
+use std::process::Stdio;
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+
+use crate::support::{data, wait_for};
+use load::Load;
+use nodes::{Nodes, Running};
+
+/// Waits until every group, the rules group included, has exactly these voters and no move.
+fn await_voters(nodes: &Nodes, expected: &[u64]) {
+    wait_for(&format!("the placement on nodes {expected:?}"), || {
+        let membership = nodes.membership();
+        let groups = membership["groups"].as_array().unwrap();
+        let is_placed = |group: &Value| {
+            let mut voters: Vec<u64> = serde_json::from_value(group["voters"].clone()).unwrap();
+            voters.sort_unstable();
+            voters == expected
+        };
+        let has_rules = groups.iter().any(|group| group["group"] == 0x1_0000);
+        (has_rules && groups.iter().all(is_placed) && membership["moves"] == json!([])).then_some(())
+    });
+}
+
+/// Asserts that each shard has this many replicas, with the same content.
+fn assert_equal_replicas(nodes: &Nodes, count: usize) {
+    // A replica is erased a moment after it has left, and followers learn of the last commit a moment later too.
+    wait_for("equal checksums", || {
+        let checksums: Value = serde_json::from_str(&nodes.run("cluster checksums --json")).unwrap();
+        let shards = checksums["groups"].as_array().unwrap();
+        let is_equal = |shard: &Value| {
+            let replicas = shard["replicas"].as_array().unwrap();
+            shard["verdict"] == "equal" && replicas.len() == count && replicas[0]["samples"] != 0
+        };
+        (!shards.is_empty() && shards.iter().all(is_equal)).then_some(())
+    });
+}
+
+/// Waits until the healing of a node is blocked with a message that contains `reason`.
+fn await_blocked(nodes: &Nodes, id: u64, reason: &str) {
+    wait_for(&format!("healing that is blocked by {reason:?}"), || {
+        let page = data(nodes.http(3), "/api/v1/status/membership", &[]);
+        let mut members = page["members"].as_array().unwrap().iter();
+        let healing = &members.find(|member| member["id"] == id)?["healing"];
+        let is_blocked = healing["state"] == "blocked" && healing["message"].as_str()?.contains(reason);
+        (is_blocked && nodes.run("cluster status").contains(reason)).then_some(())
+    });
+}
+
+fn refuses_what_cannot_work(nodes: &Nodes) {
+    nodes.assert_refused("cluster remove 3", "replicas of node 3 can't be moved");
+    nodes.assert_refused("cluster resize 2 --dry-run", "replicas of node 3 can't be moved");
+    nodes.assert_refused("cluster resize 4", "only 3 nodes");
+    nodes.assert_refused("cluster drain 9", "node 9 is not a member");
+    nodes.assert_refused("cluster set replication_factor=1", "--yes");
+    nodes.assert_refused("cluster set --node 1 weight=0", "weight");
+    nodes.assert_refused("cluster maintenance 1 --for 31d", "at most 30 days");
+    assert_eq!(nodes.member(3)["state"], "active");
+}
+
+#[test]
+fn a_node_joins_one_leaves_and_one_that_dies_is_replaced() {
+    let mut nodes = Nodes::found(3);
+    let load = Load::start(nodes.endpoints());
+    await_voters(&nodes, &[1, 2, 3]);
+    refuses_what_cannot_work(&nodes);
+
+    nodes.join(4);
+    nodes.run("cluster rebalance");
+    wait_for("a replica on node 4", || {
+        (nodes.member(4)["replicas"] != 0).then_some(())
+    });
+
+    let plan = nodes.run("cluster drain 1 --dry-run");
+    assert!(
+        plan.contains("drain") && plan.contains("nothing was changed"),
+        "{plan}"
+    );
+    assert_eq!(nodes.member(1)["state"], "active");
+    assert_eq!(nodes.run("cluster drain 1"), "Drained node 1.\n");
+    await_voters(&nodes, &[2, 3, 4]);
+    // The command knows only the node that it removes.
+    nodes.run(&format!("cluster remove 1 --endpoint {}", nodes.grpc(1)));
+    let (status, log) = nodes.await_exit(1);
+    assert!(!status.success() && log.contains("was removed"), "{status}");
+    nodes.run("cluster remove 1");
+
+    nodes.run("cluster maintenance 2 --for 1h");
+    nodes.run("cluster set replace_after=5s");
+    nodes.kill(2);
+    await_blocked(&nodes, 2, "maintenance");
+    nodes.run("cluster maintenance 2 --end");
+    // Three replicas on three nodes leave no target.
+    await_blocked(&nodes, 2, "add a node");
+    nodes.join(5);
+    await_voters(&nodes, &[3, 4, 5]);
+    nodes.run("cluster remove 2");
+    wait_for("the removal", || {
+        (nodes.membership()["removed"] == json!([1, 2])).then_some(())
+    });
+
+    load.finish();
+    assert_equal_replicas(&nodes, 3);
+    let audit = nodes.run("audit --json");
+    for change in [
+        "drain node 1",
+        "remove node 2",
+        "end the maintenance of node 2",
+        "replace_after_ms=5000",
+    ] {
+        assert!(audit.contains(change), "{change} is not in\n{audit}");
+    }
+    assert!(
+        !audit.contains("remove node 3"),
+        "a refused change is in\n{audit}"
+    );
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn one_node_grows_to_three_and_shrinks_again() {
+    let mut nodes = Nodes::found(1);
+    let load = Load::start(nodes.endpoints());
+    // The factor is a wish, which is met when the nodes are there.
+    let wished = nodes.try_run("cluster set replication_factor=3");
+    assert!(
+        wished.is_success && wished.stderr.contains("Blocked"),
+        "{}",
+        wished.stderr
+    );
+    nodes.join(2);
+    nodes.join(3);
+    await_voters(&nodes, &[1, 2, 3]);
+    load.finish();
+    assert_equal_replicas(&nodes, 3);
+
+    nodes.run("cluster set --node 2 weight=2 zone=b");
+    wait_for("the new zone", || (nodes.member(2)["zone"] == "b").then_some(()));
+    nodes.run("cluster set replication_factor=1 --yes");
+    nodes.run("cluster resize 1");
+    nodes.await_exit(2);
+    nodes.await_exit(3);
+    await_voters(&nodes, &[1]);
+    assert_equal_replicas(&nodes, 1);
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn an_interrupted_drain_goes_on_until_it_is_cancelled() {
+    let mut nodes = Nodes::found(3);
+    nodes.join(4);
+    nodes.run("cluster rebalance");
+    let mut drain = Running(
+        nodes
+            .command("cluster drain 1")
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap(),
+    );
+    let mut stderr = BufReader::new(drain.0.stderr.take().unwrap());
+    let mut said = String::new();
+    stderr.read_line(&mut said).unwrap();
+    assert!(said.contains("%, left"), "{said}");
+    kill_process(Pid::from_child(&drain.0), Signal::INT).unwrap();
+    stderr.read_to_string(&mut said).unwrap();
+    assert!(!drain.0.wait().unwrap().success());
+    assert!(said.contains("quorate cluster undrain 1"), "{said}");
+
+    wait_for("the drain", || {
+        (nodes.member(1)["state"] == "drained").then_some(())
+    });
+    nodes.run("cluster undrain 1");
+    wait_for("a replica on node 1", || {
+        (nodes.member(1)["replicas"] != 0).then_some(())
+    });
+}

@@ -1,0 +1,243 @@
+//! A cluster of `quorate server` processes that a test adds, kills and administers by the command line.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::PathBuf;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Instant;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::support::secured::free_address;
+use crate::support::{agent, quorate, say, wait_for};
+
+const MAX_NODES: u64 = 5;
+const SHARDS: u32 = 4;
+/// How many lines of each node's log a failed test prints.
+const LOG_LINES: usize = 60;
+
+struct Addresses {
+    http: String,
+    grpc: String,
+}
+
+/// The nodes end with the test.
+pub(super) struct Nodes {
+    dir: TempDir,
+    /// Also of the nodes that have yet to join.
+    addresses: BTreeMap<u64, Addresses>,
+    running: BTreeMap<u64, Child>,
+}
+
+/// How a command has ended.
+pub(super) struct Outcome {
+    pub(super) is_success: bool,
+    pub(super) stdout: String,
+    pub(super) stderr: String,
+}
+
+impl Nodes {
+    /// Founds a cluster with a replica of each shard on each node, and returns when all nodes are ready.
+    pub(super) fn found(count: u64) -> Nodes {
+        let addresses = || Addresses {
+            http: free_address(),
+            grpc: free_address(),
+        };
+        let mut nodes = Nodes {
+            dir: tempfile::tempdir().unwrap(),
+            addresses: (1..=MAX_NODES).map(|id| (id, addresses())).collect(),
+            running: BTreeMap::new(),
+        };
+        let peers: Vec<String> = (1..=count).map(|id| format!("{id}={}", nodes.grpc(id))).collect();
+        for id in 1..=count {
+            let flags = [
+                format!("--node-id={id}"),
+                format!("--peers={}", peers.join(",")),
+                format!("--shards={SHARDS}"),
+                format!("--replication-factor={count}"),
+            ];
+            nodes.start(id, &flags);
+        }
+        (1..=count).for_each(|id| nodes.await_ready(id));
+        nodes
+    }
+
+    /// Invites and starts the next node, which must get this id.
+    pub(super) fn join(&mut self, id: u64) {
+        let invitation: Value =
+            serde_json::from_str(&self.run("cluster invite --host 127.0.0.1 --json")).unwrap();
+        let members = invitation["join"].as_array().unwrap().iter();
+        let members: Vec<&str> = members.map(|address| address.as_str().unwrap()).collect();
+        let flags = [
+            format!("--join={}", members.join(",")),
+            format!("--join-token={}", invitation["token"].as_str().unwrap()),
+        ];
+        self.start(id, &flags);
+        self.await_ready(id);
+        wait_for("the new node's appearance", || {
+            (self.member(id)["up"] == true).then_some(())
+        });
+    }
+
+    fn start(&mut self, id: u64, flags: &[String]) {
+        let log = File::create(self.log(id)).unwrap();
+        let child = quorate()
+            .args(["server", "--disk-reserve-bytes=1MiB"])
+            .arg(format!("--http-listen={}", self.http(id)))
+            .arg(format!("--grpc-listen={}", self.grpc(id)))
+            .arg(format!(
+                "--data-dir={}",
+                self.dir.path().join(format!("data-{id}")).display()
+            ))
+            .args(flags)
+            // Checksums can be compared only when nothing is written.
+            .env("QUORATE_OWN_METRICS_INTERVAL", "0")
+            .stdout(log.try_clone().unwrap())
+            .stderr(log)
+            .spawn()
+            .unwrap();
+        self.running.insert(id, child);
+    }
+
+    fn await_ready(&mut self, id: u64) {
+        let url = format!("http://{}/-/ready", self.http(id));
+        let child = self.running.get_mut(&id).unwrap();
+        wait_for(&format!("the start of node {id}"), || {
+            assert_eq!(child.try_wait().unwrap(), None, "node {id} has ended");
+            let response = agent().get(&url).call().ok()?;
+            response.status().is_success().then_some(())
+        });
+    }
+
+    /// Ends a node at once, as a crash would.
+    pub(super) fn kill(&mut self, id: u64) {
+        let mut child = self.running.remove(&id).unwrap();
+        child.kill().unwrap();
+        child.wait().unwrap();
+    }
+
+    /// Waits until a node ends on its own, and returns its status and its log.
+    pub(super) fn await_exit(&mut self, id: u64) -> (ExitStatus, String) {
+        let child = self.running.get_mut(&id).unwrap();
+        let status = wait_for(&format!("the exit of node {id}"), || child.try_wait().unwrap());
+        self.running.remove(&id);
+        (status, std::fs::read_to_string(self.log(id)).unwrap())
+    }
+
+    fn log(&self, id: u64) -> PathBuf {
+        self.dir.path().join(format!("log-{id}"))
+    }
+
+    pub(super) fn http(&self, id: u64) -> &str {
+        &self.addresses[&id].http
+    }
+
+    pub(super) fn grpc(&self, id: u64) -> &str {
+        &self.addresses[&id].grpc
+    }
+
+    /// The gRPC addresses of all nodes, present and future.
+    pub(super) fn endpoints(&self) -> Vec<String> {
+        self.addresses.values().map(|node| node.grpc.clone()).collect()
+    }
+
+    /// A command line that talks to any running node.
+    pub(super) fn command(&self, line: &str) -> Command {
+        let endpoints: Vec<&str> = self.running.keys().map(|&id| self.grpc(id)).collect();
+        let mut command = quorate();
+        command
+            .args(line.split(' '))
+            .env("QUORATE_ENDPOINT", endpoints.join(","))
+            .stdin(Stdio::null());
+        command
+    }
+
+    /// Runs a command line until it ends, which it must do in time.
+    pub(super) fn try_run(&self, line: &str) -> Outcome {
+        let [stdout, stderr] = ["stdout", "stderr"].map(|name| self.dir.path().join(name));
+        let mut command = self.command(line);
+        command.stdout(File::create(&stdout).unwrap());
+        command.stderr(File::create(&stderr).unwrap());
+        let mut running = Running(command.spawn().unwrap());
+        let status = wait_for(line, || running.0.try_wait().unwrap());
+        Outcome {
+            is_success: status.success(),
+            stdout: std::fs::read_to_string(stdout).unwrap(),
+            stderr: std::fs::read_to_string(stderr).unwrap(),
+        }
+    }
+
+    /// The output of a command line that must succeed.
+    pub(super) fn run(&self, line: &str) -> String {
+        let started = Instant::now();
+        let Outcome {
+            is_success,
+            stdout,
+            stderr,
+        } = self.try_run(line);
+        assert!(is_success, "{line}:\n{stdout}{stderr}");
+        if started.elapsed().as_secs() >= 2 {
+            say(format_args!("{line} took {:.1?}", started.elapsed()));
+        }
+        stdout
+    }
+
+    /// Asserts that a command line fails with a message that contains `reason`.
+    pub(super) fn assert_refused(&self, line: &str, reason: &str) {
+        let Outcome {
+            is_success,
+            stdout,
+            stderr,
+        } = self.try_run(line);
+        assert!(
+            !is_success && stderr.contains(reason),
+            "{line}:\n{stdout}{stderr}"
+        );
+    }
+
+    /// The field `membership` of `quorate cluster status --json`.
+    pub(super) fn membership(&self) -> Value {
+        let mut status: Value = serde_json::from_str(&self.run("cluster status --json")).unwrap();
+        status["membership"].take()
+    }
+
+    /// A node's entry in it; null if it is no member.
+    pub(super) fn member(&self, id: u64) -> Value {
+        let membership = self.membership();
+        let mut members = membership["members"].as_array().unwrap().iter();
+        members
+            .find(|member| member["id"] == id)
+            .cloned()
+            .unwrap_or_default()
+    }
+}
+
+impl Drop for Nodes {
+    fn drop(&mut self) {
+        std::mem::take(&mut self.running)
+            .into_values()
+            .map(Running)
+            .for_each(drop);
+        if !std::thread::panicking() {
+            return;
+        }
+        let logs = self.addresses.keys().map(|&id| self.log(id));
+        for path in logs.chain([self.dir.path().join("stderr")]) {
+            let text = std::fs::read_to_string(&path).unwrap_or_default();
+            let lines: Vec<&str> = text.lines().collect();
+            let last = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
+            say(format_args!("--- {}\n{last}", path.display()));
+        }
+    }
+}
+
+/// A process that is killed if the test fails before it ends.
+pub(super) struct Running(pub(super) Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
