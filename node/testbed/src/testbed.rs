@@ -243,10 +243,26 @@ impl Testbed {
         for _ in (0..MAX_STEPS).filter(|_| self.layout.is_stepped) {
             self.advance(group).await;
         }
-        until(&format!("group {group} to be as placed"), || {
-            self.is_settled(group)
-        })
-        .await;
+        let deadline = Instant::now() + LIMIT;
+        while !self.is_settled(group) {
+            assert!(
+                Instant::now() < deadline,
+                "group {group} is not as placed:\n{}",
+                self.describe(group)
+            );
+            tokio::time::sleep(RETRY).await;
+        }
+    }
+
+    /// What each node knows of `group`.
+    fn describe(&self, group: GroupId) -> String {
+        let lines = self.informed().map(|node| {
+            let mut open = node.host.log.groups();
+            open.retain(|replica| replica.group() == group);
+            let open = Vec::from_iter(open.iter().map(|replica| replica.status()));
+            format!("node {}: {:?}, {open:?}", node.id(), node.placement(group))
+        });
+        Vec::from_iter(lines).join("\n")
     }
 
     /// Replaces the replica of `group` on `from` by a new one on `to`. Returns when the group has committed the change; `from`
