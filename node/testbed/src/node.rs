@@ -129,7 +129,8 @@ impl Node {
         if reconciles {
             let (view, replicas) = (host.view.clone(), host.replicas.clone());
             let reconciler = Reconciler::new(view, peers.clone(), gate, replicas, meta.clone());
-            tasks.spawn(Arc::new(reconciler).run(CancellationToken::new()));
+            // Nothing compares clocks here, so a whole reconciler would give every leadership away.
+            tasks.spawn(Arc::new(reconciler).keep_groups());
         }
         Node {
             host,

@@ -17,7 +17,7 @@ use quorate_cluster::{
     Audit, DocumentStore, Leaders, MembershipReconciler, await_replicas, level, propose_error,
 };
 use quorate_proto::ErrorCode;
-use quorate_raft_log::GroupId;
+use quorate_raft_log::{GroupId, MembershipChange, MembershipChangeError, TransferError};
 use quorate_testbed::{LIMIT, Layout, Node, Testbed, until};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -425,5 +425,48 @@ async fn a_demoted_meta_leader_works_as_a_learner_and_can_vote_again() {
     cluster.bed.settle(META_GROUP).await;
     until("its vote", || node.meta.group.has_vote()).await;
     cluster.check().await;
+    cluster.stop().await;
+}
+
+/// Checks MOV-1.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_that_was_decided_for_an_earlier_membership_is_refused() {
+    let cluster = Cluster::start(3, 2, true).await;
+    let [leader, _, target] = cluster.bed.roles(GROUP).await;
+    let group = leader.host.replicas.get(GROUP).unwrap().group().clone();
+    let earlier = group.membership();
+    cluster.change(MoveCommand::SetLearners(vec![target.id()])).await;
+    cluster.bed.settle(GROUP).await;
+    let now = group.membership();
+    let undo = MembershipChange::RemoveLearners(now.learners.clone());
+    let changed = group.change_membership_if(&earlier, undo, LIMIT).await;
+    assert!(
+        matches!(changed, Err(MembershipChangeError::Refused(_))),
+        "{changed:?}"
+    );
+    assert_eq!(group.membership(), now);
+    cluster.stop().await;
+}
+
+/// A leader gives up for good when it offers its leadership. If it is the only voter by then, nobody is ever elected again.
+#[tokio::test(flavor = "multi_thread")]
+async fn leadership_is_not_offered_to_a_replica_that_is_losing_its_vote() {
+    let cluster = Cluster::start(3, 2, true).await;
+    let [leader, follower, _] = cluster.bed.roles(GROUP).await;
+    let group = leader.host.replicas.get(GROUP).unwrap().group().clone();
+    let other = leader.placement(GROUP).unwrap().on(follower.id()).unwrap();
+    let (noted, alone) = (
+        group.membership(),
+        MembershipChange::SetVoters([group.replica()].into()),
+    );
+    let (changed, transferred) = tokio::join!(
+        biased;
+        group.change_membership_if(&noted, alone, LIMIT),
+        group.transfer_leader(other, LIMIT),
+    );
+    assert_eq!(
+        (changed, transferred),
+        (Ok(()), Err(TransferError::NotVoter(other)))
+    );
     cluster.stop().await;
 }

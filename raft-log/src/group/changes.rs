@@ -76,6 +76,14 @@ impl<R: AsyncRuntime> Group<R> {
         change: MembershipChange,
         timeout: Duration,
     ) -> Result<(), MembershipChangeError> {
+        let changes_voters = matches!(
+            change,
+            MembershipChange::SetVoters(_) | MembershipChange::LeaveJoint
+        );
+        let _no_handover = match changes_voters {
+            true => Some(self.inner.voters_lock.write().await),
+            false => None,
+        };
         let change = match change {
             MembershipChange::AddLearners(new) => {
                 ChangeMembers::AddNodes(new.into_iter().map(|replica| (replica, ())).collect())

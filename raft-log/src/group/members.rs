@@ -48,8 +48,8 @@ pub enum TransferError {
     /// The target has no vote in the group.
     #[error("replica {0} is no voter")]
     NotVoter(ReplicaId),
-    /// Another handover is under way.
-    #[error("leadership is being handed over already")]
+    /// Another handover or a change of the voters is under way.
+    #[error("leadership is being handed over already, or the voters are changing")]
     Busy,
     /// The target did not catch up in time. This replica still leads.
     #[error("replica {to} has {matched:?}, the log ends at {last:?}")]
@@ -212,6 +212,10 @@ impl<R: AsyncRuntime> Group<R> {
     /// once it offered leadership, and a target that lags could not take it. Proposals wait only once the target has
     /// shown that it follows: one that is dead or far behind doesn't hold them up.
     pub async fn transfer_leader(&self, to: ReplicaId, timeout: Duration) -> Result<(), TransferError> {
+        let half = timeout / 2;
+        let deadline = R::Instant::now() + half;
+        let locked = R::timeout_at(deadline, self.inner.voters_lock.clone().read_owned()).await;
+        let _same_voters = locked.map_err(|_| TransferError::Busy)?;
         let status = self.status();
         if status.role != Role::Leader {
             return Err(TransferError::NotLeader {
@@ -224,8 +228,6 @@ impl<R: AsyncRuntime> Group<R> {
         if !status.voters.iter().all(|set| set.contains(&to)) {
             return Err(TransferError::NotVoter(to));
         }
-        let half = timeout / 2;
-        let deadline = R::Instant::now() + half;
         self.catch_up(to, deadline, |_| status.last_log).await?;
         if self.inner.handing_over.send_replace(true) {
             return Err(TransferError::Busy);

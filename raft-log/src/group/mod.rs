@@ -19,7 +19,7 @@ use std::time::Duration;
 use openraft::{AsyncRuntime, Raft};
 use quorate_fault::mutant;
 use thiserror::Error;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{RwLock, Semaphore, watch};
 
 use crate::config::{ConfigError, GroupConfig};
 use crate::contact::Contact;
@@ -122,6 +122,9 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     inflight: Arc<Semaphore>,
     /// True while leadership is being handed over: proposals wait.
     handing_over: watch::Sender<bool>,
+    /// Held for writing while the voters change, and for reading during a handover. Leadership that is offered to a replica
+    /// which loses its vote meanwhile is taken by nobody, and a leader that is the only voter would never get it back.
+    voters_lock: Arc<RwLock<()>>,
     reads: read::Rounds,
     contact: Arc<Contact<R>>,
     /// True while the log's device does not answer.
@@ -213,6 +216,7 @@ impl<R: AsyncRuntime> Group<R> {
             peers,
             inflight: Arc::new(Semaphore::new(config.max_inflight_bytes)),
             handing_over,
+            voters_lock: Arc::default(),
             reads: read::Rounds::default(),
             contact,
             stalled: parts.stalled,

@@ -63,13 +63,14 @@ impl Reconciler {
     pub async fn run(self: Arc<Self>, stop: CancellationToken) {
         tokio::select! {
             () = stop.cancelled() => {}
-            () = self.keep_groups() => {}
+            () = self.clone().keep_groups() => {}
             () = self.place_leaders() => {}
         }
     }
 
-    /// Runs a task for each open replica, so that no group waits for another.
-    async fn keep_groups(self: &Arc<Self>) {
+    /// Runs a task for each open replica, so that no group waits for another. This is [`run`](Self::run) without
+    /// preferred leaders and without the node's health. It never returns.
+    pub async fn keep_groups(self: Arc<Self>) {
         let (mut changes, mut tasks, mut kept) = (self.replicas.subscribe(), JoinSet::new(), Vec::new());
         loop {
             let mut open = Vec::new();
