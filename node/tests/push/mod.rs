@@ -301,11 +301,14 @@ fn collectd_and_the_agent_of_zabbix_go_on_when_a_node_is_killed() {
         .map(|entry| entry.unwrap().path());
     let free = files.filter(|path| path.to_str().unwrap().contains("memory-free"));
     let rows: String = free.map(|path| std::fs::read_to_string(path).unwrap()).collect();
-    let read = rows
+    let mut read: Vec<_> = rows
         .lines()
         .filter_map(|row| row.split_once(','))
-        .filter(|(time, _)| time.parse().is_ok_and(|s: f64| s <= until_s));
-    let sum: f64 = read.map(|(_, bytes)| bytes.parse::<f64>().unwrap()).sum();
+        .filter(|(time, _)| time.parse().is_ok_and(|s: f64| s <= until_s))
+        .collect();
+    // On a busy machine collectd can read twice within a millisecond. The first value at a timestamp is stored.
+    read.dedup_by_key(|(time, _)| *time);
+    let sum: f64 = read.iter().map(|(_, bytes)| bytes.parse::<f64>().unwrap()).sum();
     for series in &by_http {
         assert_eq!(
             value(
