@@ -77,7 +77,7 @@ ruler-mutant:
 mutants: ## Run every planted bug, and print which checker caught it: make mutants ARGS="--repeat 3"
 	@scripts/setup.sh test
 	@$(MAKE) --no-print-directory quorate-mutant ruler-mutant
-	@$(CARGO) build $(LOCKED) --package quorate-jepsen-like-tests --package quorate-proto --bin mutants
+	@$(CARGO) build $(LOCKED) --workspace --bin mutants
 	@exec "$(dir $(QUORATE))mutants" $(ARGS)
 
 # The runner of tests: nextest if it is installed, or else Cargo. Cargo knows nothing of .config/nextest.toml, and would
