@@ -64,7 +64,7 @@ impl Contradictions {
         let is_current = self.view.vote().is_none_or(|vote| vote.term <= term);
         if let Some(committed) = committed.filter(|_| is_current)
             && let Some(other) = named.into_iter().find(|at| !fit_in_one_log(*at, committed))
-            && !mutant!("contradiction_ignored")
+            && !is_ignored()
             && !self.found.swap(true, Relaxed)
         {
             let what = format!(
@@ -84,6 +84,11 @@ impl Contradictions {
 /// Terms never fall along a log, and an index has one term.
 fn fit_in_one_log(one: LogPosition, other: LogPosition) -> bool {
     one.term == other.term || one.term.cmp(&other.term) == one.index.cmp(&other.index)
+}
+
+/// Whether a planted bug switches the check off. It would stop the nodes before a forgotten vote shows as lost writes.
+fn is_ignored() -> bool {
+    [mutant!("contradiction_ignored"), mutant!("vote_not_fsynced")].contains(&true)
 }
 
 #[cfg(test)]
