@@ -215,6 +215,24 @@ fn the_meta_group_has_an_odd_number_of_voters_in_distinct_zones() {
 }
 
 #[test]
+fn a_blocked_drain_leaves_the_meta_group_its_voters() {
+    let mut cluster = equal(3, &[GB], 3);
+    cluster.nodes[2].is_draining = true;
+    assert_eq!(plan(&cluster).unwrap().moves, []);
+}
+
+#[test]
+fn the_rules_group_keeps_three_voters_while_there_are_nodes_for_them() {
+    let mut cluster = equal(3, &[0; 3], 1);
+    cluster.groups.push(group(4, GroupKind::Other, vec![1, 2, 3], 0));
+    assert_eq!(plan(&cluster).unwrap().moves, []);
+    cluster.nodes[1].is_draining = true;
+    cluster.nodes[2].is_draining = true;
+    settle(&mut cluster, 1);
+    assert_eq!(cluster.groups[4].voters, [1]);
+}
+
+#[test]
 fn a_node_that_is_down_keeps_its_replicas_until_it_is_lost_or_drained() {
     let mut cluster = equal(3, &[GB; 4], 3);
     join(&mut cluster, 1.0, "");

@@ -124,8 +124,12 @@ impl<'a> Layout<'a> {
         }
         let nodes: usize = staying.iter().sum();
         let wanted = match input.kind {
+            // The shards can't leave their nodes, so a single voter would be a risk without a gain.
+            GroupKind::Meta if nodes < cluster.replication_factor.min(3) => voters.len(),
             GroupKind::Meta => self.meta_voters(&voters, nodes, cluster.resize_meta),
-            GroupKind::Shard | GroupKind::Other => cluster.replication_factor,
+            GroupKind::Shard => cluster.replication_factor,
+            // Version 0.5.0 gave the rules group three voters whatever the factor, and an upgrade takes no copies away.
+            GroupKind::Other => cluster.replication_factor.max(voters.len().min(nodes).min(3)),
         };
         let group = self.groups.len();
         self.groups.push(GroupLayout {

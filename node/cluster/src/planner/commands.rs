@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_raft_log::GroupId;
-use quorate_ring::planner::Reason;
+use quorate_ring::planner::{Obstacle, Reason};
 
 use super::assessment::Assessment;
 use super::healing::Absence;
@@ -89,7 +89,11 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
         .iter()
         .take_while(|planned| planned.reason == Reason::Repair);
     let delays_repair = moving.reason != MoveReason::Repair && repairs.any(|planned| planned.group == group);
-    (lacks_target || is_needless || delays_repair).then_some(moving.id)
+    // The voters that would stay have lost their majority, while the present ones may still have one.
+    let mut blocked = assessment.plan.blocked.iter();
+    let is_stranded =
+        joining.is_empty() && blocked.any(|b| b.group == group && b.obstacle == Obstacle::NoQuorum);
+    (lacks_target || is_needless || delays_repair || is_stranded).then_some(moving.id)
 }
 
 /// The copies under way, by node and by whether they are repairs.
