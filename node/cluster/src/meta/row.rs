@@ -158,7 +158,62 @@ mod tests {
     use super::*;
     use crate::meta::DocumentKind::{ElectedReplica, KafkaOffset, PushGroup, WriteRules};
     use crate::meta::documents::tests::put;
-    use crate::meta::{ScrapeText, StoredChange, StoredToken, StoredUser, test_cluster};
+    use crate::meta::invitations::Invitation;
+    use crate::meta::{
+        ClusterSettings, MoveReason, MoveStep, NodeSettings, NodeState, ScrapeText, StoredChange,
+        StoredToken, StoredUser, test_cluster,
+    };
+
+    fn members() -> Members {
+        let settings = |state| NodeSettings {
+            state,
+            maintenance_until_ms: Some(5),
+            zone: Some("b".into()),
+            weight: Some(2.0),
+        };
+        let invitation = Invitation {
+            expires_ms: 6,
+            for_member: Some(2),
+            used_by: Some((2, 77)),
+        };
+        Members {
+            nodes: [
+                (2, settings(NodeState::Draining)),
+                (3, settings(NodeState::Removing)),
+            ]
+            .into(),
+            removed: [9].into(),
+            settings: ClusterSettings {
+                replace_after_ms: 60_000,
+                rebalance: false,
+            },
+            balance_requested: true,
+            last_move: 8,
+            invitations: [([4; 32], invitation)].into(),
+        }
+    }
+
+    /// Gives each of the two groups a learner and a move, at different steps.
+    fn add_moves(cluster: &mut Cluster) {
+        let on = |node| {
+            let replica = 1_000 + node;
+            vec![ReplicaInfo { replica, node }]
+        };
+        let (joining, replaced) = (on(5), vec![3]);
+        let moves = [
+            (7, MoveReason::Drain, MoveStep::CatchingUp { joining, replaced }),
+            (8, MoveReason::Balance, MoveStep::Switching { leaving: on(6) }),
+        ];
+        for (info, (id, reason, step)) in cluster.groups.values_mut().zip(moves) {
+            info.learners = on(4);
+            info.moving = Some(Move {
+                id,
+                reason,
+                started_ms: 10,
+                step,
+            });
+        }
+    }
 
     fn row(level: u32) -> Row {
         let mut cluster = test_cluster();
@@ -196,6 +251,8 @@ mod tests {
         }
         if level >= level::ACTIVE_SERIES {
             cluster.tenants.returned = [("a".into(), [(1, 300)].into())].into();
+            cluster.members = Arc::new(members());
+            add_moves(&mut cluster);
         }
         // The ring has golden files of its own.
         cluster.ring = vec![7; 3];
