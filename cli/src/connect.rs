@@ -173,6 +173,18 @@ impl NodesArgs {
         self.client_of(None).await
     }
 
+    /// A client of the development cluster whose nodes are at `endpoints`. Flags and variables may only choose among
+    /// them, so that a forgotten `QUORATE_ENDPOINT` can't direct the command at another cluster.
+    pub(super) async fn client_among(mut self, endpoints: Vec<String>) -> anyhow::Result<Client> {
+        if let Some(other) = self.endpoint.iter().find(|given| !endpoints.contains(given)) {
+            bail!("{other} is no node of the development cluster; unset --endpoint and QUORATE_ENDPOINT");
+        }
+        if self.endpoint.is_empty() {
+            self.endpoint = endpoints;
+        }
+        self.client().await
+    }
+
     async fn client_of(&self, tenant: Option<&str>) -> anyhow::Result<Client> {
         let endpoints = match self.endpoint.is_empty() {
             true => discover(),

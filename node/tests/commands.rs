@@ -34,6 +34,16 @@ const ONLY_PARSED: &[(&str, &str)] = &[
     ("quorate cluster resize", "membership/mod.rs runs it"),
     ("quorate cluster maintenance", "membership/mod.rs runs it"),
     ("quorate cluster set", "membership/mod.rs runs it"),
+    ("quorate dev add", "joining.rs runs it"),
+    ("quorate dev remove", "joining.rs runs it"),
+    (
+        "quorate cluster invite --node",
+        "needs a member that has lost its data",
+    ),
+    (
+        "quorate cluster invite --host",
+        "needs a cluster that other machines reach",
+    ),
     ("quorate cert", "makes folders, once"),
     ("quorate alerts test", "tells a receiver"),
     (
@@ -67,6 +77,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("retention={undo}", "retention=90d"),
     ("{tenant}", "team"),
     ("{ids}", "4 5"),
+    ("--node {0}", "--node 2"),
     ("old.om.gz", "samples.om.gz"),
 ];
 

@@ -1,4 +1,4 @@
-//! Nodes join a running cluster that uses certificates.
+//! Nodes join a running cluster.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use quorate_access::JoinToken;
 use serde_json::Value;
 
 use crate::support::secured::{Node, certificates, free_address, output};
-use crate::support::{quorate, wait_for};
+use crate::support::{Cluster, quorate, wait_for};
 
 /// The directories, ports and flags of a node that joins.
 struct Machine {
@@ -175,4 +175,46 @@ fn a_certificate_admits_its_node_which_may_move_and_lose_its_disk() {
     fs::remove_dir_all(moved.dir.join("data")).unwrap();
     let _refilled = moved.serve("", root);
     assert_eq!(members(root, &first.grpc), [1, 7]);
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn a_development_cluster_keeps_its_data_when_its_only_node_is_replaced() {
+    let root = tempfile::tempdir().unwrap();
+    let dir = root.path().join("dev");
+    let dev = |arguments: &[&str]| output(quorate().arg("dev").args(arguments).arg("--dir").arg(&dir));
+    let at = |grpc: &str, arguments: &[&str]| {
+        let mut command = quorate();
+        command.args(arguments).args(["--endpoint", grpc]);
+        command
+    };
+    let cluster = Cluster::start(&dir, 1);
+    let sample = root.path().join("sample");
+    fs::write(&sample, "before_joining 4711\n").unwrap();
+    output(at(cluster.grpc(0), &["write"]).stdin(File::open(&sample).unwrap()));
+    assert!(dev(&["add"]).contains("node 2 runs"));
+    cluster.stop();
+
+    let cluster = Cluster::start(&dir, 2);
+    assert!(dev(&["remove", "1"]).contains("node 1 is removed"));
+    cluster.stop();
+
+    // The removed node comes back, as if it had been down: its peer tells it, and it ends.
+    fs::rename(dir.join("node-1.removed"), dir.join("node-1")).unwrap();
+    let _unstored = fs::remove_file(dir.join("node-1/data/MEMBERS"));
+    let cluster = Cluster::start(&dir, 2);
+    wait_for("the end of the removed node", || {
+        dir.join("node-1.removed").exists().then_some(())
+    });
+    cluster.stop();
+
+    let cluster = Cluster::start(&dir, 1);
+    assert!(
+        output(&mut at(
+            cluster.grpc(0),
+            &["query", "last_over_time(before_joining[1h])"]
+        ))
+        .contains("4711")
+    );
+    assert!(dev(&["add"]).contains("node 3 runs"));
 }

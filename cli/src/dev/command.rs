@@ -1,20 +1,22 @@
 //! The command `quorate dev`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
+use quorate_client::{Client, InviteRequest};
 use tokio::time::Instant;
 
 use super::control::{self, Request};
-use super::directory::{Directory, default_dir};
-use super::supervise::Supervisor;
+use super::directory::{Directory, NodeEntry, default_dir, running_cluster};
+use super::supervise::{MAX_NODES, Supervisor};
 use super::{node, ports, ready, show};
+use crate::connect::NodesArgs;
+use crate::membership::remove_and_wait;
 use crate::print;
 
 const DEFAULT_NODES: u64 = 3;
-const MAX_NODES: u64 = 64;
 
 /// A restarted node responds only after it has replayed its log.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
@@ -59,6 +61,24 @@ enum DevCommand {
         /// The node's id.
         id: u64,
     },
+    /// Add a node to a running development cluster. It then receives its share of the data.
+    Add {
+        /// The cluster's directory. Default: ~/.local/share/quorate/dev
+        #[arg(long)]
+        dir: Option<PathBuf>,
+        #[command(flatten)]
+        connect: NodesArgs,
+    },
+    /// Move the data off a node of a running development cluster, remove the node and stop it.
+    Remove {
+        /// The cluster's directory. Default: ~/.local/share/quorate/dev
+        #[arg(long)]
+        dir: Option<PathBuf>,
+        /// The node's id.
+        id: u64,
+        #[command(flatten)]
+        connect: NodesArgs,
+    },
     /// Run as a node of a development cluster.
     #[command(hide = true)]
     Exec {
@@ -73,6 +93,8 @@ enum DevCommand {
 pub async fn run(args: DevArgs) -> anyhow::Result<()> {
     match args.command {
         Some(DevCommand::Restart { dir, id }) => restart(dir, id).await,
+        Some(DevCommand::Add { dir, connect }) => add(dir, connect).await,
+        Some(DevCommand::Remove { dir, id, connect }) => remove(dir, id, connect).await,
         Some(DevCommand::Exec { parent, config }) => node::become_server(parent, &config),
         None => cluster(args).await,
     }
@@ -87,7 +109,7 @@ async fn cluster(args: DevArgs) -> anyhow::Result<()> {
     }
     let dir = args.dir.clone().map_or_else(default_dir, Ok)?;
     let directory = Directory::open(&dir)?;
-    let nodes = directory.node_count(args.nodes, DEFAULT_NODES)?;
+    let ids = directory.node_ids(args.nodes, DEFAULT_NODES)?;
     let mut saved = directory.ports().unwrap_or_else(|error| {
         print::warnings(&[format!("choosing new ports: {error:#}")]);
         ports::SavedPorts::default()
@@ -97,13 +119,16 @@ async fn cluster(args: DevArgs) -> anyhow::Result<()> {
         given: [args.http_port, args.grpc_port],
         defaults: (!args.json || args.dir.is_none()).then(ports::defaults),
     };
-    let (mut addresses, notes) = ports::choose(nodes, preferences, &mut saved)?;
+    // Ports follow from ids, so those of removed nodes are skipped.
+    let (addresses, notes) = ports::choose(ids.last().copied().unwrap_or(0), preferences, &mut saved)?;
+    let addresses = (1..).zip(addresses).filter(|(id, _)| ids.contains(id));
+    let mut addresses: Vec<_> = addresses.map(|(_, own)| own).collect();
     print::warnings(&notes);
     directory.save_ports(&saved)?;
     if !args.json {
         ports::add_if_free(&mut addresses, &ports::OTLP);
     }
-    let mut supervisor = Supervisor::start(directory, &addresses)?;
+    let mut supervisor = Supervisor::start(directory, ids.into_iter().zip(addresses.clone()).collect())?;
     let outcome = match supervisor.wait_ready().await {
         Ok(Some(progress)) => {
             let text = match args.json {
@@ -138,7 +163,7 @@ async fn serve(supervisor: &mut Supervisor, announcement: &str, collect: bool) -
 
 async fn restart(dir: Option<PathBuf>, id: u64) -> anyhow::Result<()> {
     let dir = dir.map_or_else(default_dir, Ok)?;
-    let node = control::request_restart(&dir, &Request::Restart(id)).await?;
+    let node = start(&dir, &Request::Restart(id)).await?;
     let deadline = Instant::now() + RESTART_TIMEOUT;
     while !ready::is_responding(node.grpc.clone()).await {
         ensure!(
@@ -149,8 +174,72 @@ async fn restart(dir: Option<PathBuf>, id: u64) -> anyhow::Result<()> {
         );
         tokio::time::sleep(RESTART_POLL_INTERVAL).await;
     }
+    print_running(&node)
+}
+
+async fn add(dir: Option<PathBuf>, connect: NodesArgs) -> anyhow::Result<()> {
+    let dir = dir.map_or_else(default_dir, Ok)?;
+    let client = client(&dir, connect).await?;
+    let request = InviteRequest {
+        host: "127.0.0.1".into(),
+        node_id: None,
+    };
+    let token = client.invite(&request).await?.token;
+    let node = start(&dir, &Request::Add(token)).await?;
+    let (id, deadline) = (node.id, Instant::now() + RESTART_TIMEOUT);
+    while !ready::is_ready(&node.http).await {
+        let is_listed = nodes(&dir)?.iter().any(|listed| listed.id == id);
+        ensure!(
+            is_listed,
+            "node {id} wasn't admitted; the output of `quorate dev` says why"
+        );
+        let log = node.dir.join("log");
+        ensure!(
+            Instant::now() < deadline,
+            "node {id} isn't ready; see {}",
+            log.display()
+        );
+        tokio::time::sleep(RESTART_POLL_INTERVAL).await;
+    }
+    print_running(&node)
+}
+
+async fn remove(dir: Option<PathBuf>, id: u64, connect: NodesArgs) -> anyhow::Result<()> {
+    let dir = dir.map_or_else(default_dir, Ok)?;
+    ensure!(
+        nodes(&dir)?.iter().any(|node| node.id == id),
+        "there is no node {id}"
+    );
+    remove_and_wait(&client(&dir, connect).await?, &[id]).await?;
+    control::send(&dir, &Request::Remove(id)).await?;
+    print::line(format_args!("node {id} is removed and stopped"))
+}
+
+/// The nodes of the cluster that runs in `dir`.
+fn nodes(dir: &Path) -> anyhow::Result<Vec<NodeEntry>> {
+    let cluster =
+        running_cluster(dir).with_context(|| format!("no `quorate dev` runs in {}", dir.display()))?;
+    Ok(cluster.nodes)
+}
+
+async fn client(dir: &Path, connect: NodesArgs) -> anyhow::Result<Client> {
+    connect
+        .client_among(nodes(dir)?.into_iter().map(|node| node.grpc).collect())
+        .await
+}
+
+/// Sends a request that starts a node.
+async fn start(dir: &Path, request: &Request) -> anyhow::Result<NodeEntry> {
+    control::send(dir, request)
+        .await?
+        .context("`quorate dev` has started no node")
+}
+
+fn print_running(node: &NodeEntry) -> anyhow::Result<()> {
+    let NodeEntry {
+        id, pid, http, grpc, ..
+    } = node;
     print::line(format_args!(
-        "node {id} runs, pid {}, HTTP {}, gRPC {}",
-        node.pid, node.http, node.grpc
+        "node {id} runs, pid {pid}, HTTP {http}, gRPC {grpc}"
     ))
 }

@@ -1,4 +1,4 @@
-//! The protocol between `quorate dev restart` and the running supervisor: one line of JSON in each direction.
+//! The protocol between the commands below `quorate dev` and the running supervisor: one line of JSON in each direction.
 
 use std::path::Path;
 use std::time::Duration;
@@ -24,12 +24,17 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(40);
 #[serde(rename_all = "snake_case")]
 pub(super) enum Request {
     Restart(u64),
+    /// Starts a node that joins with this token.
+    Add(String),
+    /// Stops a node that the cluster has removed, and sets its directory aside.
+    Remove(u64),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Reply {
     Started(NodeEntry),
+    Removed,
     Failed(String),
 }
 
@@ -82,8 +87,8 @@ async fn receive(stream: UnixStream) -> anyhow::Result<Call> {
     })
 }
 
-/// Sends a request to the supervisor of the cluster in `dir`.
-pub(super) async fn request_restart(dir: &Path, request: &Request) -> anyhow::Result<NodeEntry> {
+/// Sends a request to the supervisor of the cluster in `dir`. Returns the node that it has started, if any.
+pub(super) async fn send(dir: &Path, request: &Request) -> anyhow::Result<Option<NodeEntry>> {
     let stream = UnixStream::connect(socket(dir)).await;
     let stream = stream.with_context(|| format!("no `quorate dev` runs in {}", dir.display()))?;
     let (read, mut write) = stream.into_split();
@@ -95,7 +100,8 @@ pub(super) async fn request_restart(dir: &Path, request: &Request) -> anyhow::Re
     let read = tokio::time::timeout(REPLY_TIMEOUT, reader.read_line(&mut line)).await;
     read.context("`quorate dev` doesn't answer")??;
     match serde_json::from_str(&line).context("`quorate dev` ended before it answered")? {
-        Reply::Started(node) => Ok(node),
+        Reply::Started(node) => Ok(Some(node)),
+        Reply::Removed => Ok(None),
         Reply::Failed(why) => bail!(why),
     }
 }
@@ -108,7 +114,7 @@ mod tests {
     async fn a_request_reaches_the_supervisor_and_its_answer_the_caller() {
         let temp = tempfile::tempdir().unwrap();
         assert!(
-            request_restart(temp.path(), &Request::Restart(1)).await.is_err(),
+            send(temp.path(), &Request::Restart(1)).await.is_err(),
             "nobody listens yet"
         );
         let mut calls = listen(temp.path()).unwrap();
@@ -128,13 +134,11 @@ mod tests {
             }
         };
         let caller = async {
-            let first = request_restart(temp.path(), &Request::Restart(2)).await.unwrap();
-            let second = request_restart(temp.path(), &Request::Restart(2))
-                .await
-                .unwrap_err();
+            let first = send(temp.path(), &Request::Restart(2)).await.unwrap();
+            let second = send(temp.path(), &Request::Restart(2)).await.unwrap_err();
             (first, second.to_string())
         };
         let ((), (first, second)) = tokio::join!(supervisor, caller);
-        assert_eq!((first, second.as_str()), (node.clone(), "no such node"));
+        assert_eq!((first, second.as_str()), (Some(node.clone()), "no such node"));
     }
 }

@@ -103,20 +103,31 @@ impl Directory {
         self.path.join(format!("node-{id}"))
     }
 
-    /// The number of nodes to start. It must match the number that the directory already has.
-    pub(super) fn node_count(&self, requested: Option<u64>, default: u64) -> anyhow::Result<u64> {
-        let existing = (1..).take_while(|id| self.node(*id).is_dir()).last();
-        match (existing, requested) {
-            (Some(existing), Some(requested)) => {
-                let dir = self.path.display();
-                ensure!(
-                    existing == requested,
-                    "{dir} holds a cluster of {existing} nodes, not {requested}"
-                );
-                Ok(existing)
-            }
-            (existing, requested) => Ok(existing.or(requested).unwrap_or(default)),
+    /// Where the directory of a node is kept once it is no member any more.
+    pub(super) fn removed_node(&self, id: u64) -> PathBuf {
+        self.path.join(format!("node-{id}.removed"))
+    }
+
+    /// The lowest id that no node has had.
+    pub(super) fn next_id(&self) -> u64 {
+        let is_used = |id: &u64| self.node(*id).is_dir() || self.removed_node(*id).is_dir();
+        (1..).take_while(is_used).last().unwrap_or(0) + 1
+    }
+
+    /// The ids of the nodes to start. Their number must match the one that the directory already has.
+    pub(super) fn node_ids(&self, requested: Option<u64>, default: u64) -> anyhow::Result<Vec<u64>> {
+        let existing: Vec<u64> = (1..self.next_id()).filter(|id| self.node(*id).is_dir()).collect();
+        if existing.is_empty() {
+            return Ok((1..=requested.unwrap_or(default)).collect());
         }
+        let (dir, count) = (self.path.display(), existing.len() as u64);
+        if let Some(requested) = requested {
+            ensure!(
+                count == requested,
+                "{dir} holds a cluster of {count} nodes, not {requested}"
+            );
+        }
+        Ok(existing)
     }
 
     /// Lets others find the cluster.
@@ -175,14 +186,19 @@ mod tests {
     fn the_number_of_nodes_stays() {
         let temp = tempfile::tempdir().unwrap();
         let directory = Directory::open(temp.path()).unwrap();
-        assert_eq!(directory.node_count(None, 3).unwrap(), 3);
-        assert_eq!(directory.node_count(Some(5), 3).unwrap(), 5);
+        assert_eq!(directory.node_ids(None, 3).unwrap(), [1, 2, 3]);
+        assert_eq!(directory.node_ids(Some(1), 3).unwrap(), [1]);
         for id in 1..=2 {
             fs::create_dir(directory.node(id)).unwrap();
         }
-        assert_eq!(directory.node_count(None, 3).unwrap(), 2);
-        assert_eq!(directory.node_count(Some(2), 3).unwrap(), 2);
-        assert!(directory.node_count(Some(3), 3).is_err());
+        assert_eq!(directory.node_ids(None, 3).unwrap(), [1, 2]);
+        assert_eq!(directory.node_ids(Some(2), 3).unwrap(), [1, 2]);
+        assert!(directory.node_ids(Some(3), 3).is_err());
+        fs::rename(directory.node(1), directory.removed_node(1)).unwrap();
+        assert_eq!(
+            (directory.node_ids(None, 3).unwrap(), directory.next_id()),
+            (vec![2], 3)
+        );
     }
 
     #[test]

@@ -1,6 +1,9 @@
 //! One node's process: its configuration file, its start and its end.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
@@ -18,11 +21,14 @@ use super::ports::Addresses;
 /// A node's graceful shutdown takes at most 20 s by default.
 const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 
+/// Holds the token of a node until it has joined.
+const TOKEN_FILE: &str = "join.token";
+
 /// Shards of a development cluster.
 pub(super) const SHARDS: u32 = 8;
 
 /// Keys that the generated file sets. Their environment variables are removed, because they would override it.
-const CONFIGURED: [&str; 14] = [
+const CONFIGURED: [&str; 18] = [
     "config",
     "node_id",
     "data_dir",
@@ -33,6 +39,10 @@ const CONFIGURED: [&str; 14] = [
     "zone",
     "weight",
     "peers",
+    "join",
+    "join_token",
+    "join_token_file",
+    "authority_dir",
     "shards",
     "replication_factor",
     "certificates_dir",
@@ -54,19 +64,40 @@ pub(super) enum Stop {
     Now,
 }
 
-/// The configuration of node `id`; `nodes` are the addresses of the nodes 1, 2, 3…
-pub(super) fn configuration(id: u64, own: &Addresses, data_dir: &Path, nodes: &[Addresses]) -> String {
-    let replication_factor = nodes.len().min(3);
-    // YAML takes JSON's strings, whatever is in the path.
-    let data_dir = serde_json::Value::from(data_dir.to_string_lossy());
+/// The addresses of the nodes by id.
+pub(super) type Nodes = BTreeMap<u64, Addresses>;
+
+/// A path as a value of YAML, which takes JSON's strings, whatever is in the path.
+fn quoted(path: &Path) -> serde_json::Value {
+    path.to_string_lossy().into()
+}
+
+/// The configuration of node `id`. With a `token_file`, it joins the others.
+fn configuration(
+    id: u64,
+    own: &Addresses,
+    data_dir: &Path,
+    nodes: &Nodes,
+    token_file: Option<&Path>,
+) -> String {
     let mut text = format!(
         "# Written by `quorate dev` at every start: changes are lost.\n\
-         node_id: {id}\ndata_dir: {data_dir}\nhttp_listen: {}\ngrpc_listen: {}\n\
-         shards: {SHARDS}\nreplication_factor: {replication_factor}\npeers:\n",
-        own.http, own.grpc
+         node_id: {id}\ndata_dir: {}\nhttp_listen: {}\ngrpc_listen: {}\n",
+        quoted(data_dir),
+        own.http,
+        own.grpc
     );
-    for (peer, addresses) in (1..).zip(nodes) {
-        let Addresses { http, grpc, .. } = addresses;
+    text.push_str(&match token_file {
+        Some(file) => {
+            let others = nodes.values().filter(|other| *other != own);
+            let others: Vec<&str> = others.map(|other| other.grpc.as_str()).collect();
+            format!("join: {}\njoin_token_file: {}\n", others.join(","), quoted(file))
+        }
+        None => format!("shards: {SHARDS}\nreplication_factor: {}\n", nodes.len().min(3)),
+    });
+    // A node that has joined is listed too, because ports can change from one start to the next.
+    text.push_str("peers:\n");
+    for (peer, Addresses { http, grpc, .. }) in nodes {
         text.push_str(&format!("  - id: {peer}\n    grpc: {grpc}\n    http: {http}\n"));
     }
     for (protocol, address) in &own.also {
@@ -75,22 +106,60 @@ pub(super) fn configuration(id: u64, own: &Addresses, data_dir: &Path, nodes: &[
     text
 }
 
+/// Creates the directory of a node that joins with `token`.
+pub(super) fn invite(dir: &Path, token: &str) -> anyhow::Result<()> {
+    let path = dir.join(TOKEN_FILE);
+    let mut options = File::options();
+    options.write(true).create_new(true).mode(0o600);
+    fs::create_dir(dir)
+        .and_then(|()| options.open(&path)?.write_all(token.as_bytes()))
+        .with_context(|| format!("can't write {}", path.display()))
+}
+
+/// Whether the node has a token, and isn't a member yet.
+fn is_joining(dir: &Path) -> bool {
+    dir.join(TOKEN_FILE).exists() && !dir.join("data/IDENTITY").exists()
+}
+
+/// Whether a node has ended because the cluster has removed it, or has refused to admit it.
+pub(super) fn is_no_member(dir: &Path, status: &std::io::Result<ExitStatus>) -> bool {
+    let has_failed = status.as_ref().is_ok_and(|status| status.code() == Some(1));
+    let was_removed = || log_tail(dir, 1).is_ok_and(|line| line.contains("was removed from the cluster"));
+    has_failed && (is_joining(dir) || was_removed())
+}
+
 /// Writes a node's configuration file and returns its path. Nodes use TLS if there are certificates next to their
 /// directories.
-pub(super) fn configure(dir: &Path, id: u64, nodes: &[Addresses]) -> anyhow::Result<PathBuf> {
-    let own = usize::try_from(id)
-        .ok()
-        .and_then(|id| nodes.get(id.checked_sub(1)?));
-    let own = own.with_context(|| format!("there is no node {id}"))?;
-    let path = dir.join("quorate.yaml");
-    let mut text = configuration(id, own, &dir.join("data"), nodes);
-    let certificates = dir.with_file_name("certificates").join(format!("node-{id}"));
-    if certificates.exists() {
-        let certificates = serde_json::Value::from(certificates.to_string_lossy());
-        text.push_str(&format!("certificates_dir: {certificates}\ninsecure: true\n"));
+pub(super) fn configure(dir: &Path, id: u64, nodes: &Nodes) -> anyhow::Result<PathBuf> {
+    let own = nodes.get(&id).with_context(|| format!("there is no node {id}"))?;
+    let (path, token_file) = (dir.join("quorate.yaml"), dir.join(TOKEN_FILE));
+    let joins = is_joining(dir);
+    if !joins && token_file.exists() {
+        // The token is used up. A member that loses its data rejoins through its peers.
+        fs::remove_file(&token_file).with_context(|| format!("can't remove {}", token_file.display()))?;
+    }
+    let mut text = configuration(
+        id,
+        own,
+        &dir.join("data"),
+        nodes,
+        joins.then_some(token_file.as_path()),
+    );
+    let all_certificates = dir.with_file_name("certificates");
+    let certificates = all_certificates.join(format!("node-{id}"));
+    let authority = all_certificates.join("authority");
+    if certificates.exists() || (joins && authority.exists()) {
+        text.push_str(&format!(
+            "certificates_dir: {}\ninsecure: true\n",
+            quoted(&certificates)
+        ));
+        // One node signs, because two would overwrite each other's records.
+        if authority.exists() && nodes.keys().next() == Some(&id) {
+            text.push_str(&format!("authority_dir: {}\n", quoted(&authority)));
+        }
     }
     let rules = dir.with_file_name("rules");
-    let pattern = serde_json::Value::from(rules.join("*.yml").to_string_lossy());
+    let pattern = quoted(&rules.join("*.yml"));
     text.push_str(&format!("alerting:\n  rule_files: {pattern}\n"));
     let written = fs::create_dir_all(&rules).and_then(|()| {
         RULES
@@ -201,15 +270,14 @@ pub(super) fn log_tail(dir: &Path, lines: usize) -> anyhow::Result<String> {
 mod tests {
     use super::*;
 
-    fn addresses(count: u16) -> Vec<Addresses> {
+    fn addresses(count: u16) -> Nodes {
         let address = |port: u16| format!("127.0.0.1:{port}");
-        (0..count)
-            .map(|node| Addresses {
-                http: address(100 + node),
-                grpc: address(200 + node),
-                also: Vec::new(),
-            })
-            .collect()
+        let of_node = |node| Addresses {
+            http: address(100 + node),
+            grpc: address(200 + node),
+            also: Vec::new(),
+        };
+        (1..).zip((0..count).map(of_node)).collect()
     }
 
     #[test]
@@ -241,7 +309,7 @@ mod tests {
     fn the_servers_own_reader_takes_the_configuration() {
         for count in [1, 2, 3, 5] {
             let nodes = addresses(count);
-            let text = configuration(1, &nodes[0], Path::new("/tmp/a b"), &nodes);
+            let text = configuration(1, &nodes[&1], Path::new("/tmp/a b"), &nodes, None);
             let sources = quorate_config::Sources {
                 file: Some(("dev", &text)),
                 ..Default::default()

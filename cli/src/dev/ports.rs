@@ -128,6 +128,37 @@ pub(super) fn choose(
     Ok((addresses.collect(), notes))
 }
 
+/// Returns addresses for the new node `id` while the others run, with warnings as [`choose`] does.
+pub(super) fn add(id: u64, saved: &mut SavedPorts) -> anyhow::Result<(Addresses, Vec<String>)> {
+    let (node, mut notes) = (id.saturating_sub(1), Vec::new());
+    let mut slots = Vec::new();
+    for (column, known) in [&mut saved.http, &mut saved.grpc].into_iter().enumerate() {
+        let first = defaults()[column];
+        let has_defaults = known.first().and_then(|ports| ports.first()) == Some(&first);
+        let wanted = u16::try_from(u64::from(first) + node * STEP)
+            .ok()
+            .filter(|_| has_defaults);
+        known.resize(usize::try_from(id)?, Vec::new());
+        slots.extend(known.last_mut().map(|known| Slot {
+            column,
+            node,
+            is_given: false,
+            wanted: wanted.into_iter().collect(),
+            known,
+            held: wanted.and_then(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok()),
+        }));
+    }
+    let [http, grpc] = &mut slots[..] else {
+        anyhow::bail!("there is no node {id}");
+    };
+    let addresses = Addresses {
+        http: format!("127.0.0.1:{}", http.resolve(&mut notes)?),
+        grpc: format!("127.0.0.1:{}", grpc.resolve(&mut notes)?),
+        also: Vec::new(),
+    };
+    Ok((addresses, notes))
+}
+
 /// One port of one node.
 struct Slot<'a> {
     column: usize,

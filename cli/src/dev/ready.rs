@@ -88,7 +88,7 @@ async fn status(grpc: String, token: Option<&str>) -> Result<StatusResponse, Cli
 }
 
 /// Whether a node's `/-/ready` succeeds. gRPC responds slightly before HTTP accepts requests.
-async fn is_ready(http: &str) -> bool {
+pub(super) async fn is_ready(http: &str) -> bool {
     let probe = async {
         let mut stream = TcpStream::connect(http).await?;
         stream.write_all(b"GET /-/ready HTTP/1.0\r\n\r\n").await?;

@@ -1,4 +1,4 @@
-//! The supervisor: starts the nodes, reports their exits, restarts them on request, and stops them.
+//! The supervisor: starts the nodes, reports their exits, restarts, adds and removes them on request, and stops them.
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use quorate_access::NewSecret;
 use quorate_agent::{Collector, CollectorOptions, Target};
 use quorate_client::Client;
@@ -17,15 +17,20 @@ use tokio::time::Instant;
 
 use super::control::{self, Call, Reply, Request};
 use super::directory::{ClusterFile, Directory, NodeEntry};
-use super::node::{self, Stop};
-use super::ports::Addresses;
+use super::node::{self, Nodes, Stop};
+use super::ports;
 use super::ready::{self, Progress};
 use super::show::{LiveLine, restart_command};
 use crate::print;
 
+/// The most nodes of a development cluster.
+pub(super) const MAX_NODES: u64 = 64;
+
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
 const COLLECT_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the collector asks for the nodes.
+const FOLLOW_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Lines of a dead node's log in the error message.
 const LOG_TAIL_LINES: usize = 15;
@@ -37,6 +42,7 @@ type Exit = (u64, std::io::Result<ExitStatus>);
 pub(super) struct Supervisor {
     directory: Directory,
     cluster: ClusterFile,
+    addresses: Nodes,
     /// How to stop each node that runs.
     running: BTreeMap<u64, oneshot::Sender<Stop>>,
     exits: JoinSet<Exit>,
@@ -61,24 +67,21 @@ impl Interrupts {
 
 impl Supervisor {
     /// Writes every node's configuration and starts it.
-    pub(super) fn start(directory: Directory, addresses: &[Addresses]) -> anyhow::Result<Self> {
+    pub(super) fn start(directory: Directory, addresses: Nodes) -> anyhow::Result<Self> {
         // Install the handlers first, so that a signal from now on stops the nodes gracefully.
         let interrupts = Interrupts(signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-        let entry = |(id, own): (u64, &Addresses)| NodeEntry {
-            id,
-            pid: 0,
-            http: own.http.clone(),
-            grpc: own.grpc.clone(),
-            dir: directory.node(id),
-        };
-        let nodes: Vec<NodeEntry> = (1..).zip(addresses).map(entry).collect();
+        let nodes: Vec<NodeEntry> = addresses
+            .iter()
+            .map(|(id, own)| entry(&directory, *id, own))
+            .collect();
         for node in &nodes {
-            node::configure(&node.dir, node.id, addresses)?;
+            node::configure(&node.dir, node.id, &addresses)?;
         }
         let calls = control::listen(directory.path())?;
         let mut supervisor = Self {
             directory,
             cluster: ClusterFile { nodes },
+            addresses,
             running: BTreeMap::new(),
             exits: JoinSet::new(),
             targets: watch::Sender::new(Vec::new()),
@@ -112,6 +115,10 @@ impl Supervisor {
                 Some(exit) = self.exits.join_next() => {
                     line.close();
                     let (id, status) = exit.context("a task of the supervisor failed")?;
+                    if node::is_no_member(&self.directory.node(id), &status) {
+                        self.report_exit(id, &status)?;
+                        continue;
+                    }
                     bail!("node {id} {} while the cluster came up\n{}", describe(&status), self.tail(id));
                 }
                 () = self.interrupts.next() => {
@@ -144,6 +151,7 @@ impl Supervisor {
         let endpoints = self.cluster.nodes.iter().map(|node| node.grpc.clone());
         let client = Client::builder()
             .endpoints(endpoints)
+            .follow_membership(FOLLOW_INTERVAL)
             .token(&self.token)?
             .connect()?;
         let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
@@ -161,21 +169,17 @@ impl Supervisor {
                 () = self.interrupts.next() => return Ok(()),
                 Some(exit) = self.exits.join_next() => {
                     let (id, status) = exit.context("a task of the supervisor failed")?;
-                    self.note_exit(id);
-                    let again = restart_command(self.path(), id);
-                    print::note(format_args!("node {id} {}; start it again with `{again}`", describe(&status)));
+                    self.report_exit(id, &status)?;
                 }
                 Some(call) = self.calls.recv() => {
-                    let Request::Restart(id) = call.request;
-                    let reply = match self.restart(id).await {
-                        Ok(node) => {
-                            print::note(format_args!("node {id} started again, pid {}", node.pid));
-                            Reply::Started(node)
-                        }
-                        Err(error) => Reply::Failed(format!("{error:#}")),
+                    let reply = match &call.request {
+                        Request::Restart(id) => self.restart(*id).await.map(Reply::Started),
+                        Request::Add(token) => self.add(token).map(Reply::Started),
+                        Request::Remove(id) => self.remove(*id).await.map(|()| Reply::Removed),
                     };
+                    let reply = reply.unwrap_or_else(|error| Reply::Failed(format!("{error:#}")));
                     if let Err(error) = call.answer(&reply).await {
-                        tracing::debug!(%error, "the caller of a restart is gone");
+                        tracing::debug!(%error, "the caller is gone");
                     }
                 }
             }
@@ -202,22 +206,74 @@ impl Supervisor {
     }
 
     async fn restart(&mut self, id: u64) -> anyhow::Result<NodeEntry> {
+        self.stop_node(id).await?;
         let at = self.cluster.nodes.iter().position(|node| node.id == id);
         let at = at.with_context(|| format!("there is no node {id}"))?;
-        if let Some(stop) = self.running.remove(&id) {
-            let _ended = stop.send(Stop::Graceful);
-            while let Some(exit) = self.exits.join_next().await {
-                let (ended, status) = exit.context("a task of the supervisor failed")?;
-                if ended == id {
-                    break;
-                }
-                self.note_exit(ended);
-                print::note(format_args!("node {ended} {}", describe(&status)));
-            }
-        }
+        // Nodes may have come and gone since its last start.
+        node::configure(&self.directory.node(id), id, &self.addresses)?;
         self.start_node(at)?;
         self.publish()?;
-        Ok(self.cluster.nodes[at].clone())
+        let node = self.cluster.nodes[at].clone();
+        print::note(format_args!("node {id} started again, pid {}", node.pid));
+        Ok(node)
+    }
+
+    fn add(&mut self, token: &str) -> anyhow::Result<NodeEntry> {
+        let (id, at) = (self.directory.next_id(), self.cluster.nodes.len());
+        ensure!(
+            (at as u64) < MAX_NODES,
+            "a development cluster has at most {MAX_NODES} nodes"
+        );
+        let mut saved = self.directory.ports()?;
+        let (own, notes) = ports::add(id, &mut saved)?;
+        print::warnings(&notes);
+        self.directory.save_ports(&saved)?;
+        let dir = self.directory.node(id);
+        node::invite(&dir, token)?;
+        self.cluster.nodes.push(entry(&self.directory, id, &own));
+        self.addresses.insert(id, own);
+        node::configure(&dir, id, &self.addresses)?;
+        self.start_node(at)?;
+        self.publish()?;
+        let node = self.cluster.nodes[at].clone();
+        print::note(format_args!("node {id} joins, pid {}", node.pid));
+        Ok(node)
+    }
+
+    async fn remove(&mut self, id: u64) -> anyhow::Result<()> {
+        self.stop_node(id).await?;
+        self.retire(id)
+    }
+
+    /// Forgets a node that is no member and has ended, unless that is done already. Its directory stays, for its log.
+    fn retire(&mut self, id: u64) -> anyhow::Result<()> {
+        if self.addresses.remove(&id).is_none() {
+            return Ok(());
+        }
+        self.cluster.nodes.retain(|node| node.id != id);
+        let (dir, aside) = (self.directory.node(id), self.directory.removed_node(id));
+        std::fs::rename(&dir, &aside).with_context(|| format!("can't move {}", dir.display()))?;
+        print::note(format_args!(
+            "node {id} is no member; its directory is now {}",
+            aside.display()
+        ));
+        self.publish()
+    }
+
+    /// Stops a node gracefully, if it runs.
+    async fn stop_node(&mut self, id: u64) -> anyhow::Result<()> {
+        let Some(stop) = self.running.remove(&id) else {
+            return Ok(());
+        };
+        let _ended = stop.send(Stop::Graceful);
+        while let Some(exit) = self.exits.join_next().await {
+            let (ended, status) = exit.context("a task of the supervisor failed")?;
+            if ended == id {
+                break;
+            }
+            self.report_exit(ended, &status)?;
+        }
+        Ok(())
     }
 
     fn start_node(&mut self, at: usize) -> anyhow::Result<()> {
@@ -232,9 +288,25 @@ impl Supervisor {
         Ok(())
     }
 
-    fn note_exit(&mut self, id: u64) {
+    /// Deals with a node that has ended without being asked to.
+    fn report_exit(&mut self, id: u64, status: &std::io::Result<ExitStatus>) -> anyhow::Result<()> {
         self.running.remove(&id);
         self.watch_running();
+        let dir = self.directory.node(id);
+        if node::is_no_member(&dir, status) {
+            print::note(format_args!(
+                "node {id} {}: {}",
+                describe(status),
+                node::log_tail(&dir, 1)?
+            ));
+            return self.retire(id);
+        }
+        let again = restart_command(self.path(), id);
+        print::note(format_args!(
+            "node {id} {}; start it again with `{again}`",
+            describe(status)
+        ));
+        Ok(())
     }
 
     fn publish(&self) -> anyhow::Result<()> {
@@ -257,6 +329,16 @@ impl Supervisor {
             Ok(tail) => format!("the end of {}/log:\n{tail}", dir.display()),
             Err(error) => format!("its log {}/log can't be read: {error}", dir.display()),
         }
+    }
+}
+
+fn entry(directory: &Directory, id: u64, own: &ports::Addresses) -> NodeEntry {
+    NodeEntry {
+        id,
+        pid: 0,
+        http: own.http.clone(),
+        grpc: own.grpc.clone(),
+        dir: directory.node(id),
     }
 }
 

@@ -109,7 +109,7 @@ impl Invitations {
         match nodes.iter().find(|node| is_loopback(&node.grpc)) {
             Some(node) if !is_local => Err(refused(format!(
                 "node {} is at {}, which no other machine can reach; give it a grpc_listen and a grpc_advertise that \
-                 others can reach, with certificates_dir (see `quorate cert init`), and restart it. For a node on the \
+                 others can reach, with certificates_dir (the command `cert init` makes it), and restart it. For a node on the \
                  same machine, pass --host 127.0.0.1",
                 node.id, node.grpc
             ))),
@@ -143,8 +143,8 @@ impl Invitations {
         if addresses.is_empty() {
             return Err(refused(
                 "no node that answers can sign a certificate; set authority_dir on one node to the directory `authority` \
-                 that `quorate cert init` created, and restart it. Or issue the certificate yourself with `quorate cert \
-                 node`: with it, a node joins without a token",
+                 that the command `cert init` created, and restart it. Or issue the certificate yourself with \
+                 `cert node`: with it, a node joins without a token",
             ));
         }
         Ok(addresses)

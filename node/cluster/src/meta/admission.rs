@@ -1,4 +1,6 @@
 //! The commands with which nodes are invited and admitted. Each may be repeated.
+//!
+//! Enforces IDS-7.
 
 use std::sync::Arc;
 

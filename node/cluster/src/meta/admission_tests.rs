@@ -1,4 +1,4 @@
-//! Invitations and admissions, as the meta state applies them.
+//! Invitations and admissions, as the meta state applies them. Checks IDS-7.
 
 use std::sync::Arc;
 
