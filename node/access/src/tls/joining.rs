@@ -124,7 +124,7 @@ impl NodeKey {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 std::fs::create_dir_all(folder)
                     .with_context(|| format!("can't create {}", folder.display()))?;
-                let key = KeyPair::generate()?;
+                let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
                 write(&path, &key.serialize_pem(), 0o600)?;
                 key
             }
