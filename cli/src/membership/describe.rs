@@ -84,7 +84,18 @@ pub(super) fn status(status: &MembershipStatus) -> String {
             lines.push(format!("Node {} is down: {message}", member.id));
         }
     }
-    lines.extend(obstacles(&status.blocked));
+    // The line of a node that is down has its obstacle already.
+    let is_told = |blocked: &BlockedMove| {
+        let member = status
+            .members
+            .iter()
+            .find(|member| Some(member.id) == blocked.node);
+        let healing = member.and_then(|member| member.healing.as_ref());
+        healing.is_some_and(|healing| healing.message.contains(&blocked.message))
+    };
+    lines.extend(obstacles(
+        status.blocked.iter().filter(|blocked| !is_told(blocked)),
+    ));
     lines.extend(moves(&status.moves, MAX_STATUS_MOVES));
     lines.join("\n") + "\n"
 }
@@ -136,7 +147,7 @@ pub(super) fn remaining_bytes<'a>(moves: impl IntoIterator<Item = &'a ReplicaMov
 /// A table of the first `limit` moves, and a summary of all.
 fn moves(moves: &[ReplicaMove], limit: usize) -> Vec<String> {
     if moves.is_empty() {
-        return vec!["No replica has to move.".to_owned()];
+        return vec!["No move of a replica is under way or planned.".to_owned()];
     }
     let mut rows = table::table(["group", "from node", "to node", "reason", "step", "size"], &[5]);
     for moving in moves.iter().take(limit) {
