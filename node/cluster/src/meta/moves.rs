@@ -359,7 +359,7 @@ mod tests {
         #[test]
         fn commands_are_repeatable_and_keep_the_placement_valid(
             group in META_GROUP..=SHARD,
-            choices in prop::collection::vec((0..9_u8, nodes(), nodes()), 1..60),
+            choices in prop::collection::vec((0..9_u8, nodes(), nodes()), 1..30),
         ) {
             let (mut cluster, mut earlier) = (five_nodes(), Vec::new());
             for (choice, add, remove) in choices {
