@@ -23,6 +23,7 @@ fn control(needed: Needed) -> AccessControl {
         tokens: ArcSwapOption::empty(),
         dev_token: None,
         users: ArcSwap::default(),
+        removed_nodes: ArcSwap::default(),
         passwords: Passwords::new(DUMMY_ARGON),
         provider: OnceLock::new(),
         refused: Family::default(),
@@ -160,6 +161,8 @@ fn only_this_clusters_admin_and_nodes_need_no_token() {
     };
     assert!(with(user("c", ADMIN)) && with(node("c")));
     assert!(!with(user("c", "ann")) && !with(user("d", ADMIN)) && !with(node("d")));
+    control.set_removed_nodes([1].into());
+    assert!(!with(node("c")), "the node was removed");
 }
 
 #[tokio::test]
