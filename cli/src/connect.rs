@@ -13,8 +13,9 @@ use quorate_config::duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
+use crate::dev_cluster::{default_dir, running_cluster};
 use crate::login::{Login, LoginArgs, Sources, Token};
-use crate::{dev, print};
+use crate::print;
 
 /// The timeout of the probe. A node that takes longer is left to the client's own retries.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -295,7 +296,7 @@ async fn greet(address: &str, greeting: &[u8]) -> std::io::Result<Vec<u8>> {
 }
 
 fn discover() -> Vec<String> {
-    let cluster = dev::default_dir().ok().and_then(|dir| dev::running_cluster(&dir));
+    let cluster = default_dir().ok().and_then(|dir| running_cluster(&dir));
     match cluster {
         Some(cluster) => cluster.nodes.into_iter().map(|node| node.grpc).collect(),
         None => vec![Config::default().grpc_listen.to_string()],

@@ -14,6 +14,7 @@ pub mod cluster;
 mod command;
 mod connect;
 pub mod dev;
+mod dev_cluster;
 pub mod export;
 mod families;
 pub mod import;

@@ -9,10 +9,11 @@ use quorate_client::{Client, InviteRequest};
 use tokio::time::Instant;
 
 use super::control::{self, Request};
-use super::directory::{Directory, NodeEntry, default_dir, running_cluster};
+use super::directory::Directory;
 use super::supervise::{MAX_NODES, Supervisor};
 use super::{node, ports, ready, show};
 use crate::connect::NodesArgs;
+use crate::dev_cluster::{NodeEntry, default_dir, running_cluster};
 use crate::membership::remove_and_wait;
 use crate::print;
 

@@ -10,7 +10,7 @@ use tokio::net::unix::OwnedWriteHalf;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::mpsc;
 
-use super::directory::{NodeEntry, socket};
+use crate::dev_cluster::{NodeEntry, socket};
 
 const MAX_LINE_BYTES: u64 = 64 << 10;
 

@@ -13,5 +13,5 @@ mod ready;
 mod show;
 mod supervise;
 
+pub use crate::dev_cluster::{ClusterFile, NodeEntry, default_dir, running_cluster};
 pub use command::{DevArgs, run};
-pub use directory::{ClusterFile, NodeEntry, default_dir, running_cluster};

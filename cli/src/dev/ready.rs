@@ -8,8 +8,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::directory::NodeEntry;
 use super::node::SHARDS;
+use crate::dev_cluster::NodeEntry;
 
 /// The timeout of a request to a node.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_000);

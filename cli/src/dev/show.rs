@@ -5,9 +5,9 @@ use std::path::Path;
 
 use comfy_table::{Table, presets};
 
-use super::directory::{ClusterFile, default_dir};
 use super::ports::Addresses;
 use super::ready::Progress;
+use crate::dev_cluster::{ClusterFile, default_dir};
 use crate::print;
 
 /// A line on stderr that replaces itself; where stderr is no terminal, a line for each change.
@@ -152,8 +152,8 @@ fn quoted(path: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::directory::NodeEntry;
     use super::*;
+    use crate::dev_cluster::NodeEntry;
 
     #[test]
     fn the_overview_has_every_command_ready_to_paste() {

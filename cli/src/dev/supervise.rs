@@ -16,11 +16,12 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::control::{self, Call, Reply, Request};
-use super::directory::{ClusterFile, Directory, NodeEntry};
+use super::directory::Directory;
 use super::node::{self, Nodes, Stop};
 use super::ports;
 use super::ready::{self, Progress};
 use super::show::{LiveLine, restart_command};
+use crate::dev_cluster::{ClusterFile, NodeEntry};
 use crate::print;
 
 /// The most nodes of a development cluster.

@@ -42,6 +42,15 @@ enum End {
     Failure(String),
 }
 
+impl End {
+    fn log(&self) {
+        match self {
+            End::Signal(name) => tracing::info!(signal = name, "stopping; a second signal exits at once"),
+            End::Failure(reason) => tracing::error!(reason, "stopping because of a failure"),
+        }
+    }
+}
+
 /// The configuration with numbers for the limits that follow the memory budget.
 fn with_limits_in_force(config: &Config) -> Config {
     let budget = quorate_cluster::memory::MemoryBudget::new(config.memory.budget_bytes.0);
@@ -59,7 +68,7 @@ pub async fn run<F>(loaded: Loaded, start: impl FnOnce(Start) -> F) -> anyhow::R
 where
     F: Future<Output = anyhow::Result<Arc<dyn Core>>>,
 {
-    let mut config = loaded.config;
+    let config = loaded.config;
     logging::init(&config)?;
     panics::abort_on_panic();
     for warning in &loaded.warnings {
@@ -74,15 +83,8 @@ where
         id = join::node_id(&config) => id?,
         _ = signals.next() => return Ok(()),
     };
-    config.node_id = node_id;
-    let config = Arc::new(config);
-    let tls = Arc::new(match loaded.origins.get("certificates_dir") {
-        // Commands read the same variable, so an administrator's shell easily overrides the file.
-        Some(Origin::Environment(name)) => {
-            Tls::open(&config).with_context(|| format!("the variable {name} sets certificates_dir"))?
-        }
-        _ => Tls::open(&config)?,
-    });
+    let config = Arc::new(Config { node_id, ..config });
+    let tls = Arc::new(open_tls(&config, loaded.origins.get("certificates_dir"))?);
     let mut sockets = Sockets::bind(config.clone()).await?;
     if config.shared_opentsdb_address().is_some() {
         sockets.pass_http_to(listeners.http.share());
@@ -146,10 +148,7 @@ where
         Err(end) => (None, end),
     };
 
-    match &end {
-        End::Signal(name) => tracing::info!(signal = name, "stopping; a second signal exits at once"),
-        End::Failure(reason) => tracing::error!(reason, "stopping because of a failure"),
-    }
+    end.log();
     notify::systemd("STOPPING=1");
     signals.exit_on_next();
     let mut shutdown = Shutdown::begin(config.shutdown_timeout);
@@ -162,6 +161,17 @@ where
         End::Failure(reason) => Err(anyhow::anyhow!(reason)),
         End::Signal(_) if unfinished.is_empty() => Ok(()),
         End::Signal(_) => Err(anyhow::anyhow!("not finished in time: {}", unfinished.join(", "))),
+    }
+}
+
+/// Reads the certificates. `origin` is where `certificates_dir` was set.
+fn open_tls(config: &Config, origin: Option<&Origin>) -> anyhow::Result<Tls> {
+    match origin {
+        // Commands read the same variable, so an administrator's shell easily overrides the file.
+        Some(Origin::Environment(name)) => {
+            Tls::open(config).with_context(|| format!("the variable {name} sets certificates_dir"))
+        }
+        _ => Tls::open(config),
     }
 }
 
