@@ -125,6 +125,10 @@ impl Admit {
         let invitation = invitation.ok_or(AdmissionError::UnknownToken)?;
         let wanted = self.node.id;
         let invited = match invitation.used_by {
+            // A repeated request gets a new certificate, so it must not work for ever.
+            Some(_) if self.now_ms >= invitation.expires_ms.saturating_add(KEPT_MS) => {
+                return Err(AdmissionError::Expired);
+            }
             // After a later join, the first answer names replicas that are gone.
             Some((id, nonce)) if nonce == self.nonce && cluster.joins.get(&id) == Some(&nonce) => Some(id),
             Some((id, _)) => return Err(AdmissionError::Used(id)),
