@@ -57,8 +57,11 @@ fn main() -> Result<()> {
         rate: None,
     };
     let mut costs_us = vec![Vec::new(); clusters.len()];
-    for _ in 0..args.turns {
-        for ((running, _), costs_us) in clusters.iter().zip(&mut costs_us) {
+    for turn in 0..args.turns {
+        // No cluster is always the first, because that may affect its cost.
+        let mut order: Vec<_> = clusters.iter().zip(&mut costs_us).collect();
+        order.rotate_left(turn as usize % clusters.len());
+        for ((running, _), costs_us) in order {
             let before_s = running.cpu_seconds()?;
             let acked = running.send(&load)?.acked;
             costs_us.push((running.cpu_seconds()? - before_s) * 1e6 / acked as f64);
