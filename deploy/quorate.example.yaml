@@ -5,7 +5,8 @@
 # Durations: 300ms, 10s, 1h30m, 15d. Sizes: 64MiB, 1GiB, 500MB.
 # `quorate config check FILE` reports every error in a file with its line.
 
-# The id of this node, from 1. It is required, must be unique in the cluster, and must not change.
+# The id of this node, from 1. It must be unique in the cluster, and must not change. It is required,
+# except with `join`.
 node_id: 1
 
 # The directory for all durable data. The first start binds it to this node and its cluster.
@@ -55,6 +56,18 @@ peers:
   - id: 3
     grpc: 127.0.0.1:7421
 
+# The gRPC addresses of members of a running cluster. With an empty data directory, this node joins
+# that cluster and never forms a new one. It needs no `peers` and no `node_id`. Give a list, or
+# separate the values by commas.
+join: ""
+
+# The token that `quorate cluster invite` printed. It is used only until this node has joined. A
+# node that has its certificate already needs none.
+join_token: ""
+
+# A file that holds the value of `join_token`.
+join_token_file: ""
+
 # The number of shards. It is fixed when the cluster is formed.
 shards: 8
 
@@ -70,6 +83,10 @@ spread: 1
 # authorities that it trusts (`ca.crt`), as the command `cert init` writes it. Changed files are
 # reloaded. If empty, nothing is encrypted.
 certificates_dir: ""
+
+# The directory `authority` that the command `cert init` created. With it, this node signs the
+# certificates of nodes that join with a token. The node must be able to write to it.
+authority_dir: ""
 
 # A web configuration file of Prometheus (`--web.config.file`), which sets TLS, passwords, headers
 # and a rate limit for the HTTP port only. It is reloaded when it changes.
@@ -136,7 +153,8 @@ http_cors_origin: .*
 
 # A path, such as `/quorate`, below which every route is served as well, for a proxy that doesn't
 # strip it. Unlike with Prometheus's `--web.route-prefix`, the routes without the prefix stay. If
-# empty, it is the path of `alerting.external_url`. `/` means no prefix.
+# empty, the path of `alerting.external_url` is used, for all routes but the admin API. `/` means
+# no prefix.
 http_route_prefix: ""
 
 # Timeouts of the Raft consensus protocol.
@@ -321,6 +339,9 @@ read:
   # How a node chooses among the replicas that may serve a read. If every node holds every shard, as
   # with three nodes, `local_first` avoids sending samples over the network.
   balance: local_first
+  # Sends a read to a second replica too if one on another node takes longer than 95 % of recent reads. At
+  # most 5 % of the reads are sent twice.
+  hedge: true
   # Evaluates rates, aggregations and similar parts of a query on the nodes that hold the series, so
   # that results are sent instead of samples. It matters only if not every node holds every shard, and
   # doesn't change results.
@@ -372,7 +393,7 @@ limits:
   # for 2 h 20 min to 4 h 40 min after its newest sample.
   max_series: 0
   # Maximum number of samples per second that one node accepts from a tenant. Beyond it, senders get 503 with
-  # the time to wait. 0 means no limit.
+  # the time to wait. A burst may be ten times as large. 0 means no limit.
   max_samples_per_second: 0
   # Maximum number of labels of a series, including the metric name.
   max_labels: 64

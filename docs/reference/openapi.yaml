@@ -51,7 +51,7 @@ tags:
   name: Targets
 - description: The routes below `/api/v1/admin` return 503 unless `enable_admin_api` is set.
   name: Storage
-- description: "`/api/v1/status/cluster` is Quorate's own. The other routes follow Prometheus's API."
+- description: "`/api/v1/status/cluster` and `/api/v1/status/membership` are Quorate's own. The other routes follow Prometheus's API."
   name: Status
 - description: Use `/-/healthy` as a liveness probe and `/-/ready` as a readiness probe.
   name: Health, metrics and the web UI
@@ -4969,7 +4969,8 @@ paths:
       description: >-
         The route works without a majority. For a node that does not respond, `silent`
         gives the reason. A node that is starting returns only `node`, `version` and
-        `waitsFor`.
+        `waitsFor`. `isChanging` is true while a replica moves, or a node is in maintenance
+        or not active.
       operationId: get_api_v1_status_cluster
       responses:
         "200":
@@ -5098,6 +5099,55 @@ paths:
       - basic: []
       - certificate: []
       summary: Get the node's configuration as flags
+      tags:
+      - Status
+      x-role: read@*
+  /api/v1/status/membership:
+    get:
+      description: >-
+        The route works without a majority, and returns 400 until an upgrade to format
+        level 6 is finalized. Group 0 is the meta group, and group 65536 is the rules
+        group. For a node that is down, `healing` says whether its replicas are rebuilt, or
+        why not.
+      operationId: get_api_v1_status_membership
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Membership"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the states of nodes and the moves of replicas
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the states of nodes and the moves of replicas
       tags:
       - Status
       x-role: read@*
@@ -9031,6 +9081,8 @@ components:
           type: array
         highestFormatLevel:
           type: integer
+        isChanging:
+          type: boolean
         node:
           type: integer
         nodes:
@@ -9165,6 +9217,157 @@ components:
       - value
       - isRegex
       type: object
+    Member:
+      properties:
+        bytes:
+          type: integer
+        downForMs:
+          anyOf:
+          - type: integer
+          - type: "null"
+        grpc:
+          type: string
+        healing:
+          anyOf:
+          - properties:
+              message:
+                type: string
+              state:
+                enum:
+                - waiting
+                - rebuilding
+                - blocked
+                type: string
+            required:
+            - state
+            - message
+            type: object
+          - type: "null"
+        id:
+          type: integer
+        maintenanceUntilMs:
+          anyOf:
+          - type: integer
+          - type: "null"
+        plannedBytes:
+          type: integer
+        replicas:
+          type: integer
+        state:
+          enum:
+          - active
+          - draining
+          - drained
+          - removing
+          type: string
+        up:
+          type: boolean
+        weight:
+          type: number
+        zone:
+          type: string
+      required:
+      - id
+      - grpc
+      - zone
+      - weight
+      - state
+      - up
+      - downForMs
+      - maintenanceUntilMs
+      - replicas
+      - bytes
+      - plannedBytes
+      - healing
+      type: object
+    Membership:
+      properties:
+        blocked:
+          items:
+            properties:
+              group:
+                type: integer
+              message:
+                type: string
+              node:
+                anyOf:
+                - type: integer
+                - type: "null"
+              reason:
+                enum:
+                - repair
+                - drain
+                - replication_factor
+                - balance
+                type: string
+            required:
+            - group
+            - node
+            - reason
+            - message
+            type: object
+          type: array
+        groups:
+          items:
+            $ref: "#/components/schemas/Placement"
+          type: array
+        leaderMoves:
+          items:
+            properties:
+              fromNode:
+                type: integer
+              group:
+                type: integer
+              toNode:
+                type: integer
+            required:
+            - group
+            - fromNode
+            - toNode
+            type: object
+          type: array
+        members:
+          items:
+            $ref: "#/components/schemas/Member"
+          type: array
+        moves:
+          items:
+            $ref: "#/components/schemas/ReplicaMove"
+          type: array
+        node:
+          type: integer
+        removed:
+          items:
+            type: integer
+          type: array
+        settings:
+          properties:
+            rebalance:
+              type: boolean
+            replaceAfterMs:
+              type: integer
+            replicationFactor:
+              type: integer
+          required:
+          - replicationFactor
+          - replaceAfterMs
+          - rebalance
+          type: object
+        underReplicated:
+          items:
+            type: integer
+          type: array
+      required:
+      - node
+      - settings
+      - members
+      - removed
+      - groups
+      - moves
+      - leaderMoves
+      - blocked
+      - underReplicated
+      type: object
     Metadata:
       properties:
         help:
@@ -9234,6 +9437,38 @@ components:
       - weight
       - reachable
       - version
+      type: object
+    Placement:
+      properties:
+        group:
+          type: integer
+        joining:
+          items:
+            type: integer
+          type: array
+        leaderNode:
+          anyOf:
+          - type: integer
+          - type: "null"
+        learners:
+          items:
+            type: integer
+          type: array
+        leaving:
+          items:
+            type: integer
+          type: array
+        voters:
+          items:
+            type: integer
+          type: array
+      required:
+      - group
+      - leaderNode
+      - voters
+      - joining
+      - leaving
+      - learners
       type: object
     PostedAlert:
       properties:
@@ -9379,6 +9614,49 @@ components:
       - replica
       - node
       - voter
+      type: object
+    ReplicaMove:
+      properties:
+        bytes:
+          type: integer
+        copiedBytes:
+          type: integer
+        fromNodes:
+          items:
+            type: integer
+          type: array
+        group:
+          type: integer
+        reason:
+          enum:
+          - repair
+          - drain
+          - replication_factor
+          - balance
+          type: string
+        startedMs:
+          anyOf:
+          - type: integer
+          - type: "null"
+        step:
+          enum:
+          - planned
+          - copying
+          - switching
+          type: string
+        toNodes:
+          items:
+            type: integer
+          type: array
+      required:
+      - group
+      - fromNodes
+      - toNodes
+      - reason
+      - step
+      - bytes
+      - copiedBytes
+      - startedMs
       type: object
     RoutedAlert:
       properties:
