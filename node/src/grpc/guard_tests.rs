@@ -15,14 +15,15 @@ use super::formation_tests::{Former, listeners};
 
 const CLUSTER: &str = "00112233445566778899aabbccddeeff";
 
-/// Every method of the internal services but the question that a stranger is asked back.
+/// Every method of the internal services but the question that a stranger is asked back, and those for joining nodes, which
+/// check tokens themselves.
 fn methods() -> Vec<&'static str> {
     let internal = METHODS
         .iter()
         .filter(|path| path.starts_with("/quorate.internal."));
     let guarded: Vec<_> = internal
         .copied()
-        .filter(|path| !path.ends_with("/Vouch"))
+        .filter(|path| !path.ends_with("/Vouch") && !path.starts_with("/quorate.internal.v1.Join/"))
         .collect();
     assert!(guarded.len() >= 13, "{guarded:?}");
     guarded

@@ -69,6 +69,10 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("Limits", &["limit", "tenant_", "max_"]),
     ("Queries", &["queries", "query_", "read_", "replica_reads"]),
     ("Raft groups", &["group_", "format_level", "erased_"]),
+    (
+        "Moves and healing",
+        &["replica_moves", "under_replicated_", "healing_"],
+    ),
     ("Log and disk", &["log_", "disk_"]),
     (
         "Storage",
