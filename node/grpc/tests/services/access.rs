@@ -41,6 +41,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Cluster/SetLimits", Scope("admin@*")),
     ("/quorate.v1.Cluster/TransferLeader", Scope("admin@*")),
     ("/quorate.v1.Cluster/Finalize", Scope("admin@*")),
+    ("/quorate.v1.Invitations/Invite", Scope("admin@*")),
     ("/quorate.v1.Cluster/CreateToken", Scope("admin@*")),
     ("/quorate.v1.Cluster/ListTokens", Scope("admin@*")),
     ("/quorate.v1.Cluster/RevokeToken", Scope("admin@*")),
