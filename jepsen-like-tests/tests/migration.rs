@@ -170,7 +170,10 @@ async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
     };
     let blocks = text(&place("blocks"));
     let said = quorate(first, "moved", &["import", "--prometheus-tsdb", &blocks])?;
-    ensure!(said.starts_with(&format!("{count} samples are stored")), "{said}");
+    ensure!(
+        said.starts_with(&format!("{count} new samples were stored")),
+        "{said}"
+    );
     ensure!(
         stored(second, "moved").await? == samples,
         "imported blocks differ"
@@ -187,7 +190,10 @@ async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
     ensure!(copy == original, "blocks made of what was exported differ");
 
     let said = quorate(second, "text", &["import", "--openmetrics", &exported])?;
-    ensure!(said.starts_with(&format!("{count} samples are stored")), "{said}");
+    ensure!(
+        said.starts_with(&format!("{count} new samples were stored")),
+        "{said}"
+    );
     ensure!(stored(third, "text").await? == samples, "imported text differs");
 
     // By remote write, to the default tenant; a part of it by selector and window.

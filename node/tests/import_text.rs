@@ -96,7 +96,7 @@ fn text_is_taken_whole_or_refused_aloud() {
     std::fs::write(&place, text("yesterday", "")).unwrap();
     let cut = fails(&cluster, &import, b"");
     assert!(
-        cut.contains("100000 samples are stored") && cut.contains("# EOF"),
+        cut.contains("100000 new samples were stored") && cut.contains("# EOF"),
         "{cut}"
     );
     std::fs::write(&place, text("today", "# EOF\n")).unwrap();

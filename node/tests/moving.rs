@@ -94,7 +94,7 @@ fn the_past_is_filled_in_and_what_is_refused_fails_the_import() {
     desk.put("old.om", &days.collect::<String>());
     let refused = desk.ends_with(1, "import --openmetrics old.om");
     for part in [
-        "15 samples are stored",
+        "15 new samples were stored",
         "5 were refused as too_old",
         "raise `retention`",
         "--start",

@@ -223,7 +223,7 @@ fn the_past_is_backfilled_and_replayed() {
          - {record: clash, expr: 'load + on() {__name__=~\"load|high\"}'}\n",
     );
     let said = desk.fails(&format!("rules backfill {span}"));
-    for part in ["live: 12 samples are stored", "6 evaluations failed"] {
+    for part in ["live: 12 new samples were stored", "6 evaluations failed"] {
         assert!(said.contains(part), "{said}");
     }
     assert_eq!(minutes("timestamp(clash) == time()"), [0, 2, 7, 8, 9, 10]);
