@@ -6,6 +6,7 @@
 //!
 //! `docs/reference/formats.md` describes the bytes, `docs/internals/invariants.md` what always holds (RFT-n).
 
+mod bucket;
 mod config;
 mod contact;
 mod group;
@@ -27,6 +28,7 @@ extern crate self as quorate_raft_log;
 #[path = "../tests/it/support/machine.rs"]
 mod test_machine;
 
+pub use bucket::TokenBucket;
 pub use config::{ConfigError, GroupConfig, LogOptions, WriterMode};
 pub use group::{
     Committed, Group, GroupMembership, GroupStatus, LastVote, MemberProgress, MembershipChange,

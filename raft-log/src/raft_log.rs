@@ -12,6 +12,7 @@ use openraft::AsyncRuntime;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
+use crate::bucket::TokenBucket;
 use crate::config::{GroupConfig, LogOptions};
 use crate::group::{Group, LeftAsk, OnGroupFatal, OpenError, Parts};
 use crate::log::{DeviceOp, LogDevice, LogWriter, OnFatal, RiderRow, WriterStats};
@@ -53,6 +54,7 @@ pub struct RaftLog<R: AsyncRuntime = TokioRuntime> {
     writer: Arc<LogWriter>,
     options: LogOptions,
     hooks: Hooks,
+    bucket: Arc<TokenBucket<R>>,
     groups: RwLock<Groups<R>>,
     groups_changed: watch::Sender<()>,
     started: R::Instant,
@@ -102,6 +104,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             writer,
             options,
             hooks,
+            bucket: Arc::new(TokenBucket::new(0)),
             groups,
             groups_changed: watch::Sender::default(),
             started: <R::Instant as openraft::Instant>::now(),
@@ -313,6 +316,11 @@ impl<R: AsyncRuntime> RaftLog<R> {
     /// Groups then refuse proposals and reads, and leaders should hand leadership over.
     pub fn stalled(&self) -> watch::Receiver<bool> {
         self.writer.stalled()
+    }
+
+    /// The rate limit for the background transfers of this node. It has no limit until one is set.
+    pub fn bucket(&self) -> &Arc<TokenBucket<R>> {
+        &self.bucket
     }
 
     /// What the log writer did so far.

@@ -60,10 +60,12 @@ pub(super) fn status(status: &MembershipStatus) -> String {
     let mut lines = vec![
         members.to_string(),
         format!(
-            "replication_factor={} replace_after={} rebalance={}",
+            "replication_factor={} replace_after={} rebalance={} transfer_bytes_per_second={} scrub_interval={}",
             settings.replication_factor,
             duration::format_ms(settings.replace_after_ms),
-            settings.rebalance
+            settings.rebalance,
+            show_bytes(settings.transfer_bytes_per_second),
+            duration::format_ms(settings.scrub_interval_ms)
         ),
     ];
     if let Some(rules) = status.groups.iter().find(|group| group.group == RULES_GROUP) {

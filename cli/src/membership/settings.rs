@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_client::{SetNodeRequest, SetSettingsRequest};
-use quorate_config::duration;
+use quorate_config::{ByteSize, duration};
 
 use crate::table::counted;
 
@@ -14,6 +14,8 @@ pub(crate) enum Assignment {
     ReplicationFactor(u32),
     ReplaceAfterMs(u64),
     Rebalance(bool),
+    TransferBytesPerSecond(u64),
+    ScrubIntervalMs(u64),
     Zone(String),
     Weight(f64),
 }
@@ -23,22 +25,25 @@ pub(super) fn parse(text: &str) -> Result<Assignment, String> {
     let (key, value) = text
         .split_once('=')
         .ok_or("expected KEY=VALUE, such as replication_factor=3")?;
+    let ms = || duration::parse(value).and_then(|time| u64::try_from(time.as_millis()).ok());
     let (parsed, expected) = match key {
         "replication_factor" => (
             value.parse().ok().map(Assignment::ReplicationFactor),
             "a whole number",
         ),
-        "replace_after" => {
-            let ms = duration::parse(value).and_then(|time| u64::try_from(time.as_millis()).ok());
-            (ms.map(Assignment::ReplaceAfterMs), "a duration like 10m, or 0")
-        }
+        "replace_after" => (ms().map(Assignment::ReplaceAfterMs), "a duration like 10m, or 0"),
+        "scrub_interval" => (ms().map(Assignment::ScrubIntervalMs), "a duration like 7d, or 0"),
+        "transfer_bytes_per_second" => (
+            ByteSize::parse(value).map(|size| Assignment::TransferBytesPerSecond(size.0)),
+            "a size like 50MB, or 0",
+        ),
         "rebalance" => (value.parse().ok().map(Assignment::Rebalance), "true or false"),
         "zone" => return Ok(Assignment::Zone(value.to_owned())),
         "weight" => (value.parse().ok().map(Assignment::Weight), "a number"),
         _ => {
             return Err(format!(
-                "there is no key `{key}`; the keys are replication_factor, replace_after, rebalance, and with --node, \
-                 zone and weight"
+                "there is no key `{key}`; the keys are replication_factor, replace_after, rebalance, \
+                 transfer_bytes_per_second, scrub_interval, and with --node, zone and weight"
             ));
         }
     };
@@ -71,6 +76,12 @@ impl Changes {
                     all.replace_after_ms.replace(to).is_some()
                 }
                 (Changes::Cluster(all), Assignment::Rebalance(to)) => all.rebalance.replace(to).is_some(),
+                (Changes::Cluster(all), Assignment::TransferBytesPerSecond(to)) => {
+                    all.transfer_bytes_per_second.replace(to).is_some()
+                }
+                (Changes::Cluster(all), Assignment::ScrubIntervalMs(to)) => {
+                    all.scrub_interval_ms.replace(to).is_some()
+                }
                 (Changes::Node(node), Assignment::Zone(to)) => node.zone.replace(to).is_some(),
                 (Changes::Node(node), Assignment::Weight(to)) => node.weight.replace(to).is_some(),
                 (Changes::Cluster(_), _) => bail!("zone and weight belong to a node; name it with --node"),
@@ -122,9 +133,12 @@ mod tests {
         let expected = SetSettingsRequest {
             replace_after_ms: Some(90_000),
             rebalance: Some(false),
+            transfer_bytes_per_second: Some(20_000_000),
+            scrub_interval_ms: Some(0),
             ..SetSettingsRequest::default()
         };
-        let found = changes("replace_after=1m30s rebalance=false", None).unwrap();
+        let line = "replace_after=1m30s rebalance=false transfer_bytes_per_second=20MB scrub_interval=0";
+        let found = changes(line, None).unwrap();
         assert_eq!(found, Changes::Cluster(expected));
         assert!(!found.may_move_replicas());
         let expected = SetNodeRequest {
@@ -141,6 +155,7 @@ mod tests {
             ("rebalance", None, "KEY=VALUE"),
             ("copies=3", None, "no key `copies`"),
             ("replace_after=10", None, "a duration"),
+            ("transfer_bytes_per_second=fast", None, "a size"),
             ("weight=2", None, "name it with --node"),
             ("rebalance=true", Some(1), "only zone and weight"),
             ("weight=1 weight=2", Some(1), "twice"),

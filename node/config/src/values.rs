@@ -105,6 +105,25 @@ impl ByteSize {
         ByteSize(count << 20)
     }
 
+    /// Reads a size like `64MiB`, `500MB` or `1024`.
+    pub fn parse(text: &str) -> Option<ByteSize> {
+        let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+        let (number, unit) = text.split_at(digits);
+        let unit = match unit.trim_start() {
+            "" => Some(1),
+            name => BYTE_UNITS
+                .iter()
+                .find(|(unit, _)| *unit == name)
+                .map(|(_, bytes)| *bytes),
+        };
+        let bytes = number
+            .parse::<u64>()
+            .ok()
+            .zip(unit)
+            .and_then(|(number, unit)| number.checked_mul(unit));
+        bytes.map(ByteSize)
+    }
+
     /// In bytes, for APIs that count memory.
     pub fn bytes(self) -> usize {
         usize::try_from(self.0).unwrap_or(usize::MAX)
@@ -126,21 +145,7 @@ impl fmt::Display for ByteSize {
 
 impl Slot for ByteSize {
     fn set(&mut self, text: &str) -> Result<(), String> {
-        let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-        let (number, unit) = text.split_at(digits);
-        let unit = match unit.trim_start() {
-            "" => Some(1),
-            name => BYTE_UNITS
-                .iter()
-                .find(|(unit, _)| *unit == name)
-                .map(|(_, bytes)| *bytes),
-        };
-        let bytes = number
-            .parse::<u64>()
-            .ok()
-            .zip(unit)
-            .and_then(|(number, unit)| number.checked_mul(unit));
-        *self = ByteSize(bytes.ok_or_else(|| wrong(self.expected(), text))?);
+        *self = ByteSize::parse(text).ok_or_else(|| wrong(self.expected(), text))?;
         Ok(())
     }
     fn show(&self) -> String {

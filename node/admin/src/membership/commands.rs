@@ -138,6 +138,10 @@ fn set(request: SetSettingsRequest, from: u32) -> Result<MemberCommand, Membersh
         request.replication_factor.map(Setting::ReplicationFactor),
         request.replace_after_ms.map(Setting::ReplaceAfterMs),
         request.rebalance.map(Setting::Rebalance),
+        request
+            .transfer_bytes_per_second
+            .map(Setting::TransferBytesPerSecond),
+        request.scrub_interval_ms.map(Setting::ScrubIntervalMs),
     ];
     let settings: Vec<Setting> = settings.into_iter().flatten().collect();
     match settings.is_empty() {

@@ -41,6 +41,8 @@ pub(super) fn describe(
             replication_factor: cluster.replication_factor,
             replace_after_ms: cluster.members.settings.replace_after_ms,
             rebalance: cluster.members.settings.rebalance,
+            transfer_bytes_per_second: cluster.members.settings.transfer_bytes_per_second,
+            scrub_interval_ms: cluster.members.settings.scrub_interval_ms,
         }),
         members: members.collect(),
         removed: cluster.members.removed.iter().copied().collect(),

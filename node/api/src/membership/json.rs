@@ -38,6 +38,8 @@ pub fn membership_json(status: &MembershipStatus) -> Value {
             "replicationFactor": settings.replication_factor,
             "replaceAfterMs": settings.replace_after_ms,
             "rebalance": settings.rebalance,
+            "transferBytesPerSecond": settings.transfer_bytes_per_second,
+            "scrubIntervalMs": settings.scrub_interval_ms,
         },
         "members": status.members.iter().map(member_json).collect::<Value>(),
         "removed": status.removed,

@@ -55,7 +55,9 @@ impl fmt::Display for MembershipChange {
                 f.write_str("change the cluster's settings:")?;
                 write_value(f, "replication_factor", change.replication_factor)?;
                 write_value(f, "replace_after_ms", change.replace_after_ms)?;
-                write_value(f, "rebalance", change.rebalance)
+                write_value(f, "rebalance", change.rebalance)?;
+                write_value(f, "transfer_bytes_per_second", change.transfer_bytes_per_second)?;
+                write_value(f, "scrub_interval_ms", change.scrub_interval_ms)
             }
         }
     }

@@ -15,6 +15,10 @@ const MAX_REPLICATION_FACTOR: u32 = 7;
 const MAX_ZONE_BYTES: usize = 253;
 /// Nodes look for each other once a second, so they can't measure a shorter absence.
 const MIN_REPLACE_AFTER_MS: u64 = 1_000;
+/// A lower rate is most likely a size whose unit was forgotten.
+const MIN_TRANSFER_BYTES_PER_SECOND: u64 = 10_000;
+/// A shorter interval would have the scrub run without a pause.
+const MIN_SCRUB_INTERVAL_MS: u64 = 1_000;
 
 /// A change of nodes or settings. Stored by position: append only.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -57,6 +61,10 @@ pub enum Setting {
     ReplaceAfterMs(u64),
     /// [`ClusterSettings::rebalance`]. `true` also asks for the balance of a cluster that is as it was founded.
     Rebalance(bool),
+    /// [`ClusterSettings::transfer_bytes_per_second`]
+    TransferBytesPerSecond(u64),
+    /// [`ClusterSettings::scrub_interval_ms`]
+    ScrubIntervalMs(u64),
 }
 
 /// Why a [`MemberCommand`] is refused.
@@ -76,6 +84,10 @@ pub(super) enum MemberError {
     ReplicationFactor(u32),
     #[error("replace_after of {0} ms is too short; use at least 1s, or 0 for never")]
     ReplaceAfter(u64),
+    #[error("transfer_bytes_per_second of {0} is too low; use at least 10KB, or 0 for no limit")]
+    TransferRate(u64),
+    #[error("scrub_interval of {0} ms is too short; use at least 1s, or 0 for never")]
+    ScrubInterval(u64),
 }
 
 /// Applies a command. After an error, nothing has changed.
@@ -133,6 +145,10 @@ fn check_setting(setting: Setting) -> Result<(), MemberError> {
             Err(MemberError::ReplicationFactor(factor))
         }
         Setting::ReplaceAfterMs(ms @ 1..MIN_REPLACE_AFTER_MS) => Err(MemberError::ReplaceAfter(ms)),
+        Setting::TransferBytesPerSecond(rate @ 1..MIN_TRANSFER_BYTES_PER_SECOND) => {
+            Err(MemberError::TransferRate(rate))
+        }
+        Setting::ScrubIntervalMs(ms @ 1..MIN_SCRUB_INTERVAL_MS) => Err(MemberError::ScrubInterval(ms)),
         _ => Ok(()),
     }
 }
@@ -150,6 +166,8 @@ fn set(cluster: &mut Cluster, setting: Setting) {
     match setting {
         Setting::ReplicationFactor(factor) => cluster.replication_factor = factor,
         Setting::ReplaceAfterMs(ms) => settings.replace_after_ms = ms,
+        Setting::TransferBytesPerSecond(rate) => settings.transfer_bytes_per_second = rate,
+        Setting::ScrubIntervalMs(ms) => settings.scrub_interval_ms = ms,
         Setting::Rebalance(enabled) => {
             settings.rebalance = enabled;
             members.balance_requested |= enabled;
@@ -216,6 +234,14 @@ mod tests {
             (after_a_good_one(Setting::ReplicationFactor(0)), "use 1 to 7"),
             (after_a_good_one(Setting::ReplicationFactor(8)), "use 1 to 7"),
             (after_a_good_one(Setting::ReplaceAfterMs(999)), "at least 1s"),
+            (
+                after_a_good_one(Setting::TransferBytesPerSecond(50)),
+                "at least 10KB",
+            ),
+            (
+                after_a_good_one(Setting::ScrubIntervalMs(999)),
+                "scrub_interval of 999 ms",
+            ),
         ] {
             let mut changed = cluster();
             let error = apply(&mut changed, command).unwrap_err().to_string();

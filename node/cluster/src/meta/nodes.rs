@@ -53,6 +53,10 @@ pub struct ClusterSettings {
     pub replace_after_ms: u64,
     /// Whether replicas and leaders move without a request, to even out the nodes.
     pub rebalance: bool,
+    /// The rate at which each node sends and receives the snapshots of shards, and scrubs, all together; 0 for no limit.
+    pub transfer_bytes_per_second: u64,
+    /// How often each replica verifies all its data; 0 for never.
+    pub scrub_interval_ms: u64,
 }
 
 impl Default for ClusterSettings {
@@ -60,6 +64,8 @@ impl Default for ClusterSettings {
         ClusterSettings {
             replace_after_ms: 10 * 60 * 1_000,
             rebalance: true,
+            transfer_bytes_per_second: 50_000_000,
+            scrub_interval_ms: 7 * 24 * 60 * 60 * 1_000,
         }
     }
 }

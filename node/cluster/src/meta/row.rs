@@ -186,6 +186,8 @@ mod tests {
             settings: ClusterSettings {
                 replace_after_ms: 60_000,
                 rebalance: false,
+                transfer_bytes_per_second: 20_000_000,
+                scrub_interval_ms: 3_600_000,
             },
             balance_requested: true,
             last_move: 8,

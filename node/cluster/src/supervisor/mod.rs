@@ -100,6 +100,8 @@ impl Supervisor {
         };
         parts.peers.update(cluster.nodes.values().cloned());
         parts.peers.set_level(cluster.level);
+        let rate = cluster.members.settings.transfer_bytes_per_second;
+        parts.host.log.bucket().set_rate(rate);
         parts.host.replicas.follow(&view);
         parts.host.view.set(view.clone());
         parts.readiness.done("meta");

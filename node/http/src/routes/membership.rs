@@ -55,6 +55,8 @@ const SETTINGS: Schema = Object(&[
     ("replicationFactor", Integer),
     ("replaceAfterMs", Integer),
     ("rebalance", Boolean),
+    ("transferBytesPerSecond", Integer),
+    ("scrubIntervalMs", Integer),
 ]);
 const LEADER_MOVE: Schema = Object(&[("group", Integer), ("fromNode", Integer), ("toNode", Integer)]);
 const BLOCKED: Schema = Object(&[
