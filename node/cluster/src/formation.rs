@@ -466,6 +466,7 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         all_starts: !peers.is_admitted(node),
         roster_index: peers.roster_index(),
         grpc: peers.info(peers.own()).map(|own| own.grpc).unwrap_or_default(),
+        ..HelloRequest::default()
     };
     let reply = PeerClient::new(channel)
         .hello(peers.request(request, Some(CALL_TIMEOUT)))

@@ -57,9 +57,11 @@ fn need(path: &str) -> Option<Need> {
             Need::Login
         }
         // The transport's guard lets only nodes reach these services.
-        ("quorate.internal.v1.Raft" | "quorate.internal.v1.Peer", _) => Need::Nothing,
+        ("quorate.internal.v1.Raft" | "quorate.internal.v1.Peer" | "quorate.internal.v1.Certificates", _) => {
+            Need::Nothing
+        }
         // It checks the token or the certificate of a new node itself.
-        ("quorate.internal.v1.Join", _) => Need::Nothing,
+        ("quorate.internal.v1.Join" | "quorate.internal.v1.Locator", _) => Need::Nothing,
         _ => return None,
     })
 }
