@@ -170,6 +170,7 @@ impl Planner {
                 .map(|(&node, since)| (node, ms(since)))
                 .collect(),
             leading_ms: observed.leading.as_ref().map(|(_, since)| ms(since)),
+            ..UsageResponse::default()
         }
     }
 

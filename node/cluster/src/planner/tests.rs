@@ -92,8 +92,8 @@ impl Bed {
                 let (replica, role) = info.held_by(node)?;
                 let usage = ReplicaUsage {
                     bytes: u64::from(group % RULES_GROUP) * GB,
-                    active_series: 0,
                     applied_index: 9,
+                    ..ReplicaUsage::default()
                 };
                 matches!(role, ReplicaRole::Voter | ReplicaRole::Leaving).then_some((replica, usage))
             });
@@ -102,6 +102,7 @@ impl Bed {
                 replicas: replicas.collect(),
                 absent_ms: self.down.iter().copied().collect(),
                 leading_ms: (node == 1).then_some(self.leading_ms),
+                ..UsageResponse::default()
             }
         };
         let nodes = self.cluster().nodes.keys().copied();
