@@ -54,8 +54,16 @@ impl WriteFrontend {
 
     /// Stores this node's own metrics, whatever the memory budget and the tenant's rate say: alerts about overload
     /// read them. It is no part of [`WriteApi`], so no frontend can reach it.
-    pub async fn store_own_metrics(&self, caller: &Caller, batch: &Batch) -> WriteOutcome {
-        self.write("own_metrics", caller, batch, Origin::OwnMetrics).await
+    ///
+    /// The future is boxed, so that it is compiled here. An `async fn` is compiled again in the caller's crate, which is
+    /// optimised for size, and the first write starts the batching and forwarding tasks that all later writes use.
+    pub fn store_own_metrics<'a>(
+        &'a self,
+        caller: &'a Caller,
+        batch: &'a Batch,
+    ) -> BoxFuture<'a, WriteOutcome> {
+        self.write("own_metrics", caller, batch, Origin::OwnMetrics)
+            .boxed()
     }
 
     async fn write(
