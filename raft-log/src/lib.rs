@@ -31,7 +31,7 @@ mod test_machine;
 pub use bucket::TokenBucket;
 pub use config::{ConfigError, GroupConfig, LogOptions, WriterMode};
 pub use group::{
-    Committed, Group, GroupMembership, GroupStatus, LastVote, MemberProgress, MembershipChange,
+    Committed, Group, GroupMembership, GroupStatus, LastVote, Leadership, MemberProgress, MembershipChange,
     MembershipChangeError, OpenError, ProposeError, PurgeError, ReadError, Role, TransferError, WaitError,
 };
 pub use log::{

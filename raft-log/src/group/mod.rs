@@ -38,7 +38,7 @@ pub use propose::{Committed, ProposeError};
 pub use purge::PurgeError;
 pub use read::ReadError;
 pub use read_quorum::LastVote;
-pub use status::{GroupStatus, Role, WaitError};
+pub use status::{GroupStatus, Leadership, Role, WaitError};
 
 pub(crate) use departure::LeftAsk;
 pub(crate) use status::OnGroupFatal;
@@ -130,6 +130,7 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     /// True while the log's device does not answer.
     stalled: watch::Receiver<bool>,
     status: watch::Sender<GroupStatus>,
+    leadership: watch::Sender<Leadership>,
 }
 
 /// The node's resources that its groups share.
@@ -207,6 +208,7 @@ impl<R: AsyncRuntime> Group<R> {
         };
         let (handing_over, _) = watch::channel(false);
         let (status, _) = watch::channel(status::initial(log));
+        let (leadership, _) = watch::channel(Leadership::from(&*status.borrow()));
         let inner = Arc::new(GroupInner {
             log,
             raft,
@@ -221,6 +223,7 @@ impl<R: AsyncRuntime> Group<R> {
             contact,
             stalled: parts.stalled,
             status,
+            leadership,
             config,
         });
         status::follow(&inner, parts.on_group_fatal, node_start);

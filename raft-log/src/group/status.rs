@@ -78,6 +78,27 @@ impl GroupStatus {
     }
 }
 
+/// The part of a [`GroupStatus`] that elections change, and entries don't.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Leadership {
+    /// What this replica is.
+    pub role: Role,
+    /// The current term.
+    pub term: u64,
+    /// The leader it knows of.
+    pub leader: Option<ReplicaId>,
+}
+
+impl From<&GroupStatus> for Leadership {
+    fn from(status: &GroupStatus) -> Leadership {
+        Leadership {
+            role: status.role,
+            term: status.term,
+            leader: status.leader,
+        }
+    }
+}
+
 /// A condition that did not come true in time.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum WaitError {
@@ -186,12 +207,7 @@ pub(super) fn follow<R: AsyncRuntime>(
                 tracing::error!(log = %inner.log, reason, "the group has stopped");
                 on_fatal(inner.log.group, inner.log.replica, &reason);
             }
-            // The metrics change with every heartbeat, but the status that watchers wait for does not.
-            let has_changed = inner.status.send_if_modified(|last| {
-                let changed = *last != status;
-                *last = status;
-                changed
-            });
+            let has_changed = inner.publish(status);
             if stopped {
                 return;
             }
@@ -213,7 +229,7 @@ pub(super) fn follow<R: AsyncRuntime>(
                 if let Some(reason) = &status.fatal {
                     on_fatal(inner.log.group, inner.log.replica, reason);
                 }
-                inner.status.send_replace(status);
+                inner.publish(status);
                 return;
             }
         }
@@ -224,6 +240,20 @@ impl<R: AsyncRuntime> GroupInner<R> {
     pub(super) fn status(&self) -> GroupStatus {
         from_metrics::<R>(self.log, &self.raft.metrics().borrow_watched())
     }
+
+    /// Notifies the watchers of what has changed, and returns whether anything has. The metrics change with every
+    /// heartbeat, but the status does not.
+    fn publish(&self, status: GroupStatus) -> bool {
+        let leadership = Leadership::from(&status);
+        let has_changed = self.status.send_if_modified(|last| replace(last, status));
+        self.leadership.send_if_modified(|last| replace(last, leadership));
+        has_changed
+    }
+}
+
+/// Returns whether `new` differs from what it replaces.
+fn replace<T: PartialEq>(last: &mut T, new: T) -> bool {
+    std::mem::replace(last, new) != *last
 }
 
 impl<R: AsyncRuntime> Group<R> {
@@ -235,6 +265,11 @@ impl<R: AsyncRuntime> Group<R> {
     /// Watches the status. Progress of the log within some tens of milliseconds is coalesced into one change.
     pub fn watch(&self) -> watch::Receiver<GroupStatus> {
         self.inner.status.subscribe()
+    }
+
+    /// Watches elections. Unlike [`Group::watch`], it doesn't wake its task for entries.
+    pub fn watch_leadership(&self) -> watch::Receiver<Leadership> {
+        self.inner.leadership.subscribe()
     }
 
     /// Waits until `condition` holds; `what` names it in the error.

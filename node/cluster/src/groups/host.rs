@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use quorate_fault::crash_point;
-use quorate_raft_log::{GroupConfig, GroupId, GroupStatus, LogKey, OpenError, run_blocking};
+use quorate_raft_log::{GroupConfig, GroupId, Leadership, LogKey, OpenError, run_blocking};
 use quorate_replica::RaftLog;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -65,7 +65,11 @@ impl GroupHost {
                 OpenReplicaError::Log(error)
             }
         })?;
-        tokio::spawn(log_leaders(key.group, group.watch(), self.view.clone()));
+        tokio::spawn(log_leaders(
+            key.group,
+            group.watch_leadership(),
+            self.view.clone(),
+        ));
         let state = start(&group);
         let replica = Arc::new(Replica::new(spec, group, state));
         if let Some(view) = self.view.get() {
@@ -112,13 +116,10 @@ impl GroupHost {
 }
 
 /// Logs each new leader of a group until the group is closed.
-async fn log_leaders(group: GroupId, mut status: watch::Receiver<GroupStatus>, view: Arc<CurrentView>) {
+async fn log_leaders(group: GroupId, mut elections: watch::Receiver<Leadership>, view: Arc<CurrentView>) {
     let mut known = None;
-    while status.changed().await.is_ok() {
-        let (leader, term) = {
-            let status = status.borrow_and_update();
-            (status.leader, status.term)
-        };
+    while elections.changed().await.is_ok() {
+        let Leadership { leader, term, .. } = *elections.borrow_and_update();
         if leader == known {
             continue;
         }

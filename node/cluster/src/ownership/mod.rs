@@ -14,7 +14,7 @@ use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::RwLock;
-use quorate_raft_log::{GroupId, GroupStatus, Role};
+use quorate_raft_log::{GroupId, Leadership, Role};
 use quorate_replica::{Group, RaftLog};
 use quorate_series::Labels;
 use tokio::sync::watch;
@@ -142,11 +142,11 @@ impl Ownership {
             let groups = if is_stalled { Vec::new() } else { log.groups() };
             let (mut terms, mut changes) = (BTreeMap::new(), FuturesUnordered::new());
             for group in groups {
-                let leadership = Leadership::of(&group);
-                if let Leadership::WithQuorum(term) = leadership {
+                let state = LeaderState::of(&group);
+                if let LeaderState::WithQuorum(term) = state {
                     terms.insert(group.group(), term);
                 }
-                changes.push(leadership.ended(group));
+                changes.push(state.ended(group));
             }
             self.publish(terms);
             tokio::select! {
@@ -180,39 +180,39 @@ impl Ownership {
 
 /// Whether a replica leads its group, and in which term.
 #[derive(Clone, Copy)]
-enum Leadership {
+enum LeaderState {
     NotLeader,
     WithQuorum(u64),
     /// Raft lets a leader stay until it hears of a higher term, but another replica may lead by now.
     WithoutQuorum(u64),
 }
 
-impl Leadership {
-    fn of(group: &Group) -> Leadership {
-        let term = leader_term(&group.watch().borrow());
+impl LeaderState {
+    fn of(group: &Group) -> LeaderState {
+        let term = leader_term(&group.watch_leadership().borrow());
         match term {
-            None => Leadership::NotLeader,
-            Some(term) if group.quorum_lost().is_none() => Leadership::WithQuorum(term),
-            Some(term) => Leadership::WithoutQuorum(term),
+            None => LeaderState::NotLeader,
+            Some(term) if group.quorum_lost().is_none() => LeaderState::WithQuorum(term),
+            Some(term) => LeaderState::WithoutQuorum(term),
         }
     }
 
     /// Waits until this is no longer the state of the replica. Each wait checks its condition first, so a change since
-    /// [`Leadership::of`] is not missed.
+    /// [`LeaderState::of`] is not missed.
     async fn ended(self, group: Group) {
         let term = match self {
-            Leadership::NotLeader => None,
-            Leadership::WithQuorum(term) | Leadership::WithoutQuorum(term) => Some(term),
+            LeaderState::NotLeader => None,
+            LeaderState::WithQuorum(term) | LeaderState::WithoutQuorum(term) => Some(term),
         };
         let quorum_changed = async {
             match self {
-                Leadership::NotLeader => pending().await,
+                LeaderState::NotLeader => pending().await,
                 // Silence sends no event, so this one sleeps until the quorum timeout would be over.
-                Leadership::WithQuorum(_) => _ = group.until_quorum_lost().await,
-                Leadership::WithoutQuorum(_) => group.until_quorum_regained().await,
+                LeaderState::WithQuorum(_) => _ = group.until_quorum_lost().await,
+                LeaderState::WithoutQuorum(_) => group.until_quorum_regained().await,
             }
         };
-        let mut status = group.watch();
+        let mut status = group.watch_leadership();
         tokio::select! {
             // The sender lives as long as `group`.
             _ = status.wait_for(|status| leader_term(status) != term) => {}
@@ -221,6 +221,6 @@ impl Leadership {
     }
 }
 
-fn leader_term(status: &GroupStatus) -> Option<u64> {
+fn leader_term(status: &Leadership) -> Option<u64> {
     (status.role == Role::Leader).then_some(status.term)
 }
