@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::process::Command;
 
 /// The names of all planted bugs and crash points.
 fn names() -> Vec<String> {
@@ -15,32 +16,28 @@ fn names() -> Vec<String> {
     quoted.map(str::to_owned).collect()
 }
 
-/// Which of `names` occur in `program`, in one pass over it.
-fn occurring<'n>(program: &[u8], names: &'n [String]) -> BTreeSet<&'n str> {
-    let pair = |bytes: &[u8]| usize::from(bytes[0]) << 8 | usize::from(bytes[1]);
-    let mut begins = vec![Vec::new(); 1 << 16];
-    for name in names {
-        begins[pair(name.as_bytes())].push(name.as_str());
-    }
-    let mut found = BTreeSet::new();
-    for (at, two) in program.windows(2).enumerate() {
-        let candidates = &begins[pair(two)];
-        found.extend(
-            candidates
-                .iter()
-                .filter(|name| program[at..].starts_with(name.as_bytes())),
-        );
-    }
-    found
+/// Which of `names` occur in `program`. A loop in this unoptimised test would take twenty seconds.
+fn occurring(program: &str, names: &[String]) -> BTreeSet<String> {
+    let mut grep = Command::new("grep");
+    grep.env("LC_ALL", "C");
+    grep.args([
+        "--text",
+        "--only-matching",
+        "--fixed-strings",
+        &names.join("\n"),
+        program,
+    ]);
+    let found = String::from_utf8(grep.output().unwrap().stdout).unwrap();
+    found.lines().map(str::to_owned).collect()
 }
 
 #[test]
 fn quorate_contains_no_mutant_and_no_crash_point() {
-    let program = std::fs::read(env!("CARGO_BIN_EXE_quorate")).unwrap();
+    let program = env!("CARGO_BIN_EXE_quorate");
     let mut looked_for = vec!["QUORATE_MUTANT".to_owned(), "QUORATE_CRASH_AT".to_owned()];
     looked_for.extend(names());
     assert!(looked_for.len() > 30, "{looked_for:?}");
     let there = "disk_reserve_bytes".to_owned();
     looked_for.push(there.clone());
-    assert_eq!(occurring(&program, &looked_for), BTreeSet::from([there.as_str()]));
+    assert_eq!(occurring(program, &looked_for), BTreeSet::from([there]));
 }

@@ -320,6 +320,7 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
 /// The dangerous one is a failed sync of RocksDB's manifest while it takes a file in: the change that names the
 /// file may survive, and RocksDB would delete the file. `open_database` ends the process before that.
 #[test]
+#[ignore = "long: make test-long"]
 fn a_node_starts_again_after_any_call_to_the_disk_failed() {
     let started = Instant::now();
     let bench = Bench::new();
