@@ -38,8 +38,8 @@ pub struct DevArgs {
     /// Don't collect host metrics.
     #[arg(long)]
     no_collector: bool,
-    /// Print only one line of JSON, once the cluster is up. The OpenTelemetry ports 4317 and 4318 are not opened, and a
-    /// new --dir gets arbitrary free ports instead of 7400 and 7401.
+    /// For scripts: print the addresses as one line of JSON once the cluster is up, and nothing else. A new cluster
+    /// then listens on free ports instead of 7400 and 7401. The OpenTelemetry ports 4317 and 4318 stay closed.
     #[arg(long)]
     json: bool,
     /// The first node's HTTP port; other nodes use the ports after it. Default: the ports of the last start, or else
