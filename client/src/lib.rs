@@ -59,7 +59,8 @@ pub use quorate_proto::v1::{
 };
 pub use quorate_proto::v1::{
     BlockedMove, GroupPlacement, Healing, LeaderMove, Member, MembershipSettings, MembershipStatus,
-    PlanMovesRequest, ReplicaMove, SetNodeRequest, SetSettingsRequest, healing, member, replica_move,
+    PlanMovesRequest, ReplicaMove, ReplicaScrub, SetNodeRequest, SetSettingsRequest, healing, member,
+    replica_move,
 };
 pub use quorate_proto::v1::{ElectedReplica, GetCleaningResponse};
 pub use quorate_proto::v1::{InviteRequest, InviteResponse};

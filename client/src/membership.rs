@@ -97,6 +97,19 @@ impl Client {
         .await
     }
 
+    /// Has every node read its replicas through their checksums now. [`membership`](Self::membership) shows the results.
+    pub async fn start_scrub(&self) -> Result<u64, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let request = self.request(v1::StartScrubRequest {}, Some(attempt.timeout));
+            let reply = attempt.membership().start_scrub(request).await;
+            Ok(reply
+                .map_err(|status| attempt.error(&status))?
+                .get_ref()
+                .meta_index)
+        })
+        .await
+    }
+
     /// Overrides the zone or weight in a node's configuration.
     pub async fn set_node(&self, change: &v1::SetNodeRequest) -> Result<u64, ClientError> {
         self.call(AttemptLimit::Attempt, async |attempt| {

@@ -352,6 +352,13 @@ impl Membership for Service {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn start_scrub(
+        &self,
+        _: Request<StartScrubRequest>,
+    ) -> Result<Response<MembershipChangeResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn set_maintenance(
         &self,
         _: Request<SetMaintenanceRequest>,

@@ -262,6 +262,11 @@ pub const TESTED: &[Tested] = &[
         "a_merge_takes_effect_only_when_its_deletions_are_durable",
     ),
     (
+        "repair_from_rotten_copy",
+        "node/cluster/src/meta/repairs.rs",
+        "a_repair_copies_only_from_a_replica_that_was_found_intact_since",
+    ),
+    (
         "judged_dead_by_one_node",
         "node/cluster/src/planner/tests.rs",
         "a_node_that_only_the_leader_misses_is_not_replaced",

@@ -53,6 +53,7 @@ pub const MUTANTS: &[&str] = &[
     "read_index_of_applied",
     "read_without_read_index",
     "ready_without_vote",
+    "repair_from_rotten_copy",
     "reply_before_apply",
     "retention_by_local_clock",
     "returning_series_not_counted",

@@ -42,7 +42,8 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Membership", "GetMembership" | "PlanMoves") => Need::Cluster(Role::Read),
         (
             "quorate.v1.Membership",
-            "DrainNodes" | "UndrainNodes" | "RemoveNodes" | "SetMaintenance" | "SetNode" | "SetSettings",
+            "DrainNodes" | "UndrainNodes" | "RemoveNodes" | "SetMaintenance" | "SetNode" | "SetSettings"
+            | "StartScrub",
         ) => Need::Cluster(Role::Admin),
         ("quorate.v1.Cleaning", "GetCleaning") => Need::Tenant(Role::Admin),
         // Rules spend the time and memory of nodes, which all tenants share.

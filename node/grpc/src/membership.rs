@@ -5,7 +5,7 @@ use quorate_proto::v1::membership_server::Membership;
 use quorate_proto::v1::{
     DrainNodesRequest, GetMembershipRequest, ListEndpointsRequest, ListEndpointsResponse,
     MembershipChangeResponse, MembershipStatus, PlanMovesRequest, RemoveNodesRequest, SetMaintenanceRequest,
-    SetNodeRequest, SetSettingsRequest, UndrainNodesRequest,
+    SetNodeRequest, SetSettingsRequest, StartScrubRequest, UndrainNodesRequest,
 };
 use tonic::{Request, Response, Status};
 
@@ -76,6 +76,10 @@ impl Membership for MembershipService {
 
     async fn set_node(&self, request: Request<SetNodeRequest>) -> Changed {
         self.change(request, MembershipChange::Node).await
+    }
+
+    async fn start_scrub(&self, request: Request<StartScrubRequest>) -> Changed {
+        self.change(request, |_| MembershipChange::Scrub).await
     }
 
     async fn set_settings(&self, request: Request<SetSettingsRequest>) -> Changed {

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use quorate_api::{ApiError, MembershipChange};
 use quorate_cluster::level;
-use quorate_cluster::meta::{Cluster, Command, MemberCommand, MetaState, NodeState, Reply, Setting};
+use quorate_cluster::meta::{
+    Cluster, Command, MemberCommand, MetaState, NodeState, Reply, ScrubCommand, Setting,
+};
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{PlanMovesRequest, SetNodeRequest, SetSettingsRequest};
 
@@ -96,7 +98,7 @@ pub(super) fn for_change(
     cluster: &Cluster,
     now_ms: i64,
 ) -> Result<Option<MemberCommand>, MembershipError> {
-    use MembershipChange::{Drain, Maintenance, Node, Remove, Settings, Undrain};
+    use MembershipChange::{Drain, Maintenance, Node, Remove, Scrub, Settings, Undrain};
     Ok(Some(match change {
         Drain(nodes) | Undrain(nodes) | Remove(nodes) if nodes.is_empty() => {
             return Err(MembershipError::Empty("node"));
@@ -118,6 +120,7 @@ pub(super) fn for_change(
             ..
         }) => return Err(MembershipError::Empty("zone or weight")),
         Node(SetNodeRequest { node, zone, weight }) => MemberCommand::SetNode { node, zone, weight },
+        Scrub => MemberCommand::Scrub(ScrubCommand::Request),
         Settings(request) => set(request, cluster.replication_factor)?,
     }))
 }

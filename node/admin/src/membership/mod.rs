@@ -1,6 +1,7 @@
 //! Implements [`MembershipApi`]: checks an operator's change against the plan, and proposes it to the meta group.
 
 mod commands;
+mod scrubs;
 mod status;
 
 use std::sync::Arc;
@@ -70,6 +71,7 @@ impl Membership {
         MembershipStatus {
             node: self.peers.own(),
             meta_index,
+            scrubs: scrubs::describe(cluster, plan),
             ..status::describe(
                 cluster,
                 plan,
@@ -98,7 +100,11 @@ impl MembershipApi for Membership {
             let is_special = |&node: &u64| {
                 members.state(node) != NodeState::Active || members.is_in_maintenance(node, now_ms)
             };
-            view.nodes.keys().any(is_special) || view.groups.values().any(|group| group.moving.is_some())
+            let mut groups = view.groups.iter();
+            view.nodes.keys().any(is_special)
+                || groups.any(|(&id, info)| {
+                    info.moving.is_some() || members.scrubs.damaged(id, info).next().is_some()
+                })
         })
     }
 

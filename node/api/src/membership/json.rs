@@ -1,8 +1,8 @@
 //! The JSON form of a [`MembershipStatus`], which the HTTP API and the command line share.
 
 use quorate_proto::v1::{
-    BlockedMove, GroupPlacement, LeaderMove, Member, MembershipStatus, ReplicaMove, healing, member,
-    replica_move,
+    BlockedMove, GroupPlacement, LeaderMove, Member, MembershipStatus, ReplicaMove, ReplicaScrub, healing,
+    member, replica_move,
 };
 use serde_json::{Value, json};
 
@@ -48,6 +48,7 @@ pub fn membership_json(status: &MembershipStatus) -> Value {
         "leaderMoves": status.leader_moves.iter().map(leader_json).collect::<Value>(),
         "blocked": status.blocked.iter().map(blocked_json).collect::<Value>(),
         "underReplicated": status.under_replicated,
+        "scrubs": status.scrubs.iter().map(scrub_json).collect::<Value>(),
     })
 }
 
@@ -90,6 +91,19 @@ fn move_json(moving: &ReplicaMove) -> Value {
         "bytes": moving.bytes,
         "copiedBytes": moving.copied_bytes,
         "startedMs": moving.started_ms,
+    })
+}
+
+fn scrub_json(scrub: &ReplicaScrub) -> Value {
+    let repair = scrub.repair.as_ref();
+    json!({
+        "group": scrub.group,
+        "node": scrub.node,
+        "finishedMs": scrub.finished_ms,
+        "bytes": scrub.bytes,
+        "pending": scrub.pending,
+        "damage": scrub.damage,
+        "repair": repair.map(|repair| json!({"state": repair.state().name(), "message": repair.message})),
     })
 }
 

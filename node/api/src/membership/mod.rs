@@ -34,6 +34,8 @@ pub enum MembershipChange {
     Node(SetNodeRequest),
     /// Changes settings of the cluster.
     Settings(SetSettingsRequest),
+    /// Scrubs all replicas now.
+    Scrub,
 }
 
 impl fmt::Display for MembershipChange {
@@ -46,6 +48,7 @@ impl fmt::Display for MembershipChange {
             Self::Maintenance { node, duration_ms } => {
                 write!(f, "begin a maintenance of node {node} for {duration_ms} ms")
             }
+            Self::Scrub => f.write_str("start a scrub"),
             Self::Node(change) => {
                 write!(f, "change node {}:", change.node)?;
                 write_value(f, "zone", change.zone.as_ref())?;
@@ -76,7 +79,7 @@ fn write_value(f: &mut fmt::Formatter<'_>, key: &str, value: Option<impl fmt::Di
 pub trait MembershipApi: Send + Sync {
     /// The nodes, the placement and the moves as this node sees them. It needs no quorum.
     fn status(&self) -> BoxFuture<'_, Result<MembershipStatus, ApiError>>;
-    /// Whether a replica is moving, or a node isn't active or is in maintenance. It asks no other node.
+    /// Whether a replica is moving or damaged, or a node isn't active or is in maintenance. It asks no other node.
     fn is_changing(&self) -> bool;
     /// The addresses of all members.
     fn endpoints(&self) -> Result<Vec<NodeEndpoint>, ApiError>;

@@ -379,6 +379,7 @@ impl MembershipApi for Fake {
                 ..Default::default()
             }],
             leader_moves: vec![Default::default()],
+            scrubs: vec![Default::default()],
             blocked: vec![v1::BlockedMove {
                 reason,
                 ..Default::default()

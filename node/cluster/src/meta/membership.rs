@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::cluster::Cluster;
 use super::nodes::{ClusterSettings, NodeSettings, NodeState};
 use super::placement::{META_GROUP, ReplicaRole};
+use super::repairs::{self, RepairError, ScrubCommand};
 
 /// The highest replication factor, as in the configuration.
 const MAX_REPLICATION_FACTOR: u32 = 7;
@@ -50,6 +51,8 @@ pub enum MemberCommand {
     },
     /// Changes settings of the cluster.
     Set(Vec<Setting>),
+    /// Asks for a scrub, records one, or begins a repair.
+    Scrub(ScrubCommand),
 }
 
 /// A setting with its new value, see [`ClusterSettings`]. Stored by position: append only.
@@ -72,6 +75,8 @@ pub enum Setting {
 pub(super) enum MemberError {
     #[error("node {0} is not a member; `quorate cluster status` lists the members")]
     Unknown(u64),
+    #[error(transparent)]
+    Repair(#[from] RepairError),
     #[error("no active node would be left; add a node first")]
     LastNode,
     #[error("node {0} isn't being removed, or still holds replicas")]
@@ -106,6 +111,7 @@ pub(super) fn apply(cluster: &mut Cluster, command: MemberCommand) -> Result<(),
                 settings_of(cluster, node)?.state = state;
             }
         }
+        MemberCommand::Scrub(command) => repairs::apply(cluster, command)?,
         MemberCommand::Remove(node) => remove(cluster, node)?,
         MemberCommand::SetMaintenance { node, until_ms } => {
             settings_of(cluster, node)?.maintenance_until_ms = until_ms;

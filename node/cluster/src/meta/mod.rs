@@ -13,8 +13,10 @@ mod membership;
 mod moves;
 mod nodes;
 mod placement;
+mod repairs;
 mod row;
 mod scraping;
+mod scrubs;
 mod state;
 
 pub use access::{Access, StoredChange, StoredToken, StoredUser};
@@ -34,7 +36,9 @@ pub use placement::{
     FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, Move, MoveReason, MoveStep, RULES_GROUP, ReplicaInfo,
     ReplicaRole, SHARD_GROUPS, is_shard,
 };
+pub use repairs::ScrubCommand;
 pub use scraping::{ScrapeText, ScrapeTexts};
+pub use scrubs::{Damage, RepairState, ScrubPass, ScrubRecord, Scrubs, scrubbed};
 pub(crate) use state::UNFINISHED;
 #[cfg(test)]
 pub(crate) use state::tests::cluster as test_cluster;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::invitations::Invitations;
+use super::scrubs::Scrubs;
 
 /// A node as its peers know it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -85,6 +86,8 @@ pub struct Members {
     pub last_move: u64,
     /// The invitations with which nodes join.
     pub invitations: Invitations,
+    /// The scrubs and the damage of replicas.
+    pub scrubs: Scrubs,
 }
 
 impl Members {

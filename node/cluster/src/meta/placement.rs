@@ -46,7 +46,7 @@ pub enum ReplicaRole {
 /// Why the voters of a group change. Stored by position: append only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MoveReason {
-    /// A replica is lost.
+    /// A replica is lost or damaged.
     Repair,
     /// A node is being drained.
     Drain,
@@ -141,7 +141,8 @@ impl GroupInfo {
         self.replicas.iter().chain(self.leaving())
     }
 
-    /// All replicas with their roles, the voters first. A node holds at most one of them.
+    /// All replicas with their roles, the voters first. A node holds one of them at most, or two while its damaged
+    /// voter is [being replaced](Self::is_repairing).
     pub fn members(&self) -> impl Iterator<Item = (ReplicaInfo, ReplicaRole)> + '_ {
         [
             (self.replicas.as_slice(), ReplicaRole::Voter),
@@ -153,10 +154,16 @@ impl GroupInfo {
         .flat_map(|(replicas, role)| replicas.iter().map(move |replica| (*replica, role)))
     }
 
-    /// The replica that `node` holds, in any role.
+    /// The replica that `node` holds, in any role. Of two, it is the voter.
     pub fn held_by(&self, node: u64) -> Option<(ReplicaId, ReplicaRole)> {
         let held = self.members().find(|(member, _)| member.node == node);
         held.map(|(member, role)| (member.replica, role))
+    }
+
+    /// Whether the move under way replaces a voter by a new one on the same node.
+    pub fn is_repairing(&self) -> bool {
+        let mut others = self.joining().iter().chain(self.leaving());
+        others.any(|other| self.on(other.node).is_some())
     }
 
     /// The node of `replica`, if the group has it or was founded with it.
@@ -178,8 +185,8 @@ impl GroupInfo {
             }
             None => &mut [],
         };
-        let mut staying = self.replicas.iter_mut().chain(joining).chain(&mut self.learners);
-        if let Some(held) = staying.find(|held| held.node == node) {
+        let staying = self.replicas.iter_mut().chain(joining).chain(&mut self.learners);
+        for held in staying.filter(|held| held.node == node) {
             held.replica = *next_replica;
             *next_replica += 1;
         }

@@ -159,10 +159,30 @@ mod tests {
     use crate::meta::DocumentKind::{ElectedReplica, KafkaOffset, PushGroup, WriteRules};
     use crate::meta::documents::tests::put;
     use crate::meta::invitations::Invitation;
+    use crate::meta::scrubs::{Damage, ScrubPass, ScrubRecord, Scrubs};
     use crate::meta::{
         ClusterSettings, MoveReason, MoveStep, NodeSettings, NodeState, ScrapeText, StoredChange,
         StoredToken, StoredUser, test_cluster,
     };
+
+    fn scrubs() -> Scrubs {
+        let record = ScrubRecord {
+            pass: Some(ScrubPass {
+                epoch: 1,
+                finished_ms: 11,
+                bytes: 12,
+            }),
+            damage: Some(Damage {
+                epoch: 2,
+                what: "a slab".into(),
+            }),
+        };
+        Scrubs {
+            epoch: 2,
+            requested: 1,
+            replicas: [((1, 3), record)].into(),
+        }
+    }
 
     fn members() -> Members {
         let settings = |state| NodeSettings {
@@ -192,6 +212,7 @@ mod tests {
             balance_requested: true,
             last_move: 8,
             invitations: [([4; 32], invitation)].into(),
+            scrubs: scrubs(),
         }
     }
 

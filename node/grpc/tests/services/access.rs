@@ -75,6 +75,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Membership/SetMaintenance", Scope("admin@*")),
     ("/quorate.v1.Membership/SetNode", Scope("admin@*")),
     ("/quorate.v1.Membership/SetSettings", Scope("admin@*")),
+    ("/quorate.v1.Membership/StartScrub", Scope("admin@*")),
     ("/quorate.v1.Cleaning/GetCleaning", Scope("admin@a")),
     ("/quorate.v1.Cleaning/ApplyCleaning", Scope("admin@*")),
     ("/quorate.v1.Scrape/ListTargets", Scope("read@a")),

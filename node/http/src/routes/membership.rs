@@ -58,6 +58,18 @@ const SETTINGS: Schema = Object(&[
     ("transferBytesPerSecond", Integer),
     ("scrubIntervalMs", Integer),
 ]);
+const SCRUB: Schema = Named(
+    "ReplicaScrub",
+    &Object(&[
+        ("group", Integer),
+        ("node", Integer),
+        ("finishedMs", OPTIONAL),
+        ("bytes", Integer),
+        ("pending", Boolean),
+        ("damage", AnyOf(&[Text, Null])),
+        ("repair", AnyOf(&[HEALING, Null])),
+    ]),
+);
 const LEADER_MOVE: Schema = Object(&[("group", Integer), ("fromNode", Integer), ("toNode", Integer)]);
 const BLOCKED: Schema = Object(&[
     ("group", Integer),
@@ -78,5 +90,6 @@ pub(super) const MEMBERSHIP: Schema = Named(
         ("leaderMoves", Array(&LEADER_MOVE)),
         ("blocked", Array(&BLOCKED)),
         ("underReplicated", IDS),
+        ("scrubs", Array(&SCRUB)),
     ]),
 );

@@ -1,0 +1,161 @@
+//! What is known of the integrity of each replica of a shard: its last scrub, and its damage.
+
+use std::collections::BTreeMap;
+
+use quorate_fault::mutant;
+use quorate_raft_log::{GroupId, ReplicaId};
+use serde::{Deserialize, Serialize};
+
+use super::placement::{GroupInfo, ReplicaInfo};
+
+/// One reading of a replica, to its end or to its first damage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScrubPass {
+    /// The [`Scrubs::epoch`] that its node knew when it began.
+    pub epoch: u64,
+    /// When it ended, in milliseconds since 1970 by the clock of its node.
+    pub finished_ms: i64,
+    /// The bytes of rows that it read.
+    pub bytes: u64,
+}
+
+/// Damage that a replica's node has reported.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Damage {
+    /// The [`Scrubs::epoch`] that the report began.
+    pub epoch: u64,
+    /// The error of the storage.
+    pub what: String,
+}
+
+/// What is known of one replica.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScrubRecord {
+    /// Its last scrub.
+    pub pass: Option<ScrubPass>,
+    /// Its damage, until it is replaced or a later scrub finds none.
+    pub damage: Option<Damage>,
+}
+
+/// The scrubs of a cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scrubs {
+    /// Grows with each request for a scrub and with each new damage. It orders them and the passes without a clock.
+    pub epoch: u64,
+    /// The epoch that an operator's last request began.
+    pub requested: u64,
+    /// By shard and replica. It may still have replicas that have left their group.
+    pub replicas: BTreeMap<(GroupId, ReplicaId), ScrubRecord>,
+}
+
+/// How far the repair of a damaged replica is. Its text is for operators.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum RepairState {
+    /// No peer has been scrubbed since the damage was found.
+    #[error("the other replicas are being scrubbed, so that it is copied from an intact one")]
+    Verifying,
+    /// The group has another move, or its leader is about to begin this one.
+    #[error("it waits for its turn, because a shard has one move at a time")]
+    Queued,
+    /// Its successor is being filled.
+    #[error("it is being copied from an intact replica")]
+    Copying,
+    /// There is no other voter.
+    #[error("it can't be repaired, because the shard has no other voting replica")]
+    OnlyCopy,
+    /// All other voters are damaged.
+    #[error("it can't be repaired, because all other replicas are damaged too; none of them is discarded")]
+    AllDamaged,
+    /// The voters that aren't known to be damaged are down.
+    #[error("it can't be repaired while the nodes with the other replicas are down; start them")]
+    PeersDown,
+}
+
+impl RepairState {
+    /// Whether the repair needs an operator.
+    pub fn is_blocked(self) -> bool {
+        matches!(self, Self::OnlyCopy | Self::AllDamaged | Self::PeersDown)
+    }
+}
+
+impl Scrubs {
+    /// The last scrub of a replica.
+    pub fn pass(&self, group: GroupId, replica: ReplicaId) -> Option<ScrubPass> {
+        self.replicas.get(&(group, replica))?.pass
+    }
+
+    /// The damage of a replica.
+    pub fn damage(&self, group: GroupId, replica: ReplicaId) -> Option<&Damage> {
+        self.replicas.get(&(group, replica))?.damage.as_ref()
+    }
+
+    /// Whether a replica is known to be damaged.
+    pub fn is_damaged(&self, group: GroupId, replica: ReplicaId) -> bool {
+        self.damage(group, replica).is_some()
+    }
+
+    /// The voters and learners of a group that are damaged.
+    pub fn damaged<'a>(
+        &'a self,
+        group: GroupId,
+        info: &'a GroupInfo,
+    ) -> impl Iterator<Item = ReplicaInfo> + 'a {
+        scrubbed(info).filter(move |held| self.is_damaged(group, held.replica))
+    }
+
+    /// Whether an operator has asked for a scrub since the last one of a replica began.
+    pub fn is_requested(&self, group: GroupId, replica: ReplicaId) -> bool {
+        self.pass(group, replica).map_or(0, |pass| pass.epoch) < self.requested
+    }
+
+    /// Whether a repair waits for a scrub of this voter.
+    pub fn is_awaited(&self, group: GroupId, info: &GroupInfo, replica: ReplicaId) -> bool {
+        let began = self.pass(group, replica).map_or(0, |pass| pass.epoch);
+        let mut damages = scrubbed(info).filter_map(|held| self.damage(group, held.replica));
+        is_voter(info, replica)
+            && !self.is_damaged(group, replica)
+            && damages.any(|damage| began < damage.epoch)
+    }
+
+    /// Whether a replica may be the source of a repair: a voter that a scrub has found intact, and that scrub began after
+    /// every damage in its group was known (SCB-1).
+    pub fn is_source(&self, group: GroupId, info: &GroupInfo, replica: ReplicaId) -> bool {
+        let is_intact = !self.is_damaged(group, replica) || mutant!("repair_from_rotten_copy");
+        is_voter(info, replica) && is_intact && !self.is_awaited(group, info, replica)
+    }
+
+    /// How far the repair of the damaged replica `held` is.
+    pub fn repair_state(
+        &self,
+        (group, info): (GroupId, &GroupInfo),
+        held: ReplicaInfo,
+        is_up: impl Fn(u64) -> bool,
+    ) -> RepairState {
+        let mut peers = info.replicas.clone();
+        peers.retain(|peer| peer.replica != held.replica);
+        if peers.is_empty() {
+            return RepairState::OnlyCopy;
+        }
+        peers.retain(|peer| !self.is_damaged(group, peer.replica));
+        if peers.is_empty() {
+            RepairState::AllDamaged
+        } else if !peers.iter().any(|peer| is_up(peer.node)) {
+            RepairState::PeersDown
+        } else if info.joining().iter().any(|new| new.node == held.node) {
+            RepairState::Copying
+        } else if peers.iter().any(|peer| self.is_source(group, info, peer.replica)) {
+            RepairState::Queued
+        } else {
+            RepairState::Verifying
+        }
+    }
+}
+
+/// The replicas of a group that are scrubbed. A joining one checks its rows as they arrive, and a leaving one is erased.
+pub fn scrubbed(info: &GroupInfo) -> impl Iterator<Item = ReplicaInfo> + '_ {
+    info.replicas.iter().chain(&info.learners).copied()
+}
+
+fn is_voter(info: &GroupInfo, replica: ReplicaId) -> bool {
+    info.replicas.iter().any(|voter| voter.replica == replica)
+}
