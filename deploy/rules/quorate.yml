@@ -9,10 +9,14 @@ groups:
     interval: 15s
     rules:
       - alert: QuorateNodeSilent
-        # The node reported in the last hour, but not in the last minute.
+        # The node reported in the last hour, but not in the last minute, and wasn't removed.
         expr: |
           group by (instance) (last_over_time(quorate_format_level[1h]))
             unless group by (instance) (last_over_time(quorate_format_level[1m]))
+            unless on (instance) (
+              count_values by (instance) ("node", last_over_time(quorate_node_id[1h]))
+                and on (node) max_over_time(quorate_node_removed[1h]) == 1
+            )
         labels:
           severity: critical
         annotations:
@@ -98,6 +102,16 @@ groups:
           summary: The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off
           description: Check its time synchronization.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateClockWrong.md
+
+      - alert: QuorateCertificateNotRenewed
+        expr: quorate_certificate_renewal_failing == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The certificate of {{ $labels.instance }} can't be renewed
+          description: The node's log gives the reason. It is cut off when the certificate expires.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateNotRenewed.md
 
       - alert: QuorateReplicaBehind
         expr: |

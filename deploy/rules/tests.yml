@@ -24,6 +24,37 @@ tests:
       - {eval_time: 7m, alertname: QuorateNodeSilent, exp_alerts: *silent}
       - {eval_time: 8m, alertname: QuorateNodeSilent}
 
+  - name: a removed node is silent on purpose, and the next node at its address is not
+    interval: 15s
+    input_series:
+      - series: quorate_format_level{job="quorate", instance="b:7400"}
+        values: 6x8 _x80 6x8
+      - series: quorate_node_id{job="quorate", instance="b:7400"}
+        values: 2x8 _x80 3x8
+      - series: quorate_node_removed{job="quorate", instance="a:7400", node="2"}
+        values: _x9 1x40
+    alert_rule_test:
+      - {eval_time: 3m15s, alertname: QuorateNodeSilent}
+      - {eval_time: 20m, alertname: QuorateNodeSilent}
+      - {eval_time: 27m, alertname: QuorateNodeSilent, exp_alerts: *silent}
+
+  - name: a certificate can't be renewed for over an hour
+    interval: 1m
+    input_series:
+      - series: quorate_certificate_renewal_failing{instance="a:7400"}
+        values: 1x65 0x5
+    alert_rule_test:
+      - {eval_time: 55m, alertname: QuorateCertificateNotRenewed}
+      - eval_time: 62m
+        alertname: QuorateCertificateNotRenewed
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:7400"}
+            exp_annotations:
+              summary: The certificate of a:7400 can't be renewed
+              description: The node's log gives the reason. It is cut off when the certificate expires.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateNotRenewed.md
+      - {eval_time: 67m, alertname: QuorateCertificateNotRenewed}
+
   - name: healing is blocked, also across a change of the leader, until a node is added
     interval: 15s
     input_series:

@@ -3,12 +3,13 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
+use std::time::Duration;
 
-use quorate_access::JoinToken;
+use quorate_access::{Authority, JoinToken, NodeKey};
 use serde_json::Value;
 
 use crate::support::secured::{Node, certificates, free_address, output};
-use crate::support::{Cluster, quorate, wait_for};
+use crate::support::{Cluster, now_ms, quorate, wait_for};
 
 /// The directories, ports and flags of a node that joins.
 struct Machine {
@@ -47,6 +48,7 @@ impl Machine {
         command
             .arg("server")
             .args(&self.flags)
+            .env("QUORATE_OWN_METRICS_INTERVAL", "1s")
             .env("QUORATE_JOIN_TOKEN", token);
         Running(command.stderr(log).spawn().unwrap())
     }
@@ -120,12 +122,6 @@ fn a_token_admits_one_node_however_often_it_is_killed() {
     assert_eq!(invitation["join"][0], first.grpc.as_str());
 
     let second = Machine::new(root.join("second"), &first.grpc);
-    let of_another_cluster = JoinToken::random(Some(b"another ca.crt")).text();
-    assert!(
-        second
-            .refusal(&of_another_cluster)
-            .contains("the token wasn't sent")
-    );
 
     // The token is used up and the node is killed before it has a response: the authority can't record its signature.
     let obstacle = root.join("certificates/authority/signed.new");
@@ -217,4 +213,96 @@ fn a_development_cluster_keeps_its_data_when_its_only_node_is_replaced() {
         .contains("4711")
     );
     assert!(dev(&["add"]).contains("node 3 runs"));
+}
+
+fn invite(first: &Node, root: &Path) -> String {
+    let invitation = json(&mut first.admin(root, &["cluster", "invite", "--host", "127.0.0.1"]));
+    invitation["token"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn a_token_is_sent_only_to_a_cluster_with_the_authority_that_it_names() {
+    let root = tempfile::tempdir().unwrap();
+    let (root, first) = (root.path(), first_node(root.path()));
+    let of_another_cluster = JoinToken::random(Some(b"another ca.crt")).text();
+    let log = Machine::new(root.join("second"), &first.grpc).refusal(&of_another_cluster);
+    // The node records each secret that it doesn't know.
+    let audit = output(&mut first.admin(root, &["audit"]));
+    assert!(!audit.contains("joining the cluster"), "{audit}");
+    assert!(log.contains("the token wasn't sent"), "{log}");
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn a_used_token_gets_no_certificate_after_a_revocation() {
+    let root = tempfile::tempdir().unwrap();
+    let (root, first) = (root.path(), first_node(root.path()));
+    let (token, second) = (
+        invite(&first, root),
+        Machine::new(root.join("second"), &first.grpc),
+    );
+    let invited_s = now_ms() / 1_000;
+    // The node keeps its nonce and its key, so it can repeat its request.
+    let obstacle = second.dir.join("certificates/tls.new");
+    fs::create_dir_all(obstacle.parent().unwrap()).unwrap();
+    NodeKey::open(obstacle.parent().unwrap()).unwrap();
+    fs::create_dir(&obstacle).unwrap();
+    assert!(second.refusal(&token).contains("can't write"));
+    fs::remove_dir(&obstacle).unwrap();
+
+    // Revocations are recorded in whole seconds.
+    wait_for("the next second", || (now_ms() / 1_000 > invited_s).then_some(()));
+    let mut revoke = quorate();
+    revoke.args(["cert", "revoke", "2", "--authority"]);
+    output(revoke.arg(root.join("certificates/authority")));
+    assert!(
+        second
+            .refusal(&token)
+            .contains("was revoked after this token was made")
+    );
+}
+
+#[test]
+fn a_certificate_of_a_join_is_renewed_while_the_node_runs() {
+    let root = tempfile::tempdir().unwrap();
+    let (root, first) = (root.path(), first_node(root.path()));
+    let second = Machine::new(root.join("second"), &first.grpc);
+    let _running = second.serve(&invite(&first, root), root);
+    let metric = |name: &str| {
+        let mut query = first.admin(root, &["query", &format!("max({name})"), "--json"]);
+        let found: Value = serde_json::from_slice(&query.output().unwrap().stdout).ok()?;
+        found
+            .pointer("/data/result/0/value/1")?
+            .as_str()?
+            .parse::<f64>()
+            .ok()
+    };
+
+    // Certificates are valid from an hour ago, so this one is due.
+    let (folder, authority) = (
+        second.dir.join("certificates"),
+        root.join("certificates/authority"),
+    );
+    let (key, lifetime) = (NodeKey::open(&folder).unwrap(), Duration::from_secs(20 * 60));
+    let aged = Authority::open(&authority)
+        .unwrap()
+        .sign_node(2, &[], key.public(), lifetime)
+        .unwrap();
+    let obstacle = authority.join("signed.new");
+    fs::create_dir(&obstacle).unwrap();
+    NodeKey::certify(&folder, aged.as_bytes(), b"", b"").unwrap();
+    wait_for("the failure", || {
+        metric("quorate_certificate_renewal_failing").filter(|failing| *failing > 0.0)
+    });
+    assert!(second.log().contains("node 1 can't sign"), "{}", second.log());
+
+    fs::remove_dir(&obstacle).unwrap();
+    let expired = "-quorate_certificate_expiry_timestamp_seconds + time() + 300 * 86400";
+    wait_for("the use of the new certificate", || {
+        metric(expired).filter(|late| *late < 0.0)
+    });
+    wait_for("the end of the failure", || {
+        metric("quorate_certificate_renewal_failing").filter(|failing| *failing < 1.0)
+    });
+    assert_ne!(fs::read_to_string(folder.join("tls.crt")).unwrap(), aged);
 }

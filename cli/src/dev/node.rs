@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_access::hash_secret;
-use quorate_config::{OptionalSha256, environment_variable};
+use quorate_config::{OptionalSha256, REMOVED_EXIT_STATUS, environment_variable};
 use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
 use tokio::process::{Child, Command};
 use tokio::sync::oneshot;
@@ -123,9 +123,8 @@ fn is_joining(dir: &Path) -> bool {
 
 /// Whether a node has ended because the cluster has removed it, or has refused to admit it.
 pub(super) fn is_no_member(dir: &Path, status: &std::io::Result<ExitStatus>) -> bool {
-    let has_failed = status.as_ref().is_ok_and(|status| status.code() == Some(1));
-    let was_removed = || log_tail(dir, 1).is_ok_and(|line| line.contains("was removed from the cluster"));
-    has_failed && (is_joining(dir) || was_removed())
+    let code = status.as_ref().ok().and_then(ExitStatus::code);
+    code == Some(REMOVED_EXIT_STATUS.into()) || (code == Some(1) && is_joining(dir))
 }
 
 /// Writes a node's configuration file and returns its path. Nodes use TLS if there are certificates next to their

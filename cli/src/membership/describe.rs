@@ -98,6 +98,12 @@ pub(super) fn status(status: &MembershipStatus) -> String {
     lines.extend(obstacles(
         status.blocked.iter().filter(|blocked| !is_told(blocked)),
     ));
+    lines.extend(
+        status
+            .warnings
+            .iter()
+            .map(|warning| format!("Warning: {}", print::one_line(warning))),
+    );
     lines.extend(moves(&status.moves, MAX_STATUS_MOVES));
     lines.join("\n") + "\n"
 }

@@ -1,6 +1,8 @@
 //! How the files and sockets that the process may open are shared out. The database comes first: a flush that can't
 //! create its file ends the process, while a client without a connection can ask another node.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use quorate_config::Config;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -17,6 +19,12 @@ const TABLES: u64 = 1_024;
 /// With this many tables the database needs no limit: that is terabytes.
 const AMPLE_TABLES: u64 = 1 << 16;
 
+/// Room for the connections of this many more nodes is kept if the limit allows it, because nodes join at run time.
+const GROWTH: u64 = 255;
+
+/// The members that the cluster had when this process started. Like the limit, it holds for the whole process.
+static MEMBERS: AtomicU64 = AtomicU64::new(0);
+
 /// The shares of a limit of open files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Descriptors {
@@ -24,6 +32,8 @@ pub struct Descriptors {
     limit: u64,
     /// The limit that the configuration needs.
     needed: u64,
+    /// The size of a cluster for whose connections there is room.
+    pub nodes: u64,
     /// HTTP connections.
     pub http: u32,
     /// gRPC connections, those of other nodes among them.
@@ -35,18 +45,26 @@ pub struct Descriptors {
 impl Descriptors {
     /// Shares out the current limit of the process.
     pub fn of(config: &Config) -> Descriptors {
-        Descriptors::share(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX), config)
+        let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        Descriptors::share(limit, config, MEMBERS.load(Ordering::Relaxed))
     }
 
-    fn share(limit: u64, config: &Config) -> Descriptors {
-        let peers = (config.cluster_nodes().len() as u64).saturating_sub(1) * OF_A_PEER;
+    /// Sets how many members the cluster has, which `peers` may not list. Call it before anything is shared out.
+    pub fn set_members(members: u64) {
+        MEMBERS.store(members, Ordering::Relaxed);
+    }
+
+    fn share(limit: u64, config: &Config, members: u64) -> Descriptors {
+        let nodes = members.max(config.cluster_nodes().len() as u64);
+        let peers = nodes.saturating_sub(1) * OF_A_PEER;
         let fixed = OWN + peers + 2 * SPARE as u64 + config.sockets.most_open() + config.kafka.most_open();
         let (http, grpc) = (
             u64::from(config.http_max_connections),
             u64::from(config.grpc_max_connections),
         );
         let needed = fixed + http + grpc + TABLES;
-        let left = limit.saturating_sub(fixed);
+        let growth = (limit.saturating_sub(needed) / 2 / OF_A_PEER).min(GROWTH);
+        let left = limit.saturating_sub(fixed + growth * OF_A_PEER);
         // Both ports go down alike, to half of what there is. One connection each is the least that works.
         let room = (left / 2).min(http + grpc);
         let part = |wanted: u64| match limit >= needed {
@@ -59,6 +77,7 @@ impl Descriptors {
         Descriptors {
             limit,
             needed,
+            nodes: nodes + growth,
             http: narrow(http),
             grpc: narrow(grpc),
             tables: match tables >= AMPLE_TABLES {
@@ -76,6 +95,7 @@ impl Descriptors {
             http,
             grpc,
             tables,
+            ..
         } = self;
         (limit < needed).then(|| {
             format!(
@@ -115,7 +135,7 @@ mod tests {
     fn a_limit_is_never_given_out_twice() {
         let config = Config::default();
         for limit in [256, 512, 1_024, 4_096, 6_000, 10_000, 20_000, 65_536] {
-            let shares = Descriptors::share(limit, &config);
+            let shares = Descriptors::share(limit, &config, 0);
             let given = u64::from(shares.http) + u64::from(shares.grpc) + shares.tables as u64;
             assert!(given + OWN + 2 * SPARE as u64 <= limit, "{shares:?}");
             assert!(
@@ -127,20 +147,32 @@ mod tests {
     }
 
     #[test]
+    fn members_that_have_joined_or_may_join_are_counted() {
+        let config = Config::default();
+        let alone = Descriptors::share(1 << 20, &config, 0);
+        let grown = Descriptors::share(alone.needed, &config, 9);
+        assert_eq!((grown.needed, grown.nodes), (alone.needed + 8 * OF_A_PEER, 9));
+        assert!(grown.shortage(&config).is_some());
+        let roomy = Descriptors::share(alone.needed + 20 * OF_A_PEER, &config, 0);
+        assert_eq!((alone.nodes, roomy.nodes), (256, 11));
+        assert_eq!(roomy.tables as u64, TABLES + 10 * OF_A_PEER);
+    }
+
+    #[test]
     fn enough_is_as_configured_and_a_shortage_names_numbers_and_the_cure() {
         let config = Config::default();
-        let plenty = Descriptors::share(1 << 20, &config);
+        let plenty = Descriptors::share(1 << 20, &config, 0);
         assert_eq!(
             (plenty.http, plenty.grpc, plenty.tables),
             (config.http_max_connections, config.grpc_max_connections, -1)
         );
         assert_eq!(plenty.shortage(&config), None);
-        let just = Descriptors::share(plenty.needed, &config);
+        let just = Descriptors::share(plenty.needed, &config, 0);
         assert_eq!(
             (just.http, just.tables),
             (config.http_max_connections, TABLES as i32)
         );
-        let text = Descriptors::share(1_024, &config).shortage(&config).unwrap();
+        let text = Descriptors::share(1_024, &config, 0).shortage(&config).unwrap();
         for part in [
             "is 1024,",
             "instead of 4096",

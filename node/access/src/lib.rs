@@ -26,8 +26,8 @@ pub use oidc::Provider;
 pub use passwords::hash_password;
 pub use refusals::Refusals;
 pub use tls::{
-    Authority, Holder, Issued, JoinDialer, NodeCertificate, NodeKey, Protocol, Remote, Socket, Tls,
-    TrustFiles,
+    Authority, Holder, Issued, JoinDialer, NodeCertificate, NodeKey, Protocol, Remote, Renewable, Socket,
+    Tls, TrustFiles,
 };
 pub use token::{NewSecret, TokenHash, hash_secret};
 pub use web::{WebConfig, WebLogin};

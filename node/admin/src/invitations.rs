@@ -1,6 +1,6 @@
-//! Invites nodes, and admits those that ask to join.
+//! Invites nodes, admits those that ask to join, and renews the certificates that they get.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use quorate_cluster::meta::{AdmissionCommand, AdmissionError, Admit, Command, In
 use quorate_cluster::{Audit, Identity, NodeInfo, Roster, level};
 use quorate_config::HostPort;
 use quorate_proto::ErrorCode;
-use quorate_proto::internal::{AdmitRequest, AdmitResponse};
+use quorate_proto::internal::{AdmitRequest, AdmitResponse, RenewResponse};
 use quorate_proto::v1::{InviteRequest, InviteResponse};
 use quorate_runtime::{Clock as _, SystemClock};
 use tokio::sync::Mutex;
@@ -42,6 +42,15 @@ fn refused(why: impl ToString) -> ApiError {
 
 fn is_loopback(address: &str) -> bool {
     HostPort::parse(address).is_ok_and(|address| address.is_loopback())
+}
+
+/// The names for a node's certificate.
+fn hosts(node: &NodeInfo) -> Result<Vec<String>, ApiError> {
+    let grpc = HostPort::parse(&node.grpc).map_err(|why| refused(format!("grpc_advertise: {why}")))?;
+    let http = HostPort::parse(&node.http).map_err(|why| refused(format!("http_advertise: {why}")))?;
+    let mut hosts = vec![grpc.host, http.host];
+    hosts.dedup();
+    Ok(hosts)
 }
 
 impl Invitations {
@@ -168,6 +177,9 @@ impl Invitations {
         });
         let (node, is_admitted) = checked?;
         self.check_level()?;
+        if needs_certificate {
+            self.check_not_revoked(node, &admit).await?;
+        }
         if !is_admitted {
             self.check_silent(node)?;
             let record = Change {
@@ -203,13 +215,54 @@ impl Invitations {
         };
         if needs_certificate {
             let trusted = self.tls.trust_files().unwrap_or_default();
-            response.certificate = self
-                .sign(node_id, hosts, request.public_key.to_vec())
-                .await?
-                .into();
+            let (key, lifetime) = (request.public_key, Authority::JOINED_LIFETIME);
+            let signed = self.sign(move |authority| authority.sign_node(node_id, &hosts, &key, lifetime));
+            response.certificate = signed.await?.into();
             (response.authorities, response.revoked) = (trusted.authorities.into(), trusted.revoked.into());
         }
         Ok(response)
+    }
+
+    /// Signs a new certificate for the key of a member's present one.
+    pub async fn renew(&self, node: u64, certificate: &[u8]) -> Result<RenewResponse, ApiError> {
+        self.authority_dir()?;
+        let renewable = self.tls.renewable(node, certificate, SystemClock.now_ms());
+        let renewable = renewable.map_err(|error| refused(format!("{error:#}")))?;
+        // This node may not have heard of a removal yet.
+        self.catch_up().await?;
+        let member = self
+            .audit
+            .meta
+            .machine
+            .read(|_, state| state.cluster.as_ref()?.nodes.get(&node).cloned());
+        let member = member.ok_or_else(|| refused(AdmissionError::NotMember(node)))?;
+        let hosts = hosts(&member)?;
+        let certificate = self
+            .sign(move |authority| renewable.renew(authority, &hosts))
+            .await?;
+        tracing::info!(node, "renewed the certificate of a node");
+        Ok(RenewResponse {
+            certificate: certificate.into(),
+        })
+    }
+
+    /// Fails if the node's certificates were revoked after it was invited: its token must not get it another.
+    async fn check_not_revoked(&self, node: u64, admit: &Admit) -> Result<(), ApiError> {
+        let expires_ms = self.audit.meta.machine.read(|_, state| {
+            let invitations = &state.cluster.as_ref()?.members.invitations;
+            Some(invitations.get(admit.invitation.as_ref()?)?.expires_ms)
+        });
+        let invited_ms = expires_ms.map_or(0, |expires_ms| expires_ms.saturating_sub(LIFETIME_MS));
+        let is_revoked =
+            self.with_authority(move |authority, _| Ok(authority.has_revoked_since(node, invited_ms)));
+        if is_revoked.await? {
+            let what = format!(
+                "the certificate of node {node} was revoked after this token was made; `quorate cluster invite --node \
+                 {node}` makes a new one"
+            );
+            return Err(ApiError::new(ErrorCode::Unauthenticated, what));
+        }
+        Ok(())
     }
 
     /// The command for a request that has a secret, or comes with a node certificate.
@@ -246,22 +299,19 @@ impl Invitations {
 
     /// Fails if the members couldn't work with such a node. Returns its hosts.
     fn check_node(&self, node: &NodeInfo) -> Result<Vec<String>, ApiError> {
-        let grpc = HostPort::parse(&node.grpc).map_err(|why| refused(format!("grpc_advertise: {why}")))?;
-        let http = HostPort::parse(&node.http).map_err(|why| refused(format!("http_advertise: {why}")))?;
+        let (hosts, grpc) = (hosts(node)?, &node.grpc);
         if !(node.weight.is_finite() && node.weight > 0.0) || node.zone.len() > MAX_ZONE_BYTES {
             return Err(refused(format!(
                 "expected a weight above 0, and a zone of at most {MAX_ZONE_BYTES} bytes"
             )));
         }
         let members = self.audit.peers.nodes();
-        if members.iter().any(|member| is_loopback(&member.grpc)) != grpc.is_loopback() {
+        if members.iter().any(|member| is_loopback(&member.grpc)) != is_loopback(grpc) {
             return Err(refused(format!(
                 "the members and a node at {grpc} can't reach each other, because only one side is on loopback; change \
                  grpc_listen and grpc_advertise"
             )));
         }
-        let mut hosts = vec![grpc.host, http.host];
-        hosts.dedup();
         Ok(hosts)
     }
 
@@ -316,16 +366,27 @@ impl Invitations {
         })
     }
 
-    async fn sign(&self, node: u64, hosts: Vec<String>, public_key: Vec<u8>) -> Result<String, ApiError> {
-        let folder = self.authority_dir()?.clone().lock_owned().await;
-        let signed = tokio::task::spawn_blocking(move || {
-            // It is read each time, because `quorate cert` may have changed it.
-            let mut authority = Authority::open(&folder)?;
-            let certificate = authority.sign_node(node, &hosts, &public_key)?;
-            authority.save_signed(&folder).map(|()| certificate)
+    /// Makes a certificate with `sign`, and records it.
+    async fn sign(
+        &self,
+        sign: impl FnOnce(&mut Authority) -> anyhow::Result<String> + Send + 'static,
+    ) -> Result<String, ApiError> {
+        let signed = self.with_authority(move |authority, folder| {
+            let certificate = sign(authority)?;
+            authority.save_signed(folder).map(|()| certificate)
         });
-        let why = match signed.await {
-            Ok(Ok(certificate)) => return Ok(certificate),
+        signed.await
+    }
+
+    async fn with_authority<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Authority, &Path) -> anyhow::Result<T> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let folder = self.authority_dir()?.clone().lock_owned().await;
+        // It is read each time, because `quorate cert` may have changed it.
+        let done = tokio::task::spawn_blocking(move || work(&mut Authority::open(&folder)?, &folder));
+        let why = match done.await {
+            Ok(Ok(result)) => return Ok(result),
             Ok(Err(error)) => format!("{error:#}"),
             Err(error) => error.to_string(),
         };

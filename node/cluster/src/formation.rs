@@ -5,6 +5,9 @@
 //! directory is bound to, so that every step can be repeated and interrupted anywhere. An empty node
 //! that meets a bound peer never founds and never votes under its old replica ids: it asks the meta
 //! group for new ones. A directory with a database but no identity may join like this, and is never part of a founding.
+//!
+//! A node without peers listens for a moment before it founds. If a member of a cluster looks for it, it has founded that
+//! cluster before and has lost its disk, so it joins like any other empty node.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,9 +17,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use quorate_api::Readiness;
 use quorate_fault::mutant;
+use quorate_proto::NODE_ID_HEADER;
 use quorate_proto::internal::peer_client::PeerClient;
-use quorate_proto::internal::{FoundRequest, HelloRequest, HelloResponse, MetaReplica};
+use quorate_proto::internal::{FoundRequest, HelloRequest, HelloResponse, MetaReplica, NodeAddress};
 use quorate_raft_log::{LogKey, ReplicaId};
+use tonic::metadata::MetadataMap;
 
 use super::identity::{DataDir, Founding, Identity, IdentityError};
 use super::level;
@@ -32,6 +37,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an empty node leaves a founder the chance to bind it before it asks to join.
 const JOIN_AFTER_POLLS: u32 = 15;
+/// How long an empty node without peers listens for members that look for it. Every first start takes that much longer.
+const LISTEN_BEFORE_FOUNDING: Duration = Duration::from_millis(400);
 
 /// The data directory and what it is bound to, shared with the gRPC service that peers call.
 #[derive(Debug)]
@@ -205,6 +212,8 @@ pub async fn form(
     let mut polls_bound_elsewhere = 0;
     // All attempts share one nonce, so that a repeated request gets the same replica ids.
     let nonce = rand::random();
+    peers.set_start_count(binding.starts.next_count());
+    let is_claimed = binding.identity().is_none() && is_claimed(peers).await;
     loop {
         if let Some(identity) = binding.identity() {
             peers.set_cluster(&identity.cluster_id, &identity.origin);
@@ -241,6 +250,8 @@ pub async fn form(
                 "cluster",
                 format!("peers that have not answered yet: {}", silent.join(", ")),
             );
+        } else if is_claimed {
+            readiness.wait_for("cluster", "a member of the cluster that has looked for this node");
         } else if peers.others().iter().all(|id| *id > own.id) {
             binding.check_empty()?;
             let identity = binding.bind_if_empty(found_identity(own.id, peers))?;
@@ -252,6 +263,24 @@ pub async fn form(
         }
         tokio::time::sleep(POLL).await;
     }
+}
+
+/// Whether a cluster looks for this node although it has no peers. The member that has called is then its peer.
+async fn is_claimed(peers: &Peers) -> bool {
+    if !peers.is_alone() {
+        return false;
+    }
+    tokio::time::sleep(LISTEN_BEFORE_FOUNDING).await;
+    let Some(claim) = peers.claim() else {
+        return false;
+    };
+    tracing::warn!(
+        member = claim.by.node_id,
+        at = claim.by.grpc,
+        "this node is empty, and a running cluster looks for it; it rejoins that cluster instead of founding one"
+    );
+    peers.accept_claim(&claim);
+    true
 }
 
 /// An answer from each of the foundings that most peers belong to.
@@ -459,37 +488,68 @@ pub async fn announce_shutdown(peers: &Arc<Peers>) {
 pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Status> {
     // A node that is too old for all other calls gets this one, so that its upgrade is noticed.
     let channel = peers.dial(node, Purpose::Read)?;
+    let own = peers.own_address();
     let request = HelloRequest {
-        node_id: peers.own(),
+        node_id: own.node_id,
         cluster_id: peers.cluster_id().unwrap_or_default().to_string(),
         leaving: peers.leaving(),
         all_starts: !peers.is_admitted(node),
         roster_index: peers.roster_index(),
-        grpc: peers.info(peers.own()).map(|own| own.grpc).unwrap_or_default(),
-        ..HelloRequest::default()
+        grpc: own.grpc,
+        start_count: own.start_count,
+        missing: peers.missing(),
     };
     let reply = PeerClient::new(channel)
         .hello(peers.request(request, Some(CALL_TIMEOUT)))
         .await
-        .inspect_err(|refusal| peers.note_refusal(refusal))?;
+        .inspect_err(|refusal| {
+            peers.note_refusal(refusal);
+            peers.note_found(node, false);
+        })?;
     let reply = reply.into_inner();
+    let is_of_cluster = peers.cluster_id().is_some() && peers.may_belong_to(&reply.cluster_id, &reply.origin);
+    peers.note_found(node, is_of_cluster && reply.node_id == node);
+    // Another node may have taken over the address.
+    if reply.node_id != node {
+        return Ok(reply);
+    }
     if reply.cluster_id.is_empty() || peers.may_belong_to(&reply.cluster_id, &reply.origin) {
         peers.answered(node);
     }
     peers.note_release(node, &reply.version, reply.highest_level.max(level::FIRST));
     peers.note_authority(node, reply.has_authority);
-    // The roster of a peer that isn't admitted may be from a history that the cluster has lost.
-    let is_of_cluster = peers.cluster_id().is_some() && peers.may_belong_to(&reply.cluster_id, &reply.origin);
-    if is_of_cluster
-        && peers.is_admitted(node)
-        && let Ok(roster) = Roster::decode(&reply.roster)
-    {
-        peers.adopt(roster);
+    if is_of_cluster {
+        peers.note_setup(node, reply.local_setup.clone().into_iter().collect());
+        for address in &reply.addresses {
+            peers.note_relayed_address(address);
+        }
+        // The roster of a peer that isn't admitted may be from a history that the cluster has lost.
+        if peers.is_admitted(node)
+            && let Ok(roster) = Roster::decode(&reply.roster)
+        {
+            peers.adopt(roster);
+        }
     }
     Ok(reply)
 }
 
-/// Answers a peer's `Hello`, with the roster if the peer's is older.
+/// Notes what the sender of a `Hello` says of itself. The transport has verified that it is the node that `metadata` names.
+pub fn note_greeting(peers: &Peers, request: &HelloRequest, metadata: &MetadataMap) {
+    let node = metadata.get(NODE_ID_HEADER);
+    let node = node.and_then(|node| node.to_str().ok()?.parse().ok());
+    if node == Some(request.node_id) && peers.is_from_own_cluster(metadata) {
+        peers.note_address(NodeAddress {
+            node_id: request.node_id,
+            grpc: request.grpc.clone(),
+            start_count: request.start_count,
+        });
+    }
+    if let Ok(node) = peers.caller(metadata) {
+        peers.note_leaving(node, request.leaving);
+    }
+}
+
+/// Answers a peer's `Hello`, with the roster if the peer's is older, and the addresses of the nodes that it misses.
 pub fn answer_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, now_ms: i64) -> HelloResponse {
     let newer = peers
         .roster()
@@ -497,6 +557,8 @@ pub fn answer_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, no
     HelloResponse {
         roster: newer.map(|roster| roster.encode()).unwrap_or_default().into(),
         has_authority: peers.has_authority(peers.own()),
+        addresses: peers.told_addresses(&request.missing),
+        local_setup: peers.own_setup().into_iter().collect(),
         ..binding.hello(request, now_ms)
     }
 }

@@ -1,5 +1,5 @@
 //! Conditions under which a node must not lead or take writes: a disk that is full or hangs, a clock
-//! that is off.
+//! that is off, a cluster that it has founded by mistake.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_api::ApiError;
+use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_replica::RaftLog;
@@ -44,6 +45,8 @@ pub struct Gate {
     drained: AtomicU64,
     skew_ms: AtomicI64,
     stopping: AtomicBool,
+    /// See [`Gate::second_cluster`].
+    second_cluster: OnceLock<Mutex<Option<String>>>,
     log_stalled: OnceLock<watch::Receiver<bool>>,
     memory: OnceLock<Arc<MemoryBudget>>,
     /// The groups that take entries below the reserve.
@@ -61,6 +64,7 @@ impl Gate {
             drained: AtomicU64::new(0),
             skew_ms: AtomicI64::new(0),
             stopping: AtomicBool::new(false),
+            second_cluster: OnceLock::new(),
             log_stalled: OnceLock::new(),
             memory: OnceLock::new(),
             reserve_users: OnceLock::new(),
@@ -95,6 +99,9 @@ impl Gate {
                 "the node is stopping; retry elsewhere".into(),
             );
         }
+        if let Some(why) = self.second_cluster() {
+            return refuse(ErrorCode::Starting, why);
+        }
         if self.log_stalled() {
             return refuse(
                 ErrorCode::DiskStalled,
@@ -112,6 +119,30 @@ impl Gate {
             Some(why) => refuse(ErrorCode::ClockSkew, why),
             None => Ok(reading.wall_ms),
         }
+    }
+
+    /// What to tell the operator while another cluster looks for this node as its member.
+    pub fn second_cluster(&self) -> Option<String> {
+        // The lock exists only after a claim, so that other nodes' writes don't take it.
+        self.second_cluster.get()?.lock().clone()
+    }
+
+    fn follow_claim(&self, peers: &Peers) {
+        let why = peers.claim().map(|claim| {
+            let (own, member, at) = (peers.own(), claim.by.node_id, claim.by.grpc);
+            format!(
+                "node {own} has founded a second cluster, probably after it lost its disk, and takes no writes: node \
+                 {member} at {at} looks for it as a member of another one. To rejoin that cluster, stop node {own}, move \
+                 its data directory away, and start it again. To keep the new cluster, stop the nodes of the old one"
+            )
+        });
+        match (self.second_cluster(), &why) {
+            (None, None) => return,
+            (None, Some(why)) => tracing::error!("{why}"),
+            (Some(_), None) => tracing::info!("no other cluster looks for this node any more"),
+            (Some(_), Some(_)) => {}
+        }
+        *self.second_cluster.get_or_init(Mutex::default).lock() = why;
     }
 
     fn read_clock(&self) -> Reading {
@@ -221,6 +252,7 @@ pub async fn probe_peers(
 ) -> StartError {
     let mut reachable: BTreeMap<u64, bool> = BTreeMap::new();
     loop {
+        gate.follow_claim(&peers);
         // The probes carry it to the peers.
         peers.set_fit(gate.check().is_ok());
         // The clock is read once, before the probes: it could jump while they are under way.
@@ -241,7 +273,7 @@ pub async fn probe_peers(
             return error;
         }
         ahead_ms.insert(peers.own(), 0);
-        let (found, skew_ms) = compare_clocks(&peers.meta_voters(), &ahead_ms);
+        let (found, skew_ms) = compare_clocks(&clocks_that_count(&peers), &ahead_ms);
         gate.anchor.compared(reading, found);
         gate.skew_ms.store(skew_ms, Ordering::Relaxed);
         reachable.retain(|node, _| !peers.is_removed(*node));
@@ -261,8 +293,16 @@ pub async fn probe_peers(
     }
 }
 
-/// How far this clock is ahead of those that count, which are the clocks of the meta group's voters. Otherwise new nodes
-/// that are down, or nodes that are lost for good, could keep a working majority from taking writes.
+/// The meta group's voters. Otherwise new nodes that are down, or nodes that are lost for good, could keep a working
+/// majority from taking writes.
+fn clocks_that_count(peers: &Peers) -> Vec<u64> {
+    if mutant!("dead_nodes_count_for_clock") {
+        return peers.nodes().iter().map(|node| node.id).collect();
+    }
+    peers.meta_voters()
+}
+
+/// How far this clock is ahead of those of the `voters`.
 fn compare_clocks(voters: &[u64], ahead_ms: &BTreeMap<u64, i64>) -> (Comparison, i64) {
     let mut ahead_ms: Vec<i64> = voters
         .iter()
@@ -315,6 +355,29 @@ mod tests {
             (found.nodes, found.answered, found.agreeing, skew_ms),
             (3, 2, 0, 100_000)
         );
+    }
+
+    #[test]
+    fn dead_nodes_without_a_vote_keep_no_node_from_taking_writes() {
+        let info = |id| crate::NodeInfo {
+            id,
+            grpc: String::new(),
+            http: String::new(),
+            zone: String::new(),
+            weight: 1.0,
+        };
+        let peers = Peers::new(1, (1..=5).map(info));
+        peers.adopt(crate::Roster {
+            index: 1,
+            nodes: (1..=3).map(|id| (id, info(id))).collect(),
+            meta_replicas: BTreeMap::new(),
+            voters: [1].into(),
+            removed: [4, 5].into(),
+        });
+        let (found, _) = compare_clocks(&clocks_that_count(&peers), &BTreeMap::from([(1, 0)]));
+        let gate = Gate::new(Arc::new(SetClock(AtomicI64::new(1_700_000_000_000))));
+        gate.anchor.compared(gate.read_clock(), found);
+        assert_eq!(gate.check().map_err(|error| error.message), Ok(()));
     }
 
     struct SetClock(AtomicI64);

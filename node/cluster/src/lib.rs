@@ -21,6 +21,7 @@ mod health;
 mod identity;
 pub mod level;
 mod links;
+mod locator;
 pub mod memory;
 pub mod meta;
 mod meta_replica;
@@ -49,17 +50,18 @@ pub use document_store::{DocumentStore, DocumentSubscription};
 pub use errors::propose_error;
 pub use exchange::{Exchange, Exchanges};
 pub use finalize::LevelKeeper;
-pub use formation::{Binding, announce_shutdown, answer_hello, bind_peers, form, hello};
+pub use formation::{Binding, announce_shutdown, answer_hello, bind_peers, form, hello, note_greeting};
 pub use gather::{Frames, Gather};
 pub use groups::{Leader, Leaders};
 pub use health::{Gate, monitor_disk, probe_peers};
 pub use identity::{DataDir, Identity, IdentityError, REJOIN};
+pub use locator::{CallerProof, Locator};
 pub use meta::{ClusterLimits, MetaMachine, NodeInfo};
 pub use meta_replica::{MetaKind, MetaReplica, flush_meta};
 pub use ownership::{Ownership, WorkKey};
 pub use peers::{
-    CONNECTION_WINDOW_BYTES, Connect, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Peers, Purpose, Release,
-    STREAM_WINDOW_BYTES, answer_within,
+    CONNECTION_WINDOW_BYTES, Connect, LocalSetup, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Peers, Purpose,
+    Release, STREAM_WINDOW_BYTES, answer_within,
 };
 pub use pending_join::PendingJoin;
 pub use reconcile::{MembershipReconciler, Reconciler, StepError, StepOutcome};

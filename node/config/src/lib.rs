@@ -39,3 +39,6 @@ pub use values::{
     Balance, ByteSize, HostPort, KafkaStart, LogFilter, LogFormat, OptionalSha256, OriginPattern,
     QueryFeatures, ReadBalance, SaslMechanism, Secret, TranslationStrategy,
 };
+
+/// The exit status of a server whose node was removed from its cluster. A service manager must not start it again.
+pub const REMOVED_EXIT_STATUS: u8 = 3;

@@ -61,7 +61,7 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.internal.v1.Raft" | "quorate.internal.v1.Peer" | "quorate.internal.v1.Certificates", _) => {
             Need::Nothing
         }
-        // It checks the token or the certificate of a new node itself.
+        // They check the tokens and certificates of their callers themselves.
         ("quorate.internal.v1.Join" | "quorate.internal.v1.Locator", _) => Need::Nothing,
         _ => return None,
     })

@@ -122,7 +122,7 @@ pub fn run() -> ExitCode {
     if let Err(error) = &outcome {
         print::note(format_args!("error: {error:#}"));
     }
-    let code = u8::from(outcome.is_err());
+    let code = outcome.as_ref().map_or_else(server::exit_status, |()| 0);
     if is_server {
         drop(runtime);
         server::exit(code.into());

@@ -6,7 +6,7 @@ use quorate_access::AccessControl;
 use quorate_admin::{Invitations, Reports};
 use quorate_cluster::groups::GroupServer;
 use quorate_cluster::planner::Planner;
-use quorate_cluster::{Binding, CurrentView, Gate, Leaders, MetaReplica, Peers};
+use quorate_cluster::{Binding, CurrentView, Gate, Leaders, Locator, MetaReplica, Peers};
 use quorate_grpc::Frontend;
 use quorate_proto::{ErrorCode, status};
 use quorate_read::Reader;
@@ -55,6 +55,11 @@ pub struct Cells {
 }
 
 impl Cells {
+    /// What looks for members, and answers those that look for this node.
+    pub(crate) fn locator(&self) -> Locator {
+        Locator::new(self.binding.clone(), self.peers.clone())
+    }
+
     pub(super) fn node(&self) -> Result<Arc<ForPeers>, Status> {
         self.node
             .get()

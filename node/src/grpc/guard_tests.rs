@@ -6,6 +6,8 @@ use std::sync::Arc;
 use http::{HeaderMap, Request};
 use quorate_access::{Authority, Tls};
 use quorate_config::Config;
+use quorate_proto::internal::locator_client::LocatorClient;
+use quorate_proto::internal::{FindMemberRequest, NodeAddress};
 use quorate_proto::{CLUSTER_ID_HEADER, ERROR_CODE_HEADER, ErrorCode, METHODS, NODE_ID_HEADER, PASS_HEADER};
 use tonic::body::Body;
 use tonic::transport::{Channel, Endpoint};
@@ -15,8 +17,8 @@ use super::formation_tests::{Former, listeners};
 
 const CLUSTER: &str = "00112233445566778899aabbccddeeff";
 
-/// Every method of the internal services but the question that a stranger is asked back, and those for joining nodes, which
-/// check tokens themselves.
+/// Every method of the internal services but the question that a stranger is asked back, and those that check their
+/// callers themselves.
 fn methods() -> Vec<&'static str> {
     let internal = METHODS
         .iter()
@@ -24,6 +26,7 @@ fn methods() -> Vec<&'static str> {
     let guarded: Vec<_> = internal
         .copied()
         .filter(|path| !path.ends_with("/Vouch") && !path.starts_with("/quorate.internal.v1.Join/"))
+        .filter(|path| !path.starts_with("/quorate.internal.v1.Locator/"))
         .collect();
     assert!(guarded.len() >= 13, "{guarded:?}");
     guarded
@@ -149,4 +152,46 @@ async fn with_certificates_only_the_node_itself_gets_in() {
     }
     one.stop.cancel();
     two.stop.cancel();
+}
+
+#[tokio::test]
+async fn with_certificates_a_stranger_cannot_claim_a_single_node() {
+    let tmp = tempfile::tempdir().unwrap();
+    let folder = |name: &str| tmp.path().join(name);
+    let mut authority = Authority::new(CLUSTER).unwrap();
+    for node in [1, 3] {
+        let issued = authority.node(node, &[], 1).unwrap();
+        authority
+            .save_issued(&issued, &folder(&format!("node-{node}")))
+            .unwrap();
+    }
+    let (mut listeners, nodes) = listeners(1).await;
+    let one = Former::start_with(
+        &folder("1"),
+        1,
+        listeners.remove(0),
+        &nodes,
+        tls(&folder("node-1"), 1),
+    );
+    let as_node_2 = FindMemberRequest {
+        cluster_id: CLUSTER.into(),
+        caller: Some(NodeAddress {
+            node_id: 2,
+            grpc: nodes[0].grpc.clone(),
+            start_count: 1,
+        }),
+        wanted: 1,
+        ..FindMemberRequest::default()
+    };
+    let anonymous = quorate_access::JoinDialer::unverified().unwrap();
+    let anonymous = quorate_transport::connect_to_join(anonymous, &nodes[0].grpc).await;
+    for channel in [anonymous.unwrap(), channel(&folder("node-3"), 3, &nodes[0].grpc)] {
+        let refused = LocatorClient::new(channel).find_member(as_node_2.clone()).await;
+        assert_eq!(
+            quorate_proto::code_of(&refused.unwrap_err()),
+            ErrorCode::UnknownCaller
+        );
+    }
+    assert!(one.form().await.founding.is_some());
+    one.stop.cancel();
 }

@@ -1,11 +1,17 @@
-//! The services with which an administrator invites a node, and that node joins.
+//! The services with which an administrator invites a node, that node joins and renews its certificate, and members find it.
 
 use std::sync::Arc;
 
 use quorate_access::{Remote, Tls};
 use quorate_api::Grant;
+use quorate_cluster::CallerProof;
+use quorate_proto::internal::certificates_server::Certificates;
 use quorate_proto::internal::join_server::Join;
-use quorate_proto::internal::{AdmitRequest, AdmitResponse, GetAuthoritiesRequest, GetAuthoritiesResponse};
+use quorate_proto::internal::locator_server::Locator;
+use quorate_proto::internal::{
+    AdmitRequest, AdmitResponse, FindMemberRequest, FindMemberResponse, GetAuthoritiesRequest,
+    GetAuthoritiesResponse, RenewRequest, RenewResponse,
+};
 use quorate_proto::v1::invitations_server::Invitations;
 use quorate_proto::v1::{InviteRequest, InviteResponse};
 use quorate_proto::{ErrorCode, status};
@@ -13,10 +19,10 @@ use tonic::{Request, Response, Status};
 
 use super::cells::Cells;
 
-/// The largest request of a node that joins. Anybody may send one.
+/// The largest request of a node that joins or looks for a member. Anybody may send one.
 pub(super) const MAX_REQUEST_BYTES: usize = 4 << 10;
 
-/// Both services.
+/// All of these services.
 #[derive(Clone)]
 pub(super) struct JoinService {
     pub cells: Cells,
@@ -59,6 +65,46 @@ impl Join for JoinService {
         let node = self.cells.node()?;
         Ok(Response::new(
             node.invitations.admit(request.into_inner(), &remote).await?,
+        ))
+    }
+}
+
+#[tonic::async_trait]
+impl Certificates for JoinService {
+    async fn renew(&self, request: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {
+        let caller = self.cells.peers.caller(request.metadata())?;
+        let node = self.cells.node()?;
+        let renewed = node.invitations.renew(caller, &request.get_ref().certificate);
+        Ok(Response::new(renewed.await?))
+    }
+}
+
+#[tonic::async_trait]
+impl Locator for JoinService {
+    async fn find_member(
+        &self,
+        request: Request<FindMemberRequest>,
+    ) -> Result<Response<FindMemberResponse>, Status> {
+        let remote = request.extensions().get::<Arc<Remote>>();
+        let holder = remote.and_then(|remote| remote.holder.as_ref());
+        let caller = request.get_ref().caller.as_ref().map(|caller| caller.node_id);
+        let proof = match self.tls.is_node(holder, caller) {
+            Some(true) => CallerProof::Certificate,
+            Some(false) => {
+                let (from, why) = (
+                    remote.and_then(|remote| remote.address),
+                    "it hasn't proved to be that node",
+                );
+                self.tls.refusals().note(from, "", "looking for a member", why);
+                let what = "only nodes of this cluster may call this, with their own certificate";
+                return Err(status(ErrorCode::UnknownCaller, what));
+            }
+            None => CallerProof::Unverified {
+                is_open: self.tls.cluster().is_none() && self.cells.access.is_open(),
+            },
+        };
+        Ok(Response::new(
+            self.cells.locator().answer(request.into_inner(), proof),
         ))
     }
 }

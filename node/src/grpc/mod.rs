@@ -12,7 +12,9 @@ use anyhow::Context as _;
 use quorate_access::GrpcPort;
 use quorate_cluster::MAX_MESSAGE_BYTES;
 use quorate_proto::FILE_DESCRIPTOR_SET;
+use quorate_proto::internal::certificates_server::CertificatesServer;
 use quorate_proto::internal::join_server::JoinServer;
+use quorate_proto::internal::locator_server::LocatorServer;
 use quorate_proto::internal::peer_server::PeerServer;
 use quorate_proto::v1::invitations_server::InvitationsServer;
 use quorate_transport::RaftService;
@@ -53,6 +55,8 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(reflection_v1alpha.accept_compressed(Gzip))
         .add_service(peer)
         .add_service(JoinServer::new(joining.clone()).max_decoding_message_size(join::MAX_REQUEST_BYTES))
+        .add_service(LocatorServer::new(joining.clone()).max_decoding_message_size(join::MAX_REQUEST_BYTES))
+        .add_service(CertificatesServer::new(joining.clone()))
         .add_service(InvitationsServer::new(joining).accept_compressed(Gzip))
         .add_service(public.write().max_decoding_message_size(MAX_MESSAGE_BYTES))
         .add_service(public.otlp())

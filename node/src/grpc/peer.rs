@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::Stream;
-use quorate_access::{Holder, Remote};
 use quorate_admin::{own_refusals, report_to_proto};
 use quorate_cluster::meta::{META_GROUP, decode_command};
-use quorate_cluster::{answer_hello, propose_error};
+use quorate_cluster::{answer_hello, note_greeting, propose_error};
 use quorate_proto::internal::peer_server::Peer;
 use quorate_proto::internal::{
     CleanTombstonesRequest, CleanTombstonesResponse, DeleteExpiredRequest, DeleteExpiredResponse,
@@ -56,19 +55,11 @@ impl Peer for PeerService {
             clock,
             ..
         } = &self.cells;
-        let remote = request.extensions().get::<Arc<Remote>>();
-        if let Some(Holder::Node { node, .. }) = remote.and_then(|remote| remote.holder.as_ref()) {
-            peers.note_address(*node, &request.get_ref().grpc, request.metadata());
-        }
-        let caller = peers.caller(request.metadata());
-        let request = request.into_inner();
-        if let Ok(node) = caller {
-            peers.note_leaving(node, request.leaving);
-        }
+        note_greeting(peers, request.get_ref(), request.metadata());
         Ok(Response::new(answer_hello(
             binding,
             peers,
-            &request,
+            request.get_ref(),
             clock.now_ms(),
         )))
     }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
-use quorate_access::{AccessControl, Authority, GrpcPort, Tls};
+use quorate_access::{AccessControl, Authority, Descriptors, GrpcPort, JoinDialer, Tls};
 use quorate_admin::Invitations;
 use quorate_api::Readiness;
 use quorate_cluster as cluster;
@@ -15,6 +15,7 @@ use quorate_metrics::Metrics;
 use quorate_runtime::{Clock, SystemClock};
 use tokio::sync::{Mutex, watch};
 
+use super::{local_setup, removals, renewal, seeds};
 use crate::server::{Kind, Tasks, until};
 use crate::{grpc, settings};
 
@@ -22,7 +23,7 @@ use crate::{grpc, settings};
 pub(super) async fn join(
     port: GrpcPort,
     access: Arc<AccessControl>,
-    config: &Config,
+    config: &Arc<Config>,
     metrics: &Arc<Metrics>,
     readiness: &Arc<Readiness>,
     tasks: &Tasks,
@@ -85,14 +86,7 @@ pub(super) async fn join(
         );
     }
     probe_peers(&cells, &identity, tasks);
-    tasks.essential(
-        "members file",
-        cluster::store_members(binding.clone(), peers.clone()),
-    );
-    tasks.essential(
-        "removed nodes",
-        refuse_removed(peers.clone(), cells.access.clone()),
-    );
+    start_tasks(config, &cells, &tls, metrics, tasks)?;
     if identity.founding.is_some() {
         let (binding, peers, readiness) = (binding.clone(), peers.clone(), readiness.clone());
         tasks.spawn("founding", Kind::Passing, move |stop| {
@@ -106,6 +100,63 @@ pub(super) async fn join(
     binding.starts().unopposed().await;
     readiness.done("peers");
     Ok((cells, identity))
+}
+
+/// Starts what keeps this node in touch with the other members.
+fn start_tasks(
+    config: &Arc<Config>,
+    cells: &grpc::Cells,
+    tls: &Arc<Tls>,
+    metrics: &Arc<Metrics>,
+    tasks: &Tasks,
+) -> anyhow::Result<()> {
+    let peers = || cells.peers.clone();
+    tasks.essential(
+        "members file",
+        cluster::store_members(cells.binding.clone(), peers()),
+    );
+    tasks.essential("removed nodes", refuse_removed(peers(), cells.access.clone()));
+    tasks.essential(
+        "removal metrics",
+        removals::report_removals(peers(), metrics.clone()),
+    );
+    tasks.essential(
+        "open files",
+        warn_of_growth(peers(), Descriptors::of(config).nodes),
+    );
+    tasks.essential("local setup", local_setup::follow_setup(config.clone(), peers()));
+    let renewing = renewal::renew_certificate(tls.clone(), peers(), metrics.clone());
+    tasks.essential("certificate renewal", renewing);
+    tasks.essential("locator", cells.locator().run());
+    if !config.join.0.is_empty() {
+        let dialer = match tls.cluster() {
+            Some(_) => JoinDialer::unverified()?,
+            None => JoinDialer::plain(),
+        };
+        let addresses = config.join.0.iter().map(ToString::to_string).collect();
+        tasks.essential(
+            "seeds",
+            seeds::ask_seeds(addresses, dialer, cells.locator(), peers()),
+        );
+    }
+    Ok(())
+}
+
+/// Warns once if the cluster grows beyond the `budgeted` number of nodes. It never ends.
+async fn warn_of_growth(peers: Arc<Peers>, budgeted: u64) {
+    let is_larger = |roster: &Option<Arc<Roster>>| {
+        roster
+            .as_ref()
+            .is_some_and(|roster| roster.nodes.len() as u64 > budgeted)
+    };
+    if peers.rosters().wait_for(is_larger).await.is_ok() {
+        tracing::warn!(
+            budgeted,
+            "the cluster has more nodes than this process has kept open files for; raise its limit of open files, and \
+             restart it"
+        );
+    }
+    std::future::pending().await
 }
 
 /// Whether this node has an authority. Fails if it couldn't sign the certificates of its cluster with it.

@@ -2,11 +2,15 @@
 
 mod features;
 mod groups;
+mod local_setup;
 mod maintenance;
 mod membership;
 mod metrics;
 mod paths;
+mod removals;
+mod renewal;
 mod running;
+mod seeds;
 
 use std::sync::Arc;
 

@@ -231,6 +231,7 @@ fn pending(
     if gate.log_stalled() {
         pending.push("the disk does not answer".into());
     }
+    pending.extend(gate.second_cluster());
     let shards = view
         .get()
         .map(|v| v.shards().collect::<Vec<_>>())

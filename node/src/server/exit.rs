@@ -1,5 +1,38 @@
 //! The end of the server's process.
 
+use quorate_cluster::{IdentityError, StartError};
+use quorate_config::REMOVED_EXIT_STATUS;
+
+/// The message with which a node ends that was removed from its cluster.
+#[derive(Debug)]
+struct Removed(String);
+
+impl std::fmt::Display for Removed {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// The error with which the server ends after `failure`.
+pub(super) fn final_error(failure: &anyhow::Error) -> anyhow::Error {
+    let cause = match failure.downcast_ref() {
+        Some(StartError::Directory(cause)) => Some(cause),
+        _ => failure.downcast_ref(),
+    };
+    match cause {
+        Some(removed @ IdentityError::Removed { .. }) => anyhow::Error::msg(Removed(removed.to_string())),
+        _ => anyhow::anyhow!("{failure:#}"),
+    }
+}
+
+/// The exit status after `error`.
+pub(crate) fn exit_status(error: &anyhow::Error) -> u8 {
+    match error.is::<Removed>() {
+        true => REMOVED_EXIT_STATUS,
+        false => 1,
+    }
+}
+
 /// Ends the process without the destructors of RocksDB's statics. After a start that was given up half way, or a second
 /// signal, threads still use the database, and they would abort the process on a destroyed mutex.
 #[expect(unsafe_code, reason = "std has no way around the handlers of exit")]

@@ -9,6 +9,7 @@ use anyhow::{Context as _, anyhow, ensure};
 use quorate_access::{JoinDialer, JoinToken, NodeCertificate, NodeKey};
 use quorate_cluster::{DataDir, Identity, PendingJoin, Roster, level};
 use quorate_config::{Config, read_file};
+use quorate_fault::mutant;
 use quorate_proto::internal::join_client::JoinClient;
 use quorate_proto::internal::{AdmitRequest, AdmitResponse, GetAuthoritiesRequest, GetAuthoritiesResponse};
 use quorate_proto::{ErrorCode, code_of};
@@ -92,6 +93,15 @@ pub(super) async fn node_id(config: &Config) -> anyhow::Result<u64> {
         "joined the cluster"
     );
     Ok(node_id)
+}
+
+/// How many members the data directory knows of; 0 if it can't say. The start reports what is wrong with it.
+pub(super) fn members(config: &Config) -> u64 {
+    let read = || {
+        let identity = Identity::read(&config.data_dir, config.node_id).ok()??;
+        Roster::read(&DataDir::open(&config.data_dir).ok()?, &identity).ok()?
+    };
+    read().map_or(0, |roster| roster.nodes.len() as u64)
 }
 
 /// Chooses the credential, and makes the request.
@@ -225,7 +235,7 @@ fn verifying(credential: &Credential, server: GetAuthoritiesResponse) -> anyhow:
     match credential {
         Credential::Token(token) => {
             ensure!(
-                token.is_for(&server.authorities),
+                token.is_for(&server.authorities) || mutant!("secret_sent_unverified"),
                 "its ca.crt isn't the one that the token is for, so the token wasn't sent; check the address, and that \
                  all nodes have the same ca.crt"
             );

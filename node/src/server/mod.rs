@@ -15,13 +15,13 @@ use std::future::Future;
 use std::sync::Arc;
 
 use anyhow::Context;
-use quorate_access::{AccessControl, GrpcPort, Listeners, Provider, Tls, raise_limit};
+use quorate_access::{AccessControl, Descriptors, GrpcPort, Listeners, Provider, Tls, raise_limit};
 use quorate_api::Readiness;
 use quorate_runtime::SystemClock;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub use self::core::{Core, Start};
-pub(crate) use exit::exit;
+pub(crate) use exit::{exit, exit_status};
 pub use tasks::{Kind, Tasks, until};
 
 use quorate_config::{Config, Loaded, Origin};
@@ -39,14 +39,16 @@ const FAST_CHECKSUMS: bool =
 /// Why the server stops.
 enum End {
     Signal(&'static str),
-    Failure(String),
+    Failure(Arc<anyhow::Error>),
 }
 
 impl End {
     fn log(&self) {
         match self {
             End::Signal(name) => tracing::info!(signal = name, "stopping; a second signal exits at once"),
-            End::Failure(reason) => tracing::error!(reason, "stopping because of a failure"),
+            End::Failure(error) => {
+                tracing::error!(reason = format!("{error:#}"), "stopping because of a failure")
+            }
         }
     }
 }
@@ -74,7 +76,6 @@ where
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");
     }
-    raise_limit(&config);
     let mut signals = Signals::install().context("can't listen to signals")?;
     let provider = Provider::open(&config)?;
     // The ports come first, so that a node never joins with an address that it can't have.
@@ -84,6 +85,8 @@ where
         _ = signals.next() => return Ok(()),
     };
     let config = Arc::new(Config { node_id, ..config });
+    Descriptors::set_members(join::members(&config));
+    raise_limit(&config);
     let tls = Arc::new(open_tls(&config, loaded.origins.get("certificates_dir"))?);
     let mut sockets = Sockets::bind(config.clone()).await?;
     if config.shared_opentsdb_address().is_some() {
@@ -129,7 +132,7 @@ where
         access,
     });
     let started = tokio::select! {
-        started = start => started.map_err(|error| End::Failure(format!("{error:#}"))),
+        started = start => started.map_err(|error| End::Failure(Arc::new(error))),
         signal = signals.next() => Err(End::Signal(signal)),
         failure = tasks.failure() => Err(End::Failure(failure)),
     };
@@ -158,7 +161,7 @@ where
     let unfinished = shutdown.finish();
     panics::closed();
     match end {
-        End::Failure(reason) => Err(anyhow::anyhow!(reason)),
+        End::Failure(reason) => Err(exit::final_error(&reason)),
         End::Signal(_) if unfinished.is_empty() => Ok(()),
         End::Signal(_) => Err(anyhow::anyhow!("not finished in time: {}", unfinished.join(", "))),
     }

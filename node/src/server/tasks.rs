@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
 
+use anyhow::anyhow;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -44,7 +45,7 @@ struct Shared {
 struct State {
     next_id: u64,
     running: BTreeMap<u64, String>,
-    failure: Option<String>,
+    failure: Option<Arc<anyhow::Error>>,
 }
 
 impl Tasks {
@@ -102,8 +103,8 @@ impl Tasks {
         self.when(|state| state.running.is_empty().then_some(())).await;
     }
 
-    /// Waits for the first failure and describes it.
-    pub async fn failure(&self) -> String {
+    /// Waits for the first failure.
+    pub async fn failure(&self) -> Arc<anyhow::Error> {
         self.when(|state| state.failure.clone()).await
     }
 
@@ -138,21 +139,22 @@ impl Drop for Task {
         let mut state = self.shared.state.lock();
         let name = state.running.remove(&self.id).unwrap_or_default();
         let stopping = self.shared.stop.is_cancelled();
-        let failure = match &self.outcome {
+        let failure = match self.outcome.take() {
             None if stopping && !std::thread::panicking() => None,
-            None => Some(format!("task {name} was cut off")),
-            Some(Err(error)) => Some(format!("task {name} failed: {error:#}")),
+            None => Some(anyhow!("task {name} was cut off")),
+            Some(Err(error)) => Some(error.context(format!("task {name} failed"))),
             Some(Ok(())) if self.kind == Kind::Essential && !stopping => {
-                Some(format!("task {name} ended unexpectedly"))
+                Some(anyhow!("task {name} ended unexpectedly"))
             }
             Some(Ok(())) => None,
         };
-        if let Some(failure) = failure {
+        if let Some(error) = failure {
+            let failure = format!("{error:#}");
             match stopping {
                 true => tracing::warn!(failure, "while stopping"),
                 false => tracing::error!(failure),
             }
-            state.failure.get_or_insert(failure);
+            state.failure.get_or_insert(Arc::new(error));
         }
         drop(state);
         self.shared.changed.notify_waiters();
@@ -185,12 +187,18 @@ mod tests {
         tasks.finished().await;
         assert!(tasks.shared.state.lock().failure.is_none());
         tasks.spawn("ticker", Kind::Essential, async |_| Ok(()));
-        assert_eq!(tasks.failure().await, "task ticker ended unexpectedly");
+        assert_eq!(
+            format!("{:#}", tasks.failure().await),
+            "task ticker ended unexpectedly"
+        );
         let tasks = Tasks::new();
         tasks.spawn("disk", Kind::Passing, async |_| Err(anyhow::anyhow!("no space")));
-        assert_eq!(tasks.failure().await, "task disk failed: no space");
+        assert_eq!(
+            format!("{:#}", tasks.failure().await),
+            "task disk failed: no space"
+        );
         let tasks = Tasks::new();
         tasks.spawn("bug", Kind::Passing, async |_| panic!("a bug"));
-        assert_eq!(tasks.failure().await, "task bug was cut off");
+        assert_eq!(format!("{:#}", tasks.failure().await), "task bug was cut off");
     }
 }

@@ -88,7 +88,10 @@ fn a_node_joins_one_leaves_and_one_that_dies_is_replaced() {
     // The command knows only the node that it removes.
     nodes.run(&format!("cluster remove 1 --endpoint {}", nodes.grpc(1)));
     let (status, log) = nodes.await_exit(1);
-    assert!(!status.success() && log.contains("was removed"), "{status}");
+    assert!(
+        status.code() == Some(3) && log.contains("was removed"),
+        "{status}"
+    );
     nodes.run("cluster remove 1");
 
     nodes.run("cluster maintenance 2 --for 1h");

@@ -18,7 +18,7 @@ use tonic::body::Body;
 use tonic::transport::server::Connected;
 use tower::{Layer, Service};
 
-use crate::guard::JOIN;
+use crate::guard::is_guarded;
 
 /// How long a new connection may take until it is secured.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -194,7 +194,7 @@ where
 
 /// The kind of caller that uses a method.
 fn kind(path: &str) -> ClientKind {
-    if path.starts_with("/quorate.internal.") && !path.starts_with(JOIN) {
+    if is_guarded(path) {
         ClientKind::Peer
     } else if path.starts_with("/quorate.v1.Write/")
         || path.starts_with("/quorate.v1.Query/")

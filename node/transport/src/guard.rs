@@ -18,8 +18,14 @@ use tower::{Layer, Service};
 const INTERNAL: &str = "/quorate.internal.";
 /// Answers with nothing but yes or no, and has to be asked before the caller is known.
 const VOUCH: &str = "/quorate.internal.v1.Peer/Vouch";
-/// The service for nodes that aren't members yet. It checks their tokens and certificates itself.
-pub(super) const JOIN: &str = "/quorate.internal.v1.Join/";
+/// The services for nodes that aren't members yet, and for members whose address isn't known. They check their callers
+/// themselves.
+const UNGUARDED: [&str; 2] = ["/quorate.internal.v1.Join/", "/quorate.internal.v1.Locator/"];
+
+/// Whether only nodes of the cluster may call the method at `path`.
+pub(super) fn is_guarded(path: &str) -> bool {
+    path.starts_with(INTERNAL) && !UNGUARDED.iter().any(|service| path.starts_with(service))
+}
 
 /// Authenticates the nodes of the cluster, by certificate or by their pass.
 #[derive(Clone)]
@@ -101,7 +107,7 @@ where
         let path = request.uri().path();
         // With certificates, no pass has to be checked.
         let is_free = path == VOUCH && self.guard.tls.is_node(None, None).is_none();
-        if !path.starts_with(INTERNAL) || path.starts_with(JOIN) || is_free {
+        if !is_guarded(path) || is_free {
             return Box::pin(self.inner.call(request));
         }
         let headers = Headers::of(request.headers());

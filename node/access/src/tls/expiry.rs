@@ -1,4 +1,4 @@
-//! Reads the expiry of a certificate, which rustls does not expose.
+//! Reads when a certificate is valid, which rustls does not expose.
 
 use rustls::pki_types::CertificateDer;
 use yasna::tags::TAG_UTCTIME;
@@ -6,28 +6,32 @@ use yasna::{ASN1Result, BERReader, BERReaderSeq, Tag};
 
 /// The last second of a certificate, since 1970.
 pub(super) fn of(certificate: &CertificateDer<'_>) -> Option<i64> {
-    let last = yasna::parse_der(certificate, |reader| {
-        reader.read_sequence(|reader| {
-            let last = reader.next().read_sequence(signed_part)?;
-            // The algorithm and the signature.
-            skip(reader, 2)?;
-            Ok(last)
-        })
-    });
-    last.ok()
+    validity(certificate).map(|(_, last)| last)
 }
 
-fn signed_part(reader: &mut BERReaderSeq<'_, '_>) -> ASN1Result<i64> {
+/// The first and the last second of a certificate, since 1970.
+pub(super) fn validity(certificate: &CertificateDer<'_>) -> Option<(i64, i64)> {
+    let seconds = yasna::parse_der(certificate, |reader| {
+        reader.read_sequence(|reader| {
+            let seconds = reader.next().read_sequence(signed_part)?;
+            // The algorithm and the signature.
+            skip(reader, 2)?;
+            Ok(seconds)
+        })
+    });
+    seconds.ok()
+}
+
+fn signed_part(reader: &mut BERReaderSeq<'_, '_>) -> ASN1Result<(i64, i64)> {
     reader.read_optional(|reader| reader.read_tagged(Tag::context(0), |version| version.read_der()))?;
     // Serial number, algorithm, issuer.
     skip(reader, 3)?;
-    let last = reader.next().read_sequence(|reader| {
-        skip(reader, 1)?;
-        time(reader.next())
-    })?;
+    let seconds = reader
+        .next()
+        .read_sequence(|reader| Ok((time(reader.next())?, time(reader.next())?)))?;
     // Subject, key, and extensions if there are any.
     while reader.read_optional(|reader| reader.read_der())?.is_some() {}
-    Ok(last)
+    Ok(seconds)
 }
 
 fn skip(reader: &mut BERReaderSeq<'_, '_>, count: usize) -> ASN1Result<()> {

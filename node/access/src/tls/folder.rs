@@ -30,7 +30,7 @@ pub(super) const REVOKED: &str = "crl.pem";
 #[derive(PartialEq, Eq)]
 pub(super) struct Files {
     authorities: Vec<u8>,
-    certificate: Vec<u8>,
+    pub(super) certificate: Vec<u8>,
     key: Vec<u8>,
     revoked: Vec<u8>,
 }

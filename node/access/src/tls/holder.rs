@@ -55,6 +55,11 @@ pub(super) fn scope_name(cluster: &str, scope: &Scope) -> String {
     format!("{SCHEME}{cluster}/role/{scope}")
 }
 
+/// The alternative name of a certificate that a node got by joining. The cluster renews only those.
+pub(super) fn joined_name(cluster: &str) -> String {
+    format!("{SCHEME}{cluster}/joined")
+}
+
 /// The roles that a verified certificate has in a cluster.
 pub(super) fn scopes(certificate: &CertificateDer<'_>, cluster: &str) -> Vec<Scope> {
     let Ok(certificate) = EndEntityCert::try_from(certificate) else {

@@ -18,7 +18,7 @@ use rustls::pki_types::pem::PemObject as _;
 
 use super::Holder;
 use super::folder::{AUTHORITIES, CERTIFICATE, KEY, REVOKED};
-use super::holder::{DOMAIN, scope_name};
+use super::holder::{DOMAIN, joined_name, scope_name};
 use super::signed::{AUTHORITY_DAYS, DAY, Signed};
 
 const AUTHORITY_KEY: &str = "ca.key";
@@ -26,11 +26,9 @@ const SIGNED: &str = "signed.txt";
 /// Clocks of nodes may be behind this one.
 const VALID_BEFORE: Duration = Duration::from_secs(3_600);
 
-/// How long the certificate of a node that joins is valid. It is the default of `cert node`.
-const JOINED_DAYS: u32 = 365;
 /// An uncompressed point of P-256: this byte, and two coordinates of 32 bytes.
 const UNCOMPRESSED: u8 = 4;
-const PUBLIC_KEY_BYTES: usize = 65;
+pub(super) const PUBLIC_KEY_BYTES: usize = 65;
 
 /// The public key of a node that joins.
 struct PublicKey<'a>(&'a [u8]);
@@ -62,6 +60,9 @@ pub struct Issued {
 }
 
 impl Authority {
+    /// How long the certificate of a node that joins is valid. It is the default of `cert node`.
+    pub const JOINED_LIFETIME: Duration = Duration::from_secs(365 * DAY.as_secs());
+
     /// A new authority for a cluster.
     pub fn new(cluster: &str) -> anyhow::Result<Authority> {
         let key = KeyPair::generate()?;
@@ -162,10 +163,30 @@ impl Authority {
     }
 
     /// A certificate, as PEM, for a node that joins and keeps its private key.
-    pub fn sign_node(&mut self, node: u64, hosts: &[String], public_key: &[u8]) -> anyhow::Result<String> {
+    pub fn sign_node(
+        &mut self,
+        node: u64,
+        hosts: &[String],
+        public_key: &[u8],
+        lifetime: Duration,
+    ) -> anyhow::Result<String> {
         Authority::check_request(hosts, public_key)?;
-        let (holder, params) = self.node_params(node, hosts)?;
-        self.sign(&holder, params, DAY * JOINED_DAYS, &PublicKey(public_key))
+        let (holder, mut params) = self.node_params(node, hosts)?;
+        let joined = SanType::URI(joined_name(&self.cluster).try_into()?);
+        params.subject_alt_names.push(joined);
+        self.sign(&holder, params, lifetime, &PublicKey(public_key))
+    }
+
+    /// Whether a certificate of `node` was revoked at or after `since_ms`, which counts from 1970.
+    pub fn has_revoked_since(&self, node: u64, since_ms: i64) -> bool {
+        let cluster = self.cluster.clone();
+        let last = self.signed.last_revocation(&Holder::Node { cluster, node });
+        last.is_some_and(|seconds| seconds.saturating_mul(1_000) >= since_ms.unsigned_abs())
+    }
+
+    /// Whether the certificate with this serial number is revoked.
+    pub(super) fn has_revoked(&self, serial: &[u8]) -> bool {
+        self.signed.is_revoked(serial)
     }
 
     fn node_params(&self, node: u64, hosts: &[String]) -> anyhow::Result<(Holder, CertificateParams)> {

@@ -204,6 +204,8 @@ mod tests {
     use super::*;
     use crate::Authority;
 
+    const YEAR: std::time::Duration = Authority::JOINED_LIFETIME;
+
     #[test]
     fn a_key_is_kept_and_gets_a_certificate_for_its_node_alone() {
         let (folder, mut authority) = (tempfile::tempdir().unwrap(), Authority::new("c").unwrap());
@@ -212,13 +214,17 @@ mod tests {
         assert!(!NodeKey::is_certified(folder.path()));
         for host in ["n1.c.quorate.internal", "N1.c.Quorate.Internal.", "*.example.com"] {
             assert!(
-                authority.sign_node(4, &[host.into()], key.public()).is_err(),
+                authority
+                    .sign_node(4, &[host.into()], key.public(), YEAR)
+                    .is_err(),
                 "{host}"
             );
         }
-        assert!(authority.sign_node(4, &[], b"no key").is_err());
+        assert!(authority.sign_node(4, &[], b"no key", YEAR).is_err());
 
-        let signed = authority.sign_node(4, &["host-4".into()], key.public()).unwrap();
+        let signed = authority
+            .sign_node(4, &["host-4".into()], key.public(), YEAR)
+            .unwrap();
         let saved = tempfile::tempdir().unwrap();
         authority.save(saved.path()).unwrap();
         let authorities = std::fs::read(saved.path().join(AUTHORITIES)).unwrap();

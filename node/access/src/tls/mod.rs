@@ -8,6 +8,7 @@ mod folder;
 mod holder;
 mod issue;
 mod joining;
+mod renewal;
 mod signed;
 mod socket;
 mod watch;
@@ -30,6 +31,7 @@ pub use folder::TrustFiles;
 pub use holder::Holder;
 pub use issue::{Authority, Issued};
 pub use joining::{JoinDialer, NodeCertificate, NodeKey};
+pub use renewal::Renewable;
 pub use socket::{Remote, Socket};
 
 use crate::{Refusals, WebConfig};

@@ -80,6 +80,23 @@ impl Signed {
         held.map(|entry| entry.revoked = Some(now.as_secs())).count()
     }
 
+    /// Whether the certificate with this serial number is revoked.
+    pub(super) fn is_revoked(&self, serial: &[u8]) -> bool {
+        let serial = serial
+            .iter()
+            .fold(0, |number: u128, byte| (number << 8) | u128::from(*byte));
+        self.0
+            .iter()
+            .any(|entry| entry.serial == serial && entry.revoked.is_some())
+    }
+
+    /// When a certificate of `holder` was last revoked, in seconds since 1970.
+    pub(super) fn last_revocation(&self, holder: &Holder) -> Option<u64> {
+        let name = holder.name();
+        let held = self.0.iter().filter(|entry| entry.holder == name);
+        held.filter_map(|entry| entry.revoked).max()
+    }
+
     /// The signed list of revoked certificates, as PEM. `None`: there are none.
     pub(super) fn revoked(
         &self,

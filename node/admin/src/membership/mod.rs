@@ -72,6 +72,7 @@ impl Membership {
             node: self.peers.own(),
             meta_index,
             scrubs: scrubs::describe(cluster, plan),
+            warnings: self.peers.setup_warnings(),
             ..status::describe(
                 cluster,
                 plan,

@@ -4,18 +4,18 @@
 
 use std::sync::Arc;
 
+use quorate_ring::MAX_NODES;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::Cluster;
 use super::invitations::Invitation;
+use super::moves::allot;
 use super::nodes::NodeInfo;
-use super::placement::{META_GROUP, ReplicaInfo};
+use super::placement::META_GROUP;
 
-/// The most nodes. Each holds a replica of the meta group, and greets all others every second.
-pub const MAX_NODES: usize = 256;
 /// The most invitations, used or not.
 const MAX_INVITATIONS: usize = 1_024;
-/// How long an invitation is kept after it has expired, so that a node that was interrupted can repeat its request.
+/// How long an invitation is kept after it has expired, so that a node that comes late is told why it is refused.
 const KEPT_MS: i64 = 24 * 60 * 60 * 1_000;
 
 /// A step of a join. Stored by position: append only.
@@ -58,10 +58,10 @@ pub enum AdmissionError {
     /// The invitation has expired.
     #[error("the token has expired; `quorate cluster invite` makes a new one")]
     Expired,
-    /// Another data directory has used the invitation.
+    /// The invitation was used: by another data directory, or before it expired.
     #[error(
         "node {0} has used the token already; `quorate cluster invite` makes one for another node, and \
-         `quorate cluster invite --node {0}` one for node {0} if it has lost its data"
+         `quorate cluster invite --node {0}` one for node {0} if it has lost its data or hasn't finished joining"
     )]
     Used(u64),
     /// The node wants another id than the invitation is for.
@@ -125,10 +125,8 @@ impl Admit {
         let invitation = invitation.ok_or(AdmissionError::UnknownToken)?;
         let wanted = self.node.id;
         let invited = match invitation.used_by {
-            // A repeated request gets a new certificate, so it must not work for ever.
-            Some(_) if self.now_ms >= invitation.expires_ms.saturating_add(KEPT_MS) => {
-                return Err(AdmissionError::Expired);
-            }
+            // A repeated request gets a new certificate, so it expires like the first.
+            Some((id, _)) if self.now_ms >= invitation.expires_ms => return Err(AdmissionError::Used(id)),
             // After a later join, the first answer names replicas that are gone.
             Some((id, nonce)) if nonce == self.nonce && cluster.joins.get(&id) == Some(&nonce) => Some(id),
             Some((id, _)) => return Err(AdmissionError::Used(id)),
@@ -196,10 +194,11 @@ fn admit(cluster: &mut Cluster, request: Admit) -> Result<(), AdmissionError> {
     if cluster.joins.insert(id, request.nonce) != Some(request.nonce) {
         cluster.replace_replicas(id);
     }
-    if is_new && let Some(meta) = cluster.groups.get_mut(&META_GROUP) {
-        let replica = cluster.next_replica;
-        cluster.next_replica += 1;
-        meta.learners.push(ReplicaInfo { replica, node: id });
+    if is_new {
+        let learner = allot(cluster, id);
+        if let Some(meta) = cluster.groups.get_mut(&META_GROUP) {
+            meta.learners.push(learner);
+        }
     }
     Ok(())
 }

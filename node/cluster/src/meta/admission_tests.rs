@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use super::admission::{AdmissionCommand, AdmissionError, Admit, MAX_NODES, apply};
+use quorate_ring::MAX_NODES;
+
+use super::admission::{AdmissionCommand, AdmissionError, Admit, apply};
 use super::cluster::Cluster;
 use super::invitations::Invitation;
 use super::nodes::NodeInfo;
@@ -68,11 +70,15 @@ fn a_token_admits_one_node_which_may_ask_again() {
 
     let once = cluster.clone();
     invite(&mut cluster, 1, None, 0).unwrap();
-    let late = Admit {
-        now_ms: 2 * HOUR_MS,
+    let repeated = |now_ms| Admit {
+        now_ms,
         ..request(Some(1), 0, 7)
     };
-    assert_eq!(admit(&mut cluster, late), Ok(4));
+    assert_eq!(admit(&mut cluster, repeated(HOUR_MS - 1)), Ok(4));
+    assert_eq!(
+        admit(&mut cluster, repeated(HOUR_MS)),
+        Err(AdmissionError::Used(4))
+    );
     assert_eq!(cluster, once);
     assert_eq!(
         admit(&mut cluster, request(Some(1), 0, 8)),

@@ -20,7 +20,7 @@ mod scrubs;
 mod state;
 
 pub use access::{Access, StoredChange, StoredToken, StoredUser};
-pub use admission::{AdmissionCommand, AdmissionError, Admit, MAX_NODES};
+pub use admission::{AdmissionCommand, AdmissionError, Admit};
 pub use cluster::Cluster;
 pub use documents::{
     Document, DocumentBody, DocumentChange, DocumentKind, DocumentOutcome, Documents, DocumentsByName,

@@ -54,7 +54,7 @@ impl History {
 
     /// Counts a start.
     pub(super) fn start(&mut self, id: u64, at_ms: i64) {
-        let count = self.starts.last().map_or(1, |last| last.count.saturating_add(1));
+        let count = self.count().saturating_add(1);
         self.starts.push(Start {
             count,
             id,
@@ -68,6 +68,16 @@ impl History {
     /// Forgets old starts. Call it only when every peer has stored the last one.
     pub(super) fn trim(&mut self) {
         self.starts.drain(..self.starts.len().saturating_sub(KEPT_STARTS));
+    }
+
+    /// The count of the last start; 0 if there was none.
+    pub(super) fn count(&self) -> u64 {
+        self.starts.last().map_or(0, |last| last.count)
+    }
+
+    /// The ids of the last starts.
+    pub(super) fn last_ids(&self) -> impl Iterator<Item = u64> {
+        self.starts.iter().rev().take(KEPT_STARTS).map(|start| start.id)
     }
 
     /// Whether both end in the same start.

@@ -133,6 +133,23 @@ impl Starts {
         }
     }
 
+    /// The count that this start gets. It must be read before the first comparison.
+    pub(crate) fn next_count(&self) -> u64 {
+        self.state.lock().stored.own.count().saturating_add(1)
+    }
+
+    /// The random ids of this node's last starts, which only members know.
+    pub(crate) fn last_ids(&self) -> Vec<u64> {
+        self.state.lock().stored.own.last_ids().collect()
+    }
+
+    /// Whether `node` has reported a start with one of these ids.
+    pub(crate) fn knows_any(&self, node: u64, ids: &[u64]) -> bool {
+        let state = self.state.lock();
+        let known = state.reported.current.get(&node);
+        known.is_some_and(|known| known.last_ids().any(|id| ids.contains(&id)))
+    }
+
     /// The report for a caller. The starts of third nodes are only sent for an admission: they grow with the cluster.
     pub(crate) fn report(&self, request: &HelloRequest) -> Bytes {
         let state = self.state.lock();

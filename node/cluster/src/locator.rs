@@ -1,0 +1,210 @@
+//! Finds members that don't answer at the address in use.
+//!
+//! A node asks with `FindMember` at each address that it has for such a member, and changes to one only when the member
+//! has answered there. The call also tells the callee where the caller listens. So one working address between two nodes
+//! is enough, and it needs no majority. Without certificates, the ids of its last starts prove who the caller is.
+//!
+//! The same call keeps a node that once founded the cluster alone, and has lost its disk, from founding another.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_proto::internal::locator_client::LocatorClient;
+use quorate_proto::internal::{FindMemberRequest, FindMemberResponse};
+
+use crate::formation::Binding;
+use crate::peers::{Peers, Purpose, answer_within};
+
+const ROUND: Duration = Duration::from_millis(500);
+/// How often the member with the lowest id is looked for. It is a fraction of the time for which that node listens
+/// before it founds a cluster.
+const FOUNDER_ROUND: Duration = Duration::from_millis(100);
+const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// What is known of a caller of `FindMember`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CallerProof {
+    /// It has shown the certificate of the node that it says it is.
+    Certificate,
+    /// This node has no certificates.
+    Unverified {
+        /// Whether anybody may administer this node, so that a false claim gains nothing.
+        is_open: bool,
+    },
+}
+
+/// Looks for members, and answers those that look for this node.
+#[derive(Clone)]
+pub struct Locator {
+    binding: Arc<Binding>,
+    peers: Arc<Peers>,
+}
+
+impl Locator {
+    /// The locator of a node.
+    pub fn new(binding: Arc<Binding>, peers: Arc<Peers>) -> Locator {
+        Locator { binding, peers }
+    }
+
+    /// Looks for the missing members. It never ends.
+    pub async fn run(self) {
+        let all = async {
+            loop {
+                tokio::time::sleep(ROUND).await;
+                let nodes = self.peers.others().into_iter();
+                join_all(nodes.map(|node| self.search(node))).await;
+            }
+        };
+        let founder = async {
+            loop {
+                let lowest = self.peers.nodes().into_iter().next();
+                if let Some(node) = lowest.filter(|node| self.peers.missing().contains(&node.id)) {
+                    self.is_at(node.id, &node.grpc).await;
+                }
+                tokio::time::sleep(FOUNDER_ROUND).await;
+            }
+        };
+        tokio::select! {
+            () = all => {}
+            () = founder => {}
+        }
+    }
+
+    async fn search(&self, node: u64) {
+        let addresses = self.peers.addresses_to_try(node);
+        let answers = join_all(addresses.iter().map(|address| self.is_at(node, address))).await;
+        if let Some((address, _)) = addresses.iter().zip(answers).find(|(_, is_there)| *is_there) {
+            self.peers.found_at(node, address);
+        }
+    }
+
+    /// Uses `address` for a node that is missing or unknown, if it answers there.
+    pub async fn try_seed(&self, node: u64, address: &str) {
+        let is_wanted = self.peers.info(node).is_none() || self.peers.missing().contains(&node);
+        if is_wanted && self.is_at(node, address).await {
+            self.peers.found_at(node, address);
+        }
+    }
+
+    async fn is_at(&self, node: u64, address: &str) -> bool {
+        // Without a roster, the configuration has all addresses, and peers may not know this call.
+        let (Some(identity), Some(_)) = (self.binding.identity(), self.peers.roster()) else {
+            return false;
+        };
+        let channel = match self.peers.info(node) {
+            Some(known) if known.grpc == address => self.peers.dial(node, Purpose::Read),
+            _ => self.peers.connect_to(node, address),
+        };
+        let request = FindMemberRequest {
+            cluster_id: identity.cluster_id,
+            origin: identity.origin,
+            caller: Some(self.peers.own_address()),
+            start_ids: self.binding.starts().last_ids(),
+            wanted: node,
+        };
+        let asked = async { LocatorClient::new(channel?).find_member(request).await };
+        // The peer monitor logs which peers don't answer.
+        let answer = answer_within(CALL_TIMEOUT, asked).await;
+        answer.is_ok_and(|answer| answer.get_ref().is_wanted)
+    }
+
+    /// Answers `FindMember`. With certificates, a caller that has shown none must not get here.
+    pub fn answer(&self, request: FindMemberRequest, proof: CallerProof) -> FindMemberResponse {
+        let own = self.peers.own();
+        let is_valid =
+            |node: u64| request.wanted == own && ![0, own].contains(&node) && !self.peers.is_removed(node);
+        let Some(caller) = request.caller.filter(|caller| is_valid(caller.node_id)) else {
+            return FindMemberResponse::default();
+        };
+        let is_of_cluster =
+            (self.binding.identity()).is_some_and(|own| own.is_of(&request.cluster_id, &request.origin));
+        if is_of_cluster {
+            let starts = self.binding.starts();
+            if proof == CallerProof::Certificate || starts.knows_any(caller.node_id, &request.start_ids) {
+                self.peers.note_address(caller);
+            }
+        } else if self.peers.is_alone() && proof != (CallerProof::Unverified { is_open: false }) {
+            self.peers.note_claim(caller);
+        }
+        FindMemberResponse {
+            is_wanted: is_of_cluster,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::internal::NodeAddress;
+
+    use super::*;
+    use crate::identity::{DataDir, Identity};
+    use crate::meta::NodeInfo;
+
+    const OPEN: CallerProof = CallerProof::Unverified { is_open: true };
+
+    /// Node 1 of `nodes`, in the cluster `c`.
+    fn locator(dir: &std::path::Path, nodes: u64) -> Locator {
+        let identity = Identity {
+            cluster_id: "c".into(),
+            node_id: 1,
+            ..Identity::default()
+        };
+        let dir = DataDir::open(dir).unwrap();
+        dir.bind(&identity).unwrap();
+        let info = |id| NodeInfo {
+            id,
+            grpc: "old:1".into(),
+            http: String::new(),
+            zone: String::new(),
+            weight: 1.0,
+        };
+        Locator::new(
+            Binding::open(dir, 1).unwrap(),
+            Peers::new(1, (1..=nodes).map(info)),
+        )
+    }
+
+    fn from_node_2(origin: &str, wanted: u64) -> FindMemberRequest {
+        FindMemberRequest {
+            cluster_id: "c".into(),
+            origin: origin.into(),
+            caller: Some(NodeAddress {
+                node_id: 2,
+                grpc: "new:1".into(),
+                start_count: 1,
+            }),
+            start_ids: vec![7],
+            wanted,
+        }
+    }
+
+    #[test]
+    fn an_address_is_believed_only_of_a_caller_that_proves_who_it_is() {
+        let tmp = tempfile::tempdir().unwrap();
+        let node = locator(tmp.path(), 2);
+        assert!(node.answer(from_node_2("", 1), OPEN).is_wanted);
+        for (origin, wanted) in [("other", 1), ("", 3)] {
+            let answer = node.answer(from_node_2(origin, wanted), CallerProof::Certificate);
+            assert!(!answer.is_wanted);
+        }
+        assert_eq!(node.peers.addresses_to_try(2), ["old:1"]);
+        assert!(node.peers.claim().is_none(), "it isn't alone");
+        node.answer(from_node_2("", 1), CallerProof::Certificate);
+        assert_eq!(node.peers.addresses_to_try(2), ["old:1", "new:1"]);
+    }
+
+    #[test]
+    fn a_stranger_cannot_claim_a_node_that_requires_credentials() {
+        let tmp = tempfile::tempdir().unwrap();
+        let node = locator(tmp.path(), 1);
+        node.answer(
+            from_node_2("other", 1),
+            CallerProof::Unverified { is_open: false },
+        );
+        node.answer(from_node_2("other", 3), OPEN);
+        assert!(node.peers.claim().is_none());
+        node.answer(from_node_2("other", 1), OPEN);
+        assert_eq!(node.peers.claim().map(|claim| claim.by.node_id), Some(2));
+    }
+}

@@ -1,0 +1,163 @@
+//! Where the peers listen.
+//!
+//! The configuration, the roster and a node itself may each name another address, and any of them may be outdated. So
+//! the table keeps all three, and the [locator](crate::locator) tries them when a peer doesn't answer.
+
+use std::time::{Duration, Instant};
+
+use quorate_proto::internal::NodeAddress;
+
+use super::{Peer, Peers};
+use crate::meta::NodeInfo;
+
+/// How long a [`Claim`] holds. A member repeats it at least every few seconds.
+const CLAIM_HOLDS: Duration = Duration::from_secs(10);
+
+/// The gRPC addresses at which a peer may listen.
+#[derive(Debug, Default)]
+pub(super) struct Addresses {
+    /// From the key `peers`.
+    pub(super) configured: Option<String>,
+    /// From the meta state.
+    pub(super) listed: Option<String>,
+    /// From the node itself, directly or through another member.
+    told: Option<NodeAddress>,
+}
+
+/// A member of another cluster looks for this node, which has no peers, as one of its own.
+#[derive(Debug, Clone)]
+pub(crate) struct Claim {
+    /// That member.
+    pub(crate) by: NodeAddress,
+    at: Instant,
+}
+
+/// A node of which only the address is known.
+fn at(id: u64, grpc: &str) -> NodeInfo {
+    NodeInfo {
+        id,
+        grpc: grpc.to_owned(),
+        http: String::new(),
+        zone: String::new(),
+        weight: 1.0,
+    }
+}
+
+impl Peers {
+    /// Notes where a caller listens. It must have proved that it is that node.
+    pub(crate) fn note_address(&self, address: NodeAddress) {
+        if let Some(peer) = self.table.write().get_mut(&address.node_id)
+            && !address.grpc.is_empty()
+        {
+            peer.addresses.told = Some(address);
+        }
+    }
+
+    /// Notes an address that another member passes on, unless a newer one is known.
+    pub(crate) fn note_relayed_address(&self, address: &NodeAddress) {
+        if let Some(peer) = self.table.write().get_mut(&address.node_id)
+            && (peer.addresses.told.as_ref()).is_none_or(|told| told.start_count <= address.start_count)
+        {
+            peer.addresses.told = Some(address.clone());
+        }
+    }
+
+    /// The addresses that these nodes have told.
+    pub(crate) fn told_addresses(&self, nodes: &[u64]) -> Vec<NodeAddress> {
+        let table = self.table.read();
+        let asked = table.iter().filter(|(id, _)| nodes.contains(id));
+        asked
+            .filter_map(|(_, peer)| peer.addresses.told.clone())
+            .collect()
+    }
+
+    /// Where this node listens.
+    pub(crate) fn own_address(&self) -> NodeAddress {
+        NodeAddress {
+            node_id: self.own,
+            grpc: self.info(self.own).map(|own| own.grpc).unwrap_or_default(),
+            start_count: self.start_count.get().copied().unwrap_or_default(),
+        }
+    }
+
+    /// Sets the count of this node's present start. Only the first call counts.
+    pub(crate) fn set_start_count(&self, count: u64) {
+        // A process is one start.
+        let _ = self.start_count.set(count);
+    }
+
+    /// Notes whether `node` itself has answered the last `Hello`, as a node of this founding.
+    pub(crate) fn note_found(&self, node: u64, is_found: bool) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            peer.is_found = is_found;
+        }
+    }
+
+    /// The other members that aren't found at the address in use.
+    pub fn missing(&self) -> Vec<u64> {
+        let table = self.table.read();
+        let missing = table
+            .iter()
+            .filter(|(id, peer)| **id != self.own && peer.is_member && !peer.is_found);
+        missing.map(|(id, _)| *id).collect()
+    }
+
+    /// The addresses at which to look for `node`, the best first. A configured one is preferred whenever it works.
+    pub(crate) fn addresses_to_try(&self, node: u64) -> Vec<String> {
+        let table = self.table.read();
+        let Some(peer) = table.get(&node) else {
+            return Vec::new();
+        };
+        let (known, in_use) = (&peer.addresses, &peer.info.grpc);
+        let configured = known.configured.iter();
+        if peer.is_found {
+            return configured.filter(|address| *address != in_use).cloned().collect();
+        }
+        let told = known.told.iter().map(|told| &told.grpc);
+        let mut addresses = Vec::new();
+        for address in configured.chain([in_use]).chain(told).chain(&known.listed) {
+            if !addresses.contains(address) {
+                addresses.push(address.clone());
+            }
+        }
+        addresses
+    }
+
+    /// Uses an address at which `node` has answered. An unknown node is greeted from now on: it has a newer roster.
+    pub(crate) fn found_at(&self, node: u64, grpc: &str) {
+        let mut table = self.table.write();
+        if node == self.own || self.is_removed(node) {
+            return;
+        }
+        let peer = table.entry(node).or_insert_with(|| Peer {
+            is_member: false,
+            ..Peer::new(at(node, grpc), false)
+        });
+        if peer.info.grpc != grpc {
+            tracing::info!(node, grpc, before = peer.info.grpc, "a peer has a new address");
+            peer.move_to(grpc.to_owned());
+        }
+    }
+
+    /// Whether this node knows no other.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.table.read().keys().all(|id| *id == self.own)
+    }
+
+    /// Notes a [`Claim`].
+    pub(crate) fn note_claim(&self, by: NodeAddress) {
+        let at = Instant::now();
+        *self.claim.write() = Some(Claim { by, at });
+    }
+
+    /// The claim that holds at the moment, if this node is still alone.
+    pub(crate) fn claim(&self) -> Option<Claim> {
+        let claim = self.claim.read().clone();
+        claim.filter(|claim| claim.at.elapsed() < CLAIM_HOLDS && self.is_alone())
+    }
+
+    /// Makes the member that claims this node a peer, through which this node can rejoin.
+    pub(crate) fn accept_claim(&self, claim: &Claim) {
+        self.update([at(claim.by.node_id, &claim.by.grpc)]);
+    }
+}

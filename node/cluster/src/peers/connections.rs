@@ -1,0 +1,127 @@
+//! One lazy connection for each peer and purpose, and the calls over them.
+
+use std::time::Duration;
+
+use quorate_proto::internal::peer_client::PeerClient;
+use quorate_proto::{ErrorCode, status};
+use tonic::transport::{Channel, Endpoint};
+use tonic::{Request, Response, Status};
+
+use super::Peers;
+use crate::level;
+
+/// HTTP/2 windows and frames: larger than the defaults, which cost a third more CPU per byte.
+pub const STREAM_WINDOW_BYTES: u32 = 4 << 20;
+/// See [`STREAM_WINDOW_BYTES`].
+pub const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
+/// See [`STREAM_WINDOW_BYTES`].
+pub const MAX_FRAME_BYTES: u32 = 256 << 10;
+/// Largest message between nodes: a capped log read plus one entry, with room to spare.
+pub const MAX_MESSAGE_BYTES: usize = 80 << 20;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What a connection is for. Each purpose has its own, so that none waits behind another's bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Purpose {
+    /// Raft entries.
+    Log,
+    /// Raft heartbeats and votes.
+    Control,
+    /// Raft snapshots.
+    Snapshot,
+    /// Writes for the leader.
+    Forward,
+    /// Read indexes, remote reads, cluster formation.
+    Read,
+}
+
+/// Makes a connection, which is dialled at its first use, to a node at an address.
+pub type Connect = Box<dyn Fn(&Endpoint, u64, &str) -> Channel + Send + Sync>;
+
+impl Peers {
+    /// Sets how connections to other nodes are made. Only the first call counts, before anything is dialled.
+    pub fn connect_by(&self, connect: Connect) {
+        // The node's start sets it once.
+        let _ = self.connect.set(connect);
+    }
+
+    /// The connection to `node` for `purpose`; it is dialled at its first use.
+    pub fn channel(&self, node: u64, purpose: Purpose) -> Result<Channel, Status> {
+        let highest = {
+            let table = self.table.read();
+            table
+                .get(&node)
+                .and_then(|peer| Some(peer.release.as_ref()?.highest_level))
+        };
+        self.check_level(node, highest.unwrap_or(level::HIGHEST))?;
+        self.check_admitted(node)?;
+        self.dial(node, purpose)
+    }
+
+    /// As [`Self::channel`], whatever the node runs and whether or not it is admitted.
+    pub(crate) fn dial(&self, node: u64, purpose: Purpose) -> Result<Channel, Status> {
+        if let Some(channel) = self
+            .table
+            .read()
+            .get(&node)
+            .and_then(|p| p.channels.get(&purpose))
+        {
+            return Ok(channel.clone());
+        }
+        let mut table = self.table.write();
+        let peer = table.get_mut(&node).ok_or_else(|| {
+            status(
+                ErrorCode::NotFound,
+                format!("node {node} is not in the peer table"),
+            )
+        })?;
+        if let Some(channel) = peer.channels.get(&purpose) {
+            return Ok(channel.clone());
+        }
+        let channel = self.connect_to(node, &peer.info.grpc)?;
+        peer.channels.insert(purpose, channel.clone());
+        Ok(channel)
+    }
+
+    /// A new connection to `node` at `address`, which the table doesn't keep.
+    pub(crate) fn connect_to(&self, node: u64, address: &str) -> Result<Channel, Status> {
+        let endpoint = Endpoint::from_shared(format!("http://{address}"))
+            .map_err(|e| status(ErrorCode::Internal, format!("address of node {node}: {e}")))?
+            .connect_timeout(CONNECT_TIMEOUT)
+            .tcp_nodelay(true)
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+            .http2_keep_alive_interval(Duration::from_secs(2))
+            .keep_alive_timeout(Duration::from_secs(2))
+            .keep_alive_while_idle(true);
+        Ok(match self.connect.get() {
+            Some(connect) => connect(&endpoint, node, address),
+            None => endpoint.connect_lazy(),
+        })
+    }
+
+    /// Sends one request to `node`. `timeout` includes connecting; after it, the status is `DeadlineExceeded`.
+    pub async fn call<Q, A, F: Future<Output = Result<Response<A>, Status>>>(
+        &self,
+        node: u64,
+        purpose: Purpose,
+        question: Q,
+        timeout: Duration,
+        method: impl FnOnce(PeerClient<Channel>, Request<Q>) -> F,
+    ) -> Result<A, Status> {
+        let peer = PeerClient::new(self.channel(node, purpose)?).max_decoding_message_size(MAX_MESSAGE_BYTES);
+        let answer = answer_within(timeout, method(peer, self.request(question, Some(timeout)))).await?;
+        self.answered(node);
+        Ok(answer.into_inner())
+    }
+}
+
+/// The answer of a peer, or `DeadlineExceeded` if it takes longer than `timeout`.
+pub async fn answer_within<A>(
+    timeout: Duration,
+    asked: impl Future<Output = Result<A, Status>>,
+) -> Result<A, Status> {
+    let late = |_| Err(Status::deadline_exceeded(format!("no answer within {timeout:?}")));
+    tokio::time::timeout(timeout, asked).await.unwrap_or_else(late)
+}

@@ -1,0 +1,135 @@
+//! Who is a member. The [`Roster`] adds the nodes that the configuration lacks, and drops those that were removed.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use quorate_raft_log::ReplicaId;
+use tokio::sync::watch;
+
+use super::{Peer, Peers};
+use crate::meta::NodeInfo;
+use crate::roster::Roster;
+
+impl Peers {
+    /// Applies what the meta state says of other nodes. A changed address drops the old connections. Once there is a
+    /// roster, which may be newer, this only adds nodes.
+    pub fn update(&self, nodes: impl IntoIterator<Item = NodeInfo>) {
+        let mut table = self.table.write();
+        let has_roster = self.roster().is_some();
+        for info in nodes
+            .into_iter()
+            .filter(|info| info.id != self.own && !self.is_removed(info.id))
+        {
+            match table.get_mut(&info.id) {
+                Some(_) if has_roster => {}
+                Some(peer) => peer.update(info),
+                None => drop(table.insert(info.id, Peer::new(info, false))),
+            }
+        }
+    }
+
+    /// Follows `roster`, unless this node knows a newer one.
+    pub fn adopt(&self, roster: Roster) {
+        let mut table = self.table.write();
+        let is_outdated = self.roster_index.fetch_max(roster.index, Ordering::Relaxed) >= roster.index;
+        if is_outdated || self.roster().is_some_and(|known| known.has_same_members(&roster)) {
+            return;
+        }
+        table.retain(|id, _| *id == self.own || !roster.removed.contains(id));
+        for info in roster.nodes.values() {
+            table
+                .entry(info.id)
+                .or_insert_with(|| Peer::new(info.clone(), false));
+        }
+        for (id, peer) in table.iter_mut().filter(|(id, _)| **id != self.own) {
+            match roster.nodes.get(id) {
+                Some(info) => peer.update(info.clone()),
+                // `update` has added it from a newer state.
+                None if !peer.is_configured() => continue,
+                None => {}
+            }
+            peer.is_member = roster.nodes.contains_key(id);
+        }
+        self.roster.send_replace(Some(Arc::new(roster)));
+    }
+
+    /// The newest roster.
+    pub fn roster(&self) -> Option<Arc<Roster>> {
+        self.roster.borrow().clone()
+    }
+
+    /// The newest roster, now and after each change.
+    pub fn rosters(&self) -> watch::Receiver<Option<Arc<Roster>>> {
+        self.roster.subscribe()
+    }
+
+    /// The index of the meta log up to which this node knows the members.
+    pub(crate) fn roster_index(&self) -> u64 {
+        self.roster_index.load(Ordering::Relaxed)
+    }
+
+    /// The node of a replica of the meta group, by the roster.
+    pub(crate) fn node_of_meta_replica(&self, replica: ReplicaId) -> Option<u64> {
+        let roster = self.roster()?;
+        let held = roster.meta_replicas.iter().find(|(_, held)| **held == replica);
+        held.map(|(node, _)| *node)
+    }
+
+    /// The nodes that vote in the meta group. Without a roster, all do.
+    pub(crate) fn meta_voters(&self) -> Vec<u64> {
+        match self.roster() {
+            Some(roster) => roster.voters.iter().copied().collect(),
+            None => self.table.read().keys().copied().collect(),
+        }
+    }
+
+    /// The node that last carried out a meta command of this one.
+    pub(crate) fn meta_leader(&self) -> Option<u64> {
+        Some(self.meta_leader.load(Ordering::Relaxed)).filter(|node| *node != 0)
+    }
+
+    /// Notes that `node` has carried out a meta command.
+    pub(crate) fn note_meta_leader(&self, node: u64) {
+        self.meta_leader.store(node, Ordering::Relaxed);
+    }
+
+    /// Whether `node`, which may be this one, was removed from the cluster.
+    pub fn is_removed(&self, node: u64) -> bool {
+        (node == self.own && self.was_told_removed.load(Ordering::Relaxed))
+            || (self.roster.borrow().as_ref()).is_some_and(|roster| roster.removed.contains(&node))
+    }
+
+    /// Every member, in id order.
+    pub fn nodes(&self) -> Vec<NodeInfo> {
+        let table = self.table.read();
+        table
+            .values()
+            .filter(|p| p.is_member)
+            .map(|p| p.info.clone())
+            .collect()
+    }
+
+    /// Ids of all members but this one.
+    pub fn others(&self) -> Vec<u64> {
+        let table = self.table.read();
+        let others = table
+            .iter()
+            .filter(|(id, peer)| peer.is_member && **id != self.own);
+        others.map(|(id, _)| *id).collect()
+    }
+
+    /// Ids of the other members, and of configured nodes that may have become members.
+    pub(crate) fn greeted(&self) -> Vec<u64> {
+        self.table
+            .read()
+            .keys()
+            .copied()
+            .filter(|id| *id != self.own)
+            .collect()
+    }
+
+    /// A node's entry.
+    pub fn info(&self, node: u64) -> Option<NodeInfo> {
+        self.table.read().get(&node).map(|p| p.info.clone())
+    }
+}

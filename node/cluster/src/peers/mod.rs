@@ -1,0 +1,279 @@
+//! The peer table: the nodes that this one knows, and what each has said of itself. Raft membership holds replica ids
+//! only; addresses live here.
+
+mod addresses;
+mod connections;
+mod credentials;
+mod members;
+mod setup;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use parking_lot::RwLock;
+use tokio::sync::{Notify, watch};
+use tonic::metadata::AsciiMetadataValue;
+use tonic::transport::Channel;
+
+use self::addresses::{Addresses, Claim};
+pub use self::connections::{
+    CONNECTION_WINDOW_BYTES, Connect, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Purpose, STREAM_WINDOW_BYTES,
+    answer_within,
+};
+pub use self::setup::LocalSetup;
+use super::level;
+use super::meta::NodeInfo;
+use super::roster::Roster;
+
+/// A peer that answered within this time counts as reachable.
+const REACHABLE_WITHIN: Duration = Duration::from_secs(3);
+
+#[derive(Debug)]
+struct Peer {
+    /// Its gRPC address is the one in use.
+    info: NodeInfo,
+    addresses: Addresses,
+    /// Unset for a configured node that the roster lacks. It is only greeted, because it may know a newer roster.
+    is_member: bool,
+    /// Whether it has answered the last `Hello`, as a node of this founding.
+    is_found: bool,
+    has_authority: bool,
+    leaving: bool,
+    /// When it was last found to fit together with this node.
+    admitted: Option<Instant>,
+    channels: HashMap<Purpose, Channel>,
+    answered: Option<Instant>,
+    release: Option<Release>,
+    setup: LocalSetup,
+}
+
+/// What a node reports that it runs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Release {
+    /// Empty: the first release, which doesn't say.
+    pub version: String,
+    /// The newest formats that it knows, see [`level`].
+    pub highest_level: u32,
+}
+
+impl Peer {
+    fn new(info: NodeInfo, configured: bool) -> Peer {
+        let mut addresses = Addresses::default();
+        match configured {
+            true => addresses.configured = Some(info.grpc.clone()),
+            false => addresses.listed = Some(info.grpc.clone()),
+        }
+        Peer {
+            info,
+            addresses,
+            is_member: true,
+            is_found: false,
+            has_authority: false,
+            leaving: false,
+            admitted: None,
+            channels: HashMap::new(),
+            answered: None,
+            release: None,
+            setup: LocalSetup::new(),
+        }
+    }
+
+    fn is_configured(&self) -> bool {
+        self.addresses.configured.is_some()
+    }
+
+    /// Takes what the meta state says of the node. Its address is used at once only if it is new, and none is configured.
+    fn update(&mut self, info: NodeInfo) {
+        let before = self.addresses.listed.replace(info.grpc.clone());
+        if !self.is_configured() && before.as_ref() != Some(&info.grpc) {
+            self.move_to(info.grpc);
+        }
+        if !self.is_configured() || self.info.http.is_empty() {
+            self.info.http = info.http;
+        }
+        (self.info.zone, self.info.weight) = (info.zone, info.weight);
+    }
+
+    fn move_to(&mut self, grpc: String) {
+        if self.info.grpc != grpc {
+            self.info.grpc = grpc;
+            self.channels.clear();
+            (self.answered, self.is_found) = (None, false);
+        }
+    }
+}
+
+/// All nodes, this one included.
+pub struct Peers {
+    own: u64,
+    own_header: AsciiMetadataValue,
+    level_header: AsciiMetadataValue,
+    pass: u128,
+    pass_header: AsciiMetadataValue,
+    connect: OnceLock<Connect>,
+    planned_cluster_id: OnceLock<String>,
+    /// The cluster id, and the header that also names the origin.
+    cluster: OnceLock<(String, AsciiMetadataValue)>,
+    /// Whether peers have to be admitted.
+    admits: AtomicBool,
+    /// Notified when a peer calls that isn't admitted.
+    unadmitted_call: Notify,
+    leaving: AtomicBool,
+    unfit: AtomicBool,
+    level: AtomicU32,
+    table: RwLock<BTreeMap<u64, Peer>>,
+    /// The newest roster. It is replaced only while `table` is locked.
+    roster: watch::Sender<Option<Arc<Roster>>>,
+    /// The index of the meta log up to which the roster is known to hold.
+    roster_index: AtomicU64,
+    /// Whether a peer has said that this node was removed.
+    was_told_removed: AtomicBool,
+    /// The node that last carried out a meta command of this one; 0 for none.
+    meta_leader: AtomicU64,
+    /// The count of this start of the node.
+    start_count: OnceLock<u64>,
+    /// The last claim on this node.
+    claim: RwLock<Option<Claim>>,
+}
+
+impl Peers {
+    /// A table of the configured peers. Nothing is dialled yet.
+    pub fn new(own: u64, nodes: impl IntoIterator<Item = NodeInfo>) -> Arc<Peers> {
+        let table = nodes
+            .into_iter()
+            .map(|info| (info.id, Peer::new(info, true)))
+            .collect();
+        let pass: u128 = rand::random();
+        let mut pass_header = AsciiMetadataValue::try_from(format!("{pass:032x}"))
+            .unwrap_or_else(|_| AsciiMetadataValue::from_static(""));
+        pass_header.set_sensitive(true);
+        Arc::new(Peers {
+            own,
+            pass,
+            pass_header,
+            connect: OnceLock::new(),
+            planned_cluster_id: OnceLock::new(),
+            own_header: AsciiMetadataValue::from(own),
+            level_header: AsciiMetadataValue::from(level::HIGHEST),
+            cluster: OnceLock::new(),
+            admits: AtomicBool::new(false),
+            unadmitted_call: Notify::new(),
+            leaving: AtomicBool::new(false),
+            unfit: AtomicBool::new(false),
+            level: AtomicU32::new(level::FIRST),
+            table: RwLock::new(table),
+            roster: watch::Sender::new(None),
+            roster_index: AtomicU64::new(0),
+            was_told_removed: AtomicBool::new(false),
+            meta_leader: AtomicU64::new(0),
+            start_count: OnceLock::new(),
+            claim: RwLock::new(None),
+        })
+    }
+
+    /// This node's id.
+    pub fn own(&self) -> u64 {
+        self.own
+    }
+
+    /// Notes whether `node`, which may be this one, can sign the certificates of new nodes.
+    pub fn note_authority(&self, node: u64, has_authority: bool) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            peer.has_authority = has_authority;
+        }
+    }
+
+    /// Whether `node` can sign the certificates of new nodes.
+    pub fn has_authority(&self, node: u64) -> bool {
+        self.table
+            .read()
+            .get(&node)
+            .is_some_and(|peer| peer.has_authority)
+    }
+
+    /// From now on this node tells its peers that it is stopping.
+    pub fn leave(&self) {
+        self.leaving.store(true, Ordering::Relaxed);
+    }
+
+    /// Sets whether this node may take writes, and so lead. Its probes report that to its peers.
+    pub fn set_fit(&self, fit: bool) {
+        self.unfit.store(!fit, Ordering::Relaxed);
+    }
+
+    /// Whether this node wants no leadership: it is stopping, or may take no writes.
+    pub fn leaving(&self) -> bool {
+        self.leaving.load(Ordering::Relaxed) || self.unfit.load(Ordering::Relaxed)
+    }
+
+    /// Notes whether `node` says that it wants no leadership.
+    pub fn note_leaving(&self, node: u64, leaving: bool) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            peer.leaving = leaving;
+        }
+    }
+
+    /// Whether `node` can be given leadership: it answers, and wants it.
+    pub fn may_lead(&self, node: u64) -> bool {
+        match node == self.own {
+            true => !self.leaving(),
+            false => self.reachable(node) && self.table.read().get(&node).is_some_and(|p| !p.leaving),
+        }
+    }
+
+    /// Notes what `node` says that it runs.
+    pub fn note_release(&self, node: u64, version: &str, highest_level: u32) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            peer.release = Some(Release {
+                version: version.to_owned(),
+                highest_level,
+            });
+        }
+    }
+
+    /// What `node` runs, if it ever answered.
+    pub fn release(&self, node: u64) -> Option<Release> {
+        if node == self.own {
+            return Some(Release {
+                version: env!("CARGO_PKG_VERSION").into(),
+                highest_level: level::HIGHEST,
+            });
+        }
+        self.table.read().get(&node)?.release.clone()
+    }
+
+    /// The newest formats that every node knows. An error names who doesn't answer.
+    pub fn common_level(&self) -> Result<u32, String> {
+        let mut common = level::HIGHEST;
+        for node in self.others() {
+            let release = self.release(node).filter(|_| self.reachable(node));
+            let release = release.ok_or_else(|| {
+                format!("node {node} doesn't answer, so nobody knows its version; start it and try again")
+            })?;
+            common = common.min(release.highest_level);
+        }
+        Ok(common)
+    }
+
+    /// Notes that `node` answered.
+    pub fn answered(&self, node: u64) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            peer.answered = Some(Instant::now());
+        }
+    }
+
+    /// Whether `node` answered lately.
+    pub fn reachable(&self, node: u64) -> bool {
+        node == self.own
+            || self
+                .table
+                .read()
+                .get(&node)
+                .and_then(|p| p.answered)
+                .is_some_and(|at| at.elapsed() < REACHABLE_WITHIN)
+    }
+}

@@ -1,0 +1,54 @@
+//! Compares the settings and files that all nodes need alike, and that the cluster doesn't copy. A node that lacks one
+//! runs, but its share of scraping, Kafka or notifications stops.
+
+use std::collections::BTreeMap;
+
+use super::Peers;
+
+/// Hashes by the name of what they stand for, such as "the section kafka".
+pub type LocalSetup = BTreeMap<String, u64>;
+
+impl Peers {
+    /// Notes the setup of `node`, which may be this one.
+    pub fn note_setup(&self, node: u64, setup: LocalSetup) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            peer.setup = setup;
+        }
+    }
+
+    /// The setup of this node.
+    pub(crate) fn own_setup(&self) -> LocalSetup {
+        let table = self.table.read();
+        table
+            .get(&self.own)
+            .map(|own| own.setup.clone())
+            .unwrap_or_default()
+    }
+
+    /// A sentence for each part of the setup in which members differ.
+    pub fn setup_warnings(&self) -> Vec<String> {
+        let table = self.table.read();
+        let mut parts: BTreeMap<&str, BTreeMap<u64, Vec<u64>>> = BTreeMap::new();
+        for (node, peer) in table.iter().filter(|(_, peer)| peer.is_member) {
+            for (name, hash) in &peer.setup {
+                parts
+                    .entry(name)
+                    .or_default()
+                    .entry(*hash)
+                    .or_default()
+                    .push(*node);
+            }
+        }
+        let differing = parts.into_iter().filter(|(_, variants)| variants.len() > 1);
+        let warnings = differing.map(|(name, variants)| {
+            let mut alike: Vec<Vec<u64>> = variants.into_values().collect();
+            alike.sort();
+            let alike: Vec<String> = alike.iter().map(|nodes| format!("{nodes:?}")).collect();
+            format!(
+                "Nodes {} differ in {name}. Make them equal, or work that needs it stops when it moves to another node.",
+                alike.join(" and ")
+            )
+        });
+        warnings.collect()
+    }
+}

@@ -1,0 +1,189 @@
+//! The peer table, without a network.
+
+use quorate_proto::internal::NodeAddress;
+use quorate_proto::{CLUSTER_ID_HEADER, ErrorCode, FORMAT_LEVEL_HEADER, NODE_ID_HEADER};
+use tonic::Status;
+use tonic::metadata::MetadataMap;
+
+use super::*;
+
+fn info(id: u64, grpc: &str, weight: f64) -> NodeInfo {
+    NodeInfo {
+        id,
+        grpc: grpc.into(),
+        http: String::new(),
+        zone: String::new(),
+        weight,
+    }
+}
+
+#[test]
+fn configured_addresses_beat_those_of_the_meta_state() {
+    let peers = Peers::new(1, [info(1, "a:1", 1.0), info(2, "b:1", 1.0)]);
+    let mut old = info(2, "old:1", 3.0);
+    old.http = "b:2".into();
+    peers.update([info(1, "old:1", 3.0), old, info(3, "c:1", 1.0)]);
+    assert_eq!(peers.info(1), Some(info(1, "a:1", 1.0)));
+    let known = peers.info(2).unwrap();
+    assert_eq!(
+        (known.grpc.as_str(), known.http.as_str(), known.weight),
+        ("b:1", "b:2", 3.0)
+    );
+    peers.update([info(3, "d:1", 1.0)]);
+    assert_eq!(peers.info(3).unwrap().grpc, "d:1");
+    assert_eq!(peers.others(), [2, 3]);
+}
+
+fn roster(index: u64, members: &[u64], removed: &[u64]) -> Roster {
+    Roster {
+        index,
+        nodes: members.iter().map(|&id| (id, info(id, "meta:1", 1.0))).collect(),
+        meta_replicas: members.iter().map(|&id| (id, 100 + id)).collect(),
+        voters: members.iter().copied().take(1).collect(),
+        removed: removed.iter().copied().collect(),
+    }
+}
+
+#[test]
+fn the_newest_roster_decides_who_is_a_member() {
+    let peers = Peers::new(1, [1, 2, 9].map(|id| info(id, "configured:1", 1.0)));
+    peers.adopt(roster(5, &[1, 3], &[2]));
+    peers.adopt(roster(4, &[1, 2], &[]));
+    peers.update([info(2, "old:1", 1.0), info(3, "old:1", 1.0)]);
+    assert_eq!((peers.others(), peers.greeted()), (vec![3], vec![3, 9]));
+    assert_eq!(peers.info(3).unwrap().grpc, "meta:1");
+    assert_eq!(
+        (peers.meta_voters(), peers.node_of_meta_replica(103)),
+        (vec![1], Some(3))
+    );
+    peers.adopt(roster(6, &[1, 3, 9], &[2]));
+    assert_eq!(peers.others(), [3, 9]);
+    assert_eq!(peers.info(9).unwrap().grpc, "configured:1");
+}
+
+#[test]
+fn a_removed_node_is_refused_and_only_one_of_this_founding_is_told() {
+    let ours = Peers::new(1, [info(1, "a:1", 1.0)]);
+    ours.set_cluster("x", "");
+    ours.adopt(roster(1, &[1], &[2]));
+    let removed = Peers::new(2, [info(2, "b:1", 1.0)]);
+    removed.set_cluster("x", "");
+    removed.note_refusal(&ours.check_not_removed(2, Some("x/other")).unwrap_err());
+    assert!(!removed.is_removed(2));
+    removed.note_refusal(&ours.caller(removed.request((), None).metadata()).unwrap_err());
+    assert!(removed.is_removed(2));
+}
+
+#[test]
+fn an_address_at_which_a_peer_was_found_holds_until_the_meta_state_changes() {
+    let peers = Peers::new(1, [info(1, "a:1", 1.0)]);
+    peers.adopt(roster(1, &[1, 2], &[]));
+    peers.found_at(2, "new:1");
+    peers.adopt(roster(2, &[1, 2, 3], &[]));
+    assert_eq!(peers.info(2).unwrap().grpc, "new:1");
+    peers.found_at(9, "seed:1");
+    assert_eq!((peers.others(), peers.greeted()), (vec![2, 3], vec![2, 3, 9]));
+}
+
+#[test]
+fn a_missing_peer_is_looked_for_at_all_its_addresses_and_a_configured_one_is_preferred() {
+    let peers = Peers::new(1, [1, 2].map(|id| info(id, "configured:1", 1.0)));
+    peers.adopt(roster(1, &[1, 2], &[]));
+    let told = |grpc: &str, start_count| NodeAddress {
+        node_id: 2,
+        grpc: grpc.into(),
+        start_count,
+    };
+    peers.note_relayed_address(&told("newer:1", 5));
+    peers.note_relayed_address(&told("older:1", 4));
+    assert_eq!(peers.addresses_to_try(2), ["configured:1", "newer:1", "meta:1"]);
+    // With a new disk, a node counts from the beginning.
+    peers.note_address(told("own:1", 1));
+    assert_eq!(peers.told_addresses(&peers.missing()), [told("own:1", 1)]);
+    peers.note_found(2, true);
+    assert!(peers.addresses_to_try(2).is_empty());
+    peers.found_at(2, "own:1");
+    peers.note_found(2, true);
+    assert_eq!(peers.addresses_to_try(2), ["configured:1"]);
+}
+
+#[test]
+fn members_that_differ_in_their_setup_are_named() {
+    let peers = Peers::new(1, [1, 2, 3, 4].map(|id| info(id, "a:1", 1.0)));
+    for (node, hash) in [(1, 9), (2, 7), (3, 9)] {
+        peers.note_setup(node, [("this".into(), hash), ("that".into(), 0)].into());
+    }
+    let warnings = peers.setup_warnings();
+    assert_eq!(warnings.len(), 1);
+    assert!(
+        warnings[0].starts_with("Nodes [1, 3] and [2] differ in this."),
+        "{warnings:?}"
+    );
+}
+
+/// Otherwise a node that may take no writes hands its leaderships over, and the others give them back.
+#[test]
+fn only_nodes_that_answer_and_stay_may_lead() {
+    let peers = Peers::new(1, [info(1, "a:1", 1.0), info(2, "b:1", 1.0)]);
+    assert!(peers.may_lead(1) && !peers.may_lead(2) && !peers.may_lead(9));
+    peers.answered(2);
+    assert!(peers.may_lead(2));
+    peers.note_leaving(2, true);
+    assert!(!peers.may_lead(2) && peers.reachable(2));
+    peers.note_leaving(2, false);
+    assert!(peers.may_lead(2));
+    peers.set_fit(false);
+    assert!(!peers.may_lead(1));
+    peers.set_fit(true);
+    assert!(peers.may_lead(1));
+    peers.leave();
+    peers.set_fit(true);
+    assert!(!peers.may_lead(1));
+}
+
+#[tokio::test]
+async fn a_node_that_lacks_the_formats_of_the_cluster_is_cut_off() {
+    let ours = Peers::new(1, [info(1, "a:1", 1.0), info(2, "b:1", 1.0)]);
+    ours.set_cluster("x", "");
+    let mut old = MetadataMap::new();
+    old.insert(NODE_ID_HEADER, "2".parse().unwrap());
+    old.insert(CLUSTER_ID_HEADER, "x".parse().unwrap());
+    assert_eq!(ours.caller(&old).unwrap(), 2);
+    ours.set_level(level::HIGHEST);
+    let refused = ours.caller(&old).unwrap_err();
+    assert_eq!(quorate_proto::code_of(&refused), ErrorCode::OutdatedNode);
+    assert!(
+        refused
+            .message()
+            .contains("start node 2 with the version of the others")
+    );
+    assert!(ours.channel(2, Purpose::Log).is_ok(), "it may be a new one");
+    ours.note_release(2, "", level::FIRST);
+    assert!(ours.channel(2, Purpose::Log).is_err() && ours.dial(2, Purpose::Read).is_ok());
+    old.insert(FORMAT_LEVEL_HEADER, AsciiMetadataValue::from(level::HIGHEST));
+    assert_eq!(ours.caller(&old).unwrap(), 2);
+}
+
+#[test]
+fn callers_of_another_cluster_are_refused() {
+    let ours = Peers::new(1, [info(1, "a:1", 1.0)]);
+    let theirs = Peers::new(2, [info(2, "b:1", 1.0)]);
+    let call = |from: &Peers| from.request((), None).metadata().clone();
+    let code = |result: Result<u64, Status>| result.map_err(|e| quorate_proto::code_of(&e));
+    assert_eq!(code(ours.caller(&call(&theirs))), Err(ErrorCode::Starting));
+    ours.set_cluster("x", "");
+    assert_eq!(code(ours.caller(&call(&theirs))), Err(ErrorCode::WrongCluster));
+    theirs.set_cluster("y", "");
+    assert_eq!(code(ours.caller(&call(&theirs))), Err(ErrorCode::WrongCluster));
+    ours.set_cluster("y", "");
+    assert_eq!(ours.cluster_id(), Some("x"));
+    let same = Peers::new(3, [info(3, "c:1", 1.0)]);
+    same.set_cluster("x", "");
+    assert_eq!(code(ours.caller(&call(&same))), Ok(3));
+    let founded_again = Peers::new(3, [info(3, "c:1", 1.0)]);
+    founded_again.set_cluster("x", "a1");
+    assert_eq!(
+        code(ours.caller(&call(&founded_again))),
+        Err(ErrorCode::WrongCluster)
+    );
+}

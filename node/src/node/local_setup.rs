@@ -1,0 +1,96 @@
+//! Hashes what all nodes need alike and the cluster doesn't copy, so that `quorate cluster status` can warn of differences.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_cluster::{LocalSetup, Peers};
+use quorate_config::Config;
+use xxhash_rust::xxh3::xxh3_64;
+
+const ROUND: Duration = Duration::from_secs(10);
+/// Deeper directories aren't compared. This also ends a cycle of links.
+const MAX_DEPTH: u32 = 4;
+/// With more entries than this, the files aren't compared.
+const MAX_ENTRIES: usize = 10_000;
+
+/// Keeps this node's entry in the peer table up to date. It never ends.
+pub(super) async fn follow_setup(config: Arc<Config>, peers: Arc<Peers>) {
+    loop {
+        let config = config.clone();
+        if let Ok(setup) = tokio::task::spawn_blocking(move || setup(&config)).await {
+            peers.note_setup(peers.own(), setup);
+        }
+        tokio::time::sleep(ROUND).await;
+    }
+}
+
+fn setup(config: &Config) -> LocalSetup {
+    // Nodes may reach the same Kafka cluster through different brokers.
+    let kafka = &config.kafka;
+    let topics = kafka.topics.0.iter();
+    let mut consumed: BTreeSet<String> = topics
+        .map(|topic| format!("{} {:?} {}", topic.name, topic.format, topic.tenant))
+        .collect();
+    consumed.insert(kafka.generation.to_string());
+    let mut setup = LocalSetup::from([("kafka.topics or kafka.generation".to_owned(), hash(&consumed))]);
+
+    // Only the names count: target lists change all the time, and a client certificate may be a node's own.
+    let (mut names, mut entries) = (BTreeSet::new(), 0);
+    for folder in config.scrape.folders() {
+        add_names(&folder, MAX_DEPTH, &mut names, &mut entries);
+    }
+    if entries <= MAX_ENTRIES {
+        let names = names.iter().map(|name| name.display().to_string()).collect();
+        setup.insert("the files in scrape.folders".to_owned(), hash(&names));
+    }
+    setup
+}
+
+/// What can't be read counts as missing, as it does for a scrape job.
+fn add_names(folder: &Path, depth: u32, names: &mut BTreeSet<PathBuf>, entries: &mut usize) {
+    for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+        *entries += 1;
+        if *entries > MAX_ENTRIES {
+            return;
+        }
+        // Kubernetes keeps a volume's files a second time, in hidden directories with a timestamp.
+        if entry.file_name().as_encoded_bytes().starts_with(b".") {
+            continue;
+        }
+        let path = entry.path();
+        if !path.is_dir() {
+            names.insert(path);
+        } else if depth > 0 {
+            add_names(&path, depth - 1, names, entries);
+        }
+    }
+}
+
+fn hash(lines: &BTreeSet<String>) -> u64 {
+    let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
+    xxh3_64(lines.join("\n").as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_file_changes_the_setup_and_its_content_does_not() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut config = Config::default();
+        config.scrape.folders = folder.path().display().to_string();
+        let empty = setup(&config);
+        std::fs::create_dir(folder.path().join("targets")).unwrap();
+        std::fs::write(folder.path().join(".hidden"), "").unwrap();
+        assert_eq!(setup(&config), empty);
+        let file = folder.path().join("targets/a.yml");
+        std::fs::write(&file, "one").unwrap();
+        let with_file = setup(&config);
+        assert_ne!(with_file, empty);
+        std::fs::write(&file, "two").unwrap();
+        assert_eq!(setup(&config), with_file);
+    }
+}

@@ -1,0 +1,88 @@
+//! Has the certificate that this node got by joining renewed, by a member that has `authority_dir`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{anyhow, ensure};
+use prometheus_client::metrics::gauge::Gauge;
+use quorate_access::Tls;
+use quorate_cluster::{Peers, Purpose, answer_within};
+use quorate_metrics::Metrics;
+use quorate_proto::internal::RenewRequest;
+use quorate_proto::internal::certificates_client::CertificatesClient;
+use quorate_runtime::{Clock as _, SystemClock};
+
+/// How often the certificate's age is checked.
+const ROUND: Duration = Duration::from_secs(2);
+/// The pause after a failure doubles up to this. Each attempt may add a line to the authority's records.
+const MAX_PAUSE: Duration = Duration::from_secs(30 * 60);
+/// It includes a read of the meta group.
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Renews the certificate whenever it is due. It never ends.
+pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics: Arc<Metrics>) {
+    let failing = Gauge::<i64>::default();
+    metrics.register(|registry| {
+        let help = "1 if the certificate that this node got by joining is due for renewal, and the last attempt failed";
+        registry.register("quorate_certificate_renewal_failing", help, failing.clone());
+    });
+    let (mut pause, mut waited) = (ROUND, Duration::ZERO);
+    loop {
+        tokio::time::sleep(ROUND).await;
+        waited += ROUND;
+        // This is checked during a pause too, because an operator may replace the certificate.
+        let Some(certificate) = tls.due_for_renewal(SystemClock.now_ms()) else {
+            failing.set(0);
+            (pause, waited) = (ROUND, Duration::ZERO);
+            continue;
+        };
+        if waited < pause {
+            continue;
+        }
+        (pause, waited) = ((pause * 2).min(MAX_PAUSE), Duration::ZERO);
+        let renewed = renew(&tls, &peers, certificate).await;
+        failing.set(renewed.is_err().into());
+        match renewed {
+            Ok(()) => tracing::info!("this node's certificate is renewed"),
+            Err(error) => tracing::warn!(
+                error = format!("{error:#}"),
+                retry_in = ?pause,
+                "can't renew this node's certificate"
+            ),
+        }
+    }
+}
+
+/// Asks the members that can sign, in turn.
+async fn renew(tls: &Arc<Tls>, peers: &Peers, certificate: Vec<u8>) -> anyhow::Result<()> {
+    let mut signers = peers.nodes();
+    signers.retain(|node| peers.has_authority(node.id) && peers.reachable(node.id));
+    ensure!(
+        !signers.is_empty(),
+        "no member that answers has authority_dir; set it on one, or make a certificate with `cert node`"
+    );
+    let request = RenewRequest {
+        certificate: certificate.into(),
+    };
+    let mut reasons = Vec::new();
+    for signer in signers {
+        match renew_at(tls.clone(), peers, signer.id, request.clone()).await {
+            Ok(()) => return Ok(()),
+            Err(error) => reasons.push(format!("asking node {}: {error:#}", signer.id)),
+        }
+    }
+    Err(anyhow!(reasons.join("; ")))
+}
+
+async fn renew_at(tls: Arc<Tls>, peers: &Peers, signer: u64, request: RenewRequest) -> anyhow::Result<()> {
+    let asked = async {
+        let mut client = CertificatesClient::new(peers.channel(signer, Purpose::Read)?);
+        client.renew(peers.request(request, Some(CALL_TIMEOUT))).await
+    };
+    let response = answer_within(CALL_TIMEOUT, asked).await;
+    let renewed = response
+        .map_err(|status| anyhow!("{}", status.message()))?
+        .into_inner();
+    tokio::task::spawn_blocking(move || tls.install_renewed(&renewed.certificate, SystemClock.now_ms()))
+        .await?
+}
