@@ -252,6 +252,21 @@ pub const TESTED: &[Tested] = &[
         "a_joining_replica_does_not_answer_with_its_empty_table",
     ),
     (
+        "secret_sent_unverified",
+        "node/tests/joining.rs",
+        "a_token_is_sent_only_to_a_cluster_with_the_authority_that_it_names",
+    ),
+    (
+        "dead_nodes_count_for_clock",
+        "node/cluster/src/health.rs",
+        "dead_nodes_without_a_vote_keep_no_node_from_taking_writes",
+    ),
+    (
+        "learner_confirms_read",
+        "raft-log/tests/it/reads.rs",
+        "a_learner_confirms_no_read",
+    ),
+    (
         "tombstone_dropped_unread",
         "storage/tests/rewriting.rs",
         "only_the_day_with_deleted_samples_is_rewritten",

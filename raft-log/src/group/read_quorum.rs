@@ -100,6 +100,16 @@ impl<R: AsyncRuntime> Group<R> {
         };
         let is_majority =
             |voters: &Vec<ReplicaId>| voters.iter().filter(|voter| follows(voter)).count() * 2 > voters.len();
+        if mutant!("learner_confirms_read") {
+            let others = answers.iter().map(|one| one.replica);
+            let following = others
+                .filter(|other| *other != own.replica && follows(other))
+                .count()
+                + 1;
+            if lead.voters.iter().all(|voters| following * 2 > voters.len()) {
+                return self.committed_in(lead.term);
+            }
+        }
         match lead.voters.iter().all(is_majority) {
             true => self.committed_in(lead.term),
             false => None,

@@ -155,3 +155,21 @@ async fn voters_that_do_not_know_the_question_confirm_a_leader_too() {
     assert!(!cluster.hub.recorded(LAST_VOTE).is_empty());
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_learner_confirms_no_read() {
+    let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
+    let (group, voters) = (cluster.group(leader), cluster.others(leader));
+    cluster.add(4, 204);
+    cluster.start(4).await;
+    group.add_learner(204, LIMIT).await.unwrap();
+    let index = cluster.commit("one").await;
+    let own = group.last_vote().unwrap();
+    let follows = |replica| [LastVote { replica, ..own }];
+    assert_eq!(
+        group.read_index_with(&follows(cluster.replica(voters[0]))),
+        Some(index)
+    );
+    assert_eq!(group.read_index_with(&follows(204)), None);
+    cluster.shutdown().await;
+}
