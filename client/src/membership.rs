@@ -5,6 +5,9 @@ use std::time::Duration;
 use crate::call::{AttemptLimit, Client};
 use crate::error::ClientError;
 use quorate_proto::v1;
+use quorate_proto::v1::membership_client::MembershipClient;
+use tonic::transport::Channel;
+use tonic::{Request, Response, Status};
 
 /// A change requires the role `admin@*`, and returns before any replica has moved. Its result is an index of the meta
 /// group's log: a status whose `meta_index` is at least as high reflects the change.
@@ -34,65 +37,45 @@ impl Client {
 
     /// Moves all replicas off nodes, which stay members. Fails if a replica has nowhere to go.
     pub async fn drain_nodes(&self, nodes: &[u64]) -> Result<u64, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = v1::DrainNodesRequest {
-                nodes: nodes.to_vec(),
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.membership().drain_nodes(request).await;
-            Ok(reply
-                .map_err(|status| attempt.error(&status))?
-                .get_ref()
-                .meta_index)
+        let message = v1::DrainNodesRequest {
+            nodes: nodes.to_vec(),
+        };
+        self.change_membership(message, |mut stub, request| async move {
+            stub.drain_nodes(request).await
         })
         .await
     }
 
     /// Lets nodes hold replicas again. This also cancels a removal that isn't finished.
     pub async fn undrain_nodes(&self, nodes: &[u64]) -> Result<u64, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = v1::UndrainNodesRequest {
-                nodes: nodes.to_vec(),
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.membership().undrain_nodes(request).await;
-            Ok(reply
-                .map_err(|status| attempt.error(&status))?
-                .get_ref()
-                .meta_index)
+        let message = v1::UndrainNodesRequest {
+            nodes: nodes.to_vec(),
+        };
+        self.change_membership(message, |mut stub, request| async move {
+            stub.undrain_nodes(request).await
         })
         .await
     }
 
     /// Drains nodes, and then removes them for good. They may be down.
     pub async fn remove_nodes(&self, nodes: &[u64]) -> Result<u64, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = v1::RemoveNodesRequest {
-                nodes: nodes.to_vec(),
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.membership().remove_nodes(request).await;
-            Ok(reply
-                .map_err(|status| attempt.error(&status))?
-                .get_ref()
-                .meta_index)
+        let message = v1::RemoveNodesRequest {
+            nodes: nodes.to_vec(),
+        };
+        self.change_membership(message, |mut stub, request| async move {
+            stub.remove_nodes(request).await
         })
         .await
     }
 
     /// For `duration` from now, the node's replicas aren't rebuilt elsewhere when it is down. Zero ends the window.
     pub async fn set_maintenance(&self, node: u64, duration: Duration) -> Result<u64, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = v1::SetMaintenanceRequest {
-                node,
-                duration_ms: u64::try_from(duration.as_millis()).unwrap_or(u64::MAX),
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.membership().set_maintenance(request).await;
-            Ok(reply
-                .map_err(|status| attempt.error(&status))?
-                .get_ref()
-                .meta_index)
+        let message = v1::SetMaintenanceRequest {
+            node,
+            duration_ms: u64::try_from(duration.as_millis()).unwrap_or(u64::MAX),
+        };
+        self.change_membership(message, |mut stub, request| async move {
+            stub.set_maintenance(request).await
         })
         .await
     }
@@ -112,28 +95,38 @@ impl Client {
 
     /// Overrides the zone or weight in a node's configuration.
     pub async fn set_node(&self, change: &v1::SetNodeRequest) -> Result<u64, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = change.clone();
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.membership().set_node(request).await;
-            Ok(reply
-                .map_err(|status| attempt.error(&status))?
-                .get_ref()
-                .meta_index)
+        let message = change.clone();
+        self.change_membership(message, |mut stub, request| async move {
+            stub.set_node(request).await
         })
         .await
     }
 
     /// Changes the replication factor, or how replicas move.
     pub async fn set_settings(&self, change: v1::SetSettingsRequest) -> Result<u64, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = change;
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.membership().set_settings(request).await;
-            Ok(reply
-                .map_err(|status| attempt.error(&status))?
-                .get_ref()
-                .meta_index)
+        self.change_membership(change, |mut stub, request| async move {
+            stub.set_settings(request).await
+        })
+        .await
+    }
+
+    /// Sends `message` by the method `send`, with retries, and returns the index of the change.
+    async fn change_membership<M, F>(
+        &self,
+        message: M,
+        send: impl Fn(MembershipClient<Channel>, Request<M>) -> F,
+    ) -> Result<u64, ClientError>
+    where
+        M: Clone,
+        F: Future<Output = Result<Response<v1::MembershipChangeResponse>, Status>>,
+    {
+        self.call(AttemptLimit::Attempt, |attempt| {
+            let request = self.request(message.clone(), Some(attempt.timeout));
+            let reply = send(attempt.membership(), request);
+            async move {
+                let reply = reply.await.map_err(|status| attempt.error(&status))?;
+                Ok(reply.get_ref().meta_index)
+            }
         })
         .await
     }
