@@ -10,7 +10,11 @@ use prometheus_client::metrics::counter::Counter;
 use quorate_config::{Config, LogFormat};
 use quorate_metrics::Metrics;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use tracing::Level;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
 
 use super::targets;
 
@@ -30,11 +34,18 @@ pub(super) fn init(config: &Config) -> anyhow::Result<()> {
         .with_env_filter(filter)
         .with_writer(Log::stderr)
         .with_ansi(io::stderr().is_terminal());
+    let shown = filter_fn(|event| !is_returned_error(event.target(), *event.level()));
     let result = match config.log_format {
-        LogFormat::Text => builder.try_init(),
-        LogFormat::Json => builder.json().flatten_event(true).try_init(),
+        LogFormat::Text => builder.finish().with(shown).try_init(),
+        LogFormat::Json => builder.json().flatten_event(true).finish().with(shown).try_init(),
     };
     result.map_err(|error| anyhow::anyhow!("can't set up logging: {error}"))
+}
+
+/// openraft logs a refused membership change as an error, though it only means that the leader has just changed. It returns
+/// the same error, and the reconciler logs a warning if the changes keep failing.
+fn is_returned_error(target: &str, level: Level) -> bool {
+    level == Level::ERROR && target == "openraft::raft::api::management"
 }
 
 /// Lines that could not be written.
