@@ -152,6 +152,14 @@ pub(super) fn remaining_bytes<'a>(moves: impl IntoIterator<Item = &'a ReplicaMov
         .sum()
 }
 
+fn show_step(moving: &ReplicaMove) -> String {
+    let step = moving.step();
+    match moving.copied_bytes.saturating_mul(100).checked_div(moving.bytes) {
+        Some(percent) if step == Step::Copying => format!("{}, {percent} %", step.name()),
+        _ => step.name(),
+    }
+}
+
 /// A table of the first `limit` moves, and a summary of all.
 fn moves(moves: &[ReplicaMove], limit: usize) -> Vec<String> {
     if moves.is_empty() {
@@ -164,7 +172,7 @@ fn moves(moves: &[ReplicaMove], limit: usize) -> Vec<String> {
             words(&moving.from_nodes),
             words(&moving.to_nodes),
             moving.reason().name(),
-            moving.step().name(),
+            show_step(moving),
             show_bytes(moving.bytes),
         ]);
     }
@@ -248,6 +256,7 @@ mod tests {
         for part in [
             "draining",
             "down for 1m2s",
+            "copying, 33 %",
             "The rules group is on nodes 1, 2, and node 2 leads it.",
             "Node 3 is down: healing is off",
             "2 groups can't move off node 3: add a node",

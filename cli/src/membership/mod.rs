@@ -2,15 +2,15 @@
 
 mod describe;
 mod progress;
+mod resize;
 mod settings;
 mod wait;
 
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use clap::{Args, Subcommand};
 use quorate_api::membership_json;
-use quorate_client::member::State;
 use quorate_client::{Client, MembershipStatus, PlanMovesRequest, SetSettingsRequest, StatusResponse};
 use quorate_config::duration;
 use serde_json::Value;
@@ -44,9 +44,9 @@ pub(crate) enum MembershipCommand {
     /// A node that is down can be removed too. A removed node exits, and can't rejoin with its data. If you interrupt
     /// the command, the cluster continues.
     Remove(DrainArgs),
-    /// Shrink the cluster to a number of nodes, by removing those with the highest ids.
+    /// Shrink the cluster to a number of nodes, by removing drained ones and then those with the highest ids.
     ///
-    /// An unfinished removal of one of the remaining nodes is cancelled.
+    /// An unfinished removal of one of the remaining nodes is cancelled. To add nodes, use `quorate cluster invite`.
     Resize {
         /// The number of nodes that remain.
         #[arg(value_parser = clap::value_parser!(u16).range(1..))]
@@ -153,6 +153,15 @@ impl Session {
         print::text(describe::plan(&self.client.plan_moves(&change).await?))
     }
 
+    /// For a change that takes effect only through balancing.
+    fn note_if_unbalanced(&self) {
+        if self.before.settings.is_some_and(|settings| !settings.rebalance) {
+            print::note(
+                "No replica moves for this, because the setting rebalance is off. `quorate cluster rebalance` turns it on.",
+            );
+        }
+    }
+
     /// Waits for the moves of the change at `meta_index`, unless the user doesn't want that.
     async fn follow(&self, goal: Goal, meta_index: u64) -> anyhow::Result<()> {
         match self.waits {
@@ -186,6 +195,7 @@ pub(crate) async fn run(command: MembershipCommand) -> anyhow::Result<()> {
             let session = Session::open(&wait).await?;
             let meta_index = session.client.undrain_nodes(&nodes).await?;
             print::line(format_args!("Replicas may move to {} again.", name_nodes(&nodes)))?;
+            session.note_if_unbalanced();
             session.follow(Goal::Settled, meta_index).await
         }
         MembershipCommand::Resize { size, dry_run, wait } => {
@@ -219,17 +229,7 @@ pub(crate) async fn remove_and_wait(client: &Client, nodes: &[u64]) -> anyhow::R
 }
 
 async fn resize(session: &Session, size: usize, dry_run: bool) -> anyhow::Result<()> {
-    let members = &session.before.members;
-    let (staying, leaving) = members.split_at_checked(size).with_context(|| {
-        let has = counted(members.len() as u64, "node");
-        format!("the cluster has only {has}; add one with `quorate cluster invite`")
-    })?;
-    let taken_back = staying.iter().filter(|member| member.state() == State::Removing);
-    let change = PlanMovesRequest {
-        drain: leaving.iter().map(|member| member.id).collect(),
-        undrain: taken_back.map(|member| member.id).collect(),
-        rebalance: false,
-    };
+    let change = resize::change(&session.before.members, size)?;
     if dry_run {
         return session.show_plan(change).await;
     }
@@ -265,7 +265,11 @@ async fn maintenance(connect: &ConnectArgs, node: u64, length: Option<Duration>)
 async fn set(session: &Session, changes: Changes, yes: bool) -> anyhow::Result<()> {
     let moves_replicas = changes.may_move_replicas();
     let meta_index = match changes {
-        Changes::Node(change) => session.client.set_node(&change).await?,
+        Changes::Node(change) => {
+            let meta_index = session.client.set_node(&change).await?;
+            session.note_if_unbalanced();
+            meta_index
+        }
         Changes::Cluster(mut change) => {
             let from = session.before.settings.unwrap_or_default().replication_factor;
             let lowered = change.replication_factor.filter(|to| (1..from).contains(to));
