@@ -31,8 +31,9 @@ mod test_machine;
 pub use bucket::TokenBucket;
 pub use config::{ConfigError, GroupConfig, LogOptions, WriterMode};
 pub use group::{
-    Committed, Group, GroupMembership, GroupStatus, LastVote, Leadership, MemberProgress, MembershipChange,
-    MembershipChangeError, OpenError, ProposeError, PurgeError, ReadError, Role, TransferError, WaitError,
+    Committed, Group, GroupMembership, GroupStatus, LastVote, Leadership, MaxLag, MemberProgress,
+    MembershipChange, MembershipChangeError, OpenError, ProposeError, PurgeError, ReadError, Role,
+    TransferError, WaitError,
 };
 pub use log::{
     DatabaseError, DeviceOp, ENTRIES_CF, EntryKind, Histogram, JournalDevice, LogDamage, LogDevice,

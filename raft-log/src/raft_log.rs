@@ -291,6 +291,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             Control::Vote | Control::PreVote => server.vote(kind, payload).await,
             Control::TransferLeader => server.transfer_leader(payload).await,
             Control::ReadIndex => open.answer_read_index(payload).await,
+            Control::Applied => open.answer_applied(),
             Control::LastVote => open.answer_last_vote(),
             Control::Left => open.answer_left(payload).await,
             Control::Hurry => {

@@ -33,6 +33,7 @@ fn cluster(founders: usize) -> Result<Cluster, RingError> {
         joining: Vec::new(),
         is_moving: false,
         learners: Vec::new(),
+        avoided: Vec::new(),
         bytes: (1_000 + u64::from(id) * 7_919 % 19_000) * 1_000_000,
         load: u64::from(id) * 104_729 % 2_000_000,
     });

@@ -31,6 +31,7 @@ fn group(id: u32, kind: GroupKind, voters: Vec<u64>, bytes: u64) -> Group {
         joining: Vec::new(),
         is_moving: false,
         learners: Vec::new(),
+        avoided: Vec::new(),
         bytes,
         load: 0,
     }

@@ -267,6 +267,11 @@ pub const TESTED: &[Tested] = &[
         "a_learner_confirms_no_read",
     ),
     (
+        "leaving_sender_not_asked",
+        "node/ruler/src/tests/moves.rs",
+        "a_new_leader_can_ask_the_one_that_leaves_whether_it_still_sends",
+    ),
+    (
         "tombstone_dropped_unread",
         "storage/tests/rewriting.rs",
         "only_the_day_with_deleted_samples_is_rewritten",

@@ -33,6 +33,7 @@ pub const MUTANTS: &[&str] = &[
     "last_sample_of_chunk",
     "late_sample_unmarked",
     "learner_confirms_read",
+    "leaving_sender_not_asked",
     "left_before_commit",
     "merge_drops_inputs_early",
     "merged_before_deletion_durable",

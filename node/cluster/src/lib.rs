@@ -64,7 +64,9 @@ pub use peers::{
     Release, STREAM_WINDOW_BYTES, answer_within,
 };
 pub use pending_join::PendingJoin;
-pub use reconcile::{MembershipReconciler, Reconciler, StepError, StepOutcome};
+pub use reconcile::{
+    MembershipReconciler, NodeContext, Reconciler, Step, StepContext, StepError, StepOutcome, is_as_wanted,
+};
 pub use roster::Roster;
 pub use roster_keeper::{follow_members, store_members};
 pub use shard_kind::{ShardKind, missing_limits};

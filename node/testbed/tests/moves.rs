@@ -14,7 +14,7 @@ use quorate_cluster::groups::{CallError, GroupClient, GroupHandler, GroupRequest
 use quorate_cluster::meta::{Command, META_GROUP, MemberCommand, MoveCommand, Reply, Setting};
 use quorate_cluster::table::{Change, Row, Table, TableKind, TableSpec, decode_reply};
 use quorate_cluster::{
-    Audit, DocumentStore, Leaders, MembershipReconciler, await_replicas, level, propose_error,
+    Audit, DocumentStore, Leaders, MembershipReconciler, StepOutcome, await_replicas, level, propose_error,
 };
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, MembershipChange, MembershipChangeError, TransferError};
@@ -331,30 +331,51 @@ async fn a_cancelled_replica_is_erased_whether_or_not_it_was_a_member() {
     cluster.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: make test-long"]
-async fn a_move_whose_target_is_lost_after_its_promotion_ends_after_replace_after() {
-    let mut cluster = Cluster::start(4, 3, true).await;
-    let [leader, source, target] = cluster.roles().await;
-    cluster.bed.begin_move(GROUP, &[target], &[source]).await;
-    for _ in ["add", "promote"] {
+/// Kills the target just after its promotion, and expects the group to end up with the voters that it had.
+async fn lose_the_promoted_target(copies: u32) {
+    let mut cluster = Cluster::start(u64::from(copies.max(2)) + 1, copies, true).await;
+    let leader = cluster.bed.leader(GROUP).await.id();
+    let before = cluster.bed.node(leader).placement(GROUP).unwrap();
+    let target = (1..).find(|&node| before.on(node).is_none()).unwrap();
+    cluster.bed.begin_move(GROUP, &[target], &[leader]).await;
+    let node = cluster.bed.node(leader);
+    while node.placement(GROUP).unwrap().leaving().is_empty() {
         cluster.bed.advance(GROUP).await;
+        // A command returns when all views are up to date.
+        let set = Command::Members(MemberCommand::Set(vec![Setting::ReplaceAfterMs(1_000)]));
+        assert_eq!(cluster.bed.command(&set).await, Reply::Done);
     }
     cluster.kill(target).await;
-    let set = Command::Members(MemberCommand::Set(vec![Setting::ReplaceAfterMs(1_000)]));
-    assert_eq!(cluster.bed.command(&set).await, Reply::Done);
-    let node = cluster.bed.node(leader);
+    let node = cluster.bed.leader(GROUP).await;
     let replica = node.host.replicas.get(GROUP).unwrap();
     let mut reconciler = MembershipReconciler::new(replica, node.meta.clone(), node.peers.clone());
     let began = Instant::now();
-    while let Err(error) = reconciler.step().await {
-        assert!(began.elapsed() < LIMIT, "{error}");
+    while !matches!(reconciler.step().await, Ok(StepOutcome::Advanced)) {
+        assert!(began.elapsed() < LIMIT, "the move isn't reverted");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert!(began.elapsed() >= Duration::from_secs(1));
     drop(reconciler);
     cluster.check().await;
+    let after = cluster.bed.node(leader).placement(GROUP).unwrap();
+    assert_eq!(after.members().count(), before.replicas.len(), "{after:?}");
+    assert!(before.replicas.iter().all(|voter| after.replicas.contains(voter)));
+    // The target erases its replica when it is back.
+    cluster.restart(target).await;
+    cluster.check().await;
     cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_copy_stays_if_its_target_is_lost_after_the_promotion() {
+    lose_the_promoted_target(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
+async fn several_copies_stay_if_the_target_is_lost_after_the_promotion() {
+    lose_the_promoted_target(2).await;
+    lose_the_promoted_target(3).await;
 }
 
 /// Checks MOV-1.

@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::Precondition;
 use openraft::{AsyncRuntime, ChangeMembers, Instant};
 
 use super::Group;
 use super::members::MembershipChangeError;
+use crate::net::{Control, NetworkError, frame};
 use crate::position::{LogPosition, ReplicaId};
 use crate::type_config::{log_id, position};
 
@@ -45,10 +47,19 @@ pub enum MembershipChange {
 pub enum MemberProgress {
     /// It doesn't answer, or has never heard from a leader.
     Silent,
-    /// It answers, but lacks entries.
+    /// It answers, but lacks entries or has many left to apply.
     Lagging,
     /// It answers, and gets new entries in time.
     CaughtUp,
+}
+
+/// How far a member may be behind its leader and still count as caught up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MaxLag {
+    /// The time in which it has to get the entries that the leader has.
+    pub time: Duration,
+    /// How many committed entries it may have left to apply after that. Storing entries can be much faster than applying them.
+    pub unapplied_entries: u64,
 }
 
 impl<R: AsyncRuntime> Group<R> {
@@ -99,8 +110,8 @@ impl<R: AsyncRuntime> Group<R> {
         self.change(change, timeout).await
     }
 
-    /// On the leader: whether `member` has, within `max_lag`, all entries that the log has now.
-    pub async fn progress_of(&self, member: ReplicaId, max_lag: Duration) -> MemberProgress {
+    /// On the leader: how well `member` follows.
+    pub async fn progress_of(&self, member: ReplicaId, max_lag: MaxLag) -> MemberProgress {
         if member == self.replica() {
             return MemberProgress::CaughtUp;
         }
@@ -108,10 +119,23 @@ impl<R: AsyncRuntime> Group<R> {
         if self.ask_last_vote(member).await.is_none() {
             return MemberProgress::Silent;
         }
-        let (end, deadline) = (self.status().last_log, R::Instant::now() + max_lag);
-        match self.catch_up(member, deadline, |_| end).await {
-            Ok(()) => MemberProgress::CaughtUp,
-            Err(_) => MemberProgress::Lagging,
+        let (end, deadline) = (self.status().last_log, R::Instant::now() + max_lag.time);
+        if self.catch_up(member, deadline, |_| end).await.is_err() {
+            return MemberProgress::Lagging;
         }
+        let committed = self.status().committed.map_or(0, |entry| entry.index);
+        let is_close = |applied: u64| committed.saturating_sub(applied) <= max_lag.unapplied_entries;
+        match self.ask_voter(member, Control::Applied, Bytes::new()).await {
+            Ok(answer) if frame::decode(&answer).is_ok_and(is_close) => MemberProgress::CaughtUp,
+            // An earlier release doesn't know the question.
+            Err(NetworkError::Refused(_)) => MemberProgress::CaughtUp,
+            _ => MemberProgress::Lagging,
+        }
+    }
+
+    /// Tells a leader the index of the last entry that this replica has applied.
+    pub(crate) fn answer_applied(&self) -> Result<Bytes, NetworkError> {
+        let applied = self.applied().map_or(0, |entry| entry.index);
+        frame::encode(&applied).map_err(|error| NetworkError::Refused(error.to_string()))
     }
 }

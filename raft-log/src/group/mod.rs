@@ -32,7 +32,7 @@ use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
 use crate::runtime::TokioRuntime;
 use crate::type_config::TypeConfig;
 
-pub use changes::{GroupMembership, MemberProgress, MembershipChange};
+pub use changes::{GroupMembership, MaxLag, MemberProgress, MembershipChange};
 pub use members::{MembershipChangeError, TransferError};
 pub use propose::{Committed, ProposeError};
 pub use purge::PurgeError;

@@ -30,6 +30,8 @@ pub(crate) enum Control {
     LastVote = 6,
     /// Whether a replica has left the group.
     Left = 7,
+    /// Asks for the index of the last entry that a member has applied. No payload; older versions refuse it.
+    Applied = 20,
     /// A reader waits for what the leader may hold back. No payload; older versions refuse it.
     Hurry = 8,
 }
@@ -44,6 +46,7 @@ impl Control {
             Self::ReadIndex,
             Self::LastVote,
             Self::Left,
+            Self::Applied,
             Self::Hurry,
         ]
         .into_iter()

@@ -5,6 +5,7 @@
 mod cluster;
 mod departure;
 mod hazards;
+mod progress;
 mod reads;
 mod simulated;
 mod support;

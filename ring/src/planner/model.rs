@@ -74,6 +74,8 @@ pub struct Group {
     pub is_moving: bool,
     /// The replicas that have the data and no vote.
     pub learners: Vec<u64>,
+    /// The nodes that get no new replica of it, because a copy to them has stalled.
+    pub avoided: Vec<u64>,
     /// The preferred leader.
     pub leader: u64,
     /// The size of one replica.
@@ -181,6 +183,12 @@ pub enum Obstacle {
     /// All possible targets are down.
     #[error("the nodes that could take the replica are down; start them, or add a node")]
     TargetsDown,
+    /// Copies to all possible targets have stalled.
+    #[error(
+        "copies to the nodes that could take the replica made no progress, and are tried again in some minutes; check the \
+         disks and logs of these nodes, or add a node"
+    )]
+    Stalled,
     /// The group can't commit the change, or could commit nothing after it.
     #[error("too few of the group's voters are up to change its members; start the nodes that are down")]
     NoQuorum,

@@ -85,6 +85,7 @@ fn may_move(layout: &Layout, shard: usize, from: usize, to: usize, scope: Scope)
     let needed = u128::from(placed.input.bytes) + (target.bytes + u128::from(placed.input.bytes)) / 4;
     (is_planned || is_free)
         && !placed.voters.contains(&to)
+        && !placed.input.avoided.contains(&target.id)
         && (layout.nodes[from].zone == target.zone || layout.zone_has_room(shard, to))
         && u128::try_from(target.free_bytes).is_ok_and(|free| free > needed)
 }

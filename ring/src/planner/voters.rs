@@ -178,6 +178,10 @@ fn target(layout: &Layout, group: usize, reason: Reason) -> Result<usize, Obstac
     if nodes.is_empty() {
         return Err(Obstacle::TargetsDown);
     }
+    nodes.retain(|&node| !placed.input.avoided.contains(&layout.nodes[node].id));
+    if nodes.is_empty() {
+        return Err(Obstacle::Stalled);
+    }
     // A tenth more leaves room for what is written during the copy.
     let bytes = placed.input.bytes;
     let needed = |node| match placed.has_data_on(node) {

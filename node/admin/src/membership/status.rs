@@ -36,6 +36,12 @@ pub(super) fn describe(
         reason: reason(blocked.reason.into()),
         message: blocked.obstacle.to_string(),
     });
+    let delayed = plan.delayed.iter().map(|delayed| BlockedMove {
+        group: delayed.group,
+        node: delayed.node,
+        reason: delayed.reason.map(reason).unwrap_or_default(),
+        message: delayed.delay.to_string(),
+    });
     MembershipStatus {
         settings: Some(MembershipSettings {
             replication_factor: cluster.replication_factor,
@@ -54,7 +60,7 @@ pub(super) fn describe(
             .chain(plan.planned.iter().map(planned))
             .collect(),
         leader_moves: leader_moves.collect(),
-        blocked: blocked.collect(),
+        blocked: blocked.chain(delayed).collect(),
         under_replicated: plan.under_replicated.clone(),
         ..MembershipStatus::default()
     }

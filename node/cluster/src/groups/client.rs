@@ -7,13 +7,14 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
+use quorate_fault::mutant;
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use quorate_proto::{ErrorCode, code_of};
 use quorate_raft_log::GroupId;
 use tokio::time::Instant;
 
 use super::replicas::Replicas;
-use crate::meta::GroupInfo;
+use crate::meta::{GroupInfo, ReplicaRole};
 use crate::peers::{Peers, Purpose};
 use crate::view::CurrentView;
 
@@ -205,6 +206,8 @@ impl GroupNetwork for Grpc {
         let view = self.view.get();
         let group = view.as_ref().and_then(|view| view.groups.get(&self.group));
         let replicas = group.into_iter().flat_map(GroupInfo::members);
+        let replicas = replicas
+            .filter(|(_, role)| *role != ReplicaRole::Leaving || !mutant!("leaving_sender_not_asked"));
         let nodes = replicas.map(|(replica, _)| replica.node);
         nodes.filter(|node| *node != self.peers.own()).collect()
     }

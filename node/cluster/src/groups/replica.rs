@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_api::ApiError;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
-use quorate_raft_log::{GroupId, GroupStatus, ReplicaId, Role, TransferError};
+use quorate_raft_log::{AsyncRuntime, GroupId, GroupStatus, ReplicaId, Role, TransferError};
 use quorate_replica::{Group, purge_after_flush};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -166,7 +166,10 @@ impl Replica {
 }
 
 /// See [`Replica::catch_up`].
-pub(crate) async fn catch_up(group: &Group, timeout: Duration) -> Result<(), ApiError> {
+pub(crate) async fn catch_up<R: AsyncRuntime>(
+    group: &quorate_raft_log::Group<R>,
+    timeout: Duration,
+) -> Result<(), ApiError> {
     let index = group.read_index(timeout).await;
     let index = index.map_err(|error| ApiError::new(ErrorCode::NoQuorum, error.to_string()))?;
     let applied = group.wait_applied(index, timeout).await;

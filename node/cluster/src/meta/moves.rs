@@ -6,8 +6,21 @@ use quorate_raft_log::{GroupId, ReplicaId};
 use serde::{Deserialize, Serialize};
 
 use super::cluster::Cluster;
-use super::nodes::{Members, NodeState};
+use super::nodes::{ClusterSettings, Members, NodeState};
 use super::placement::{GroupInfo, META_GROUP, Move, MoveReason, MoveStep, ReplicaInfo, ReplicaRole};
+
+/// A move waits this long for a target that is down, which may just be restarting.
+const TARGET_TIMEOUT_MS: u64 = 60_000;
+
+impl ClusterSettings {
+    /// How long a move waits for a target that is away, before it is cancelled or reverted.
+    pub(crate) fn target_timeout_ms(&self) -> u64 {
+        match self.replace_after_ms {
+            0 => TARGET_TIMEOUT_MS,
+            after_ms => after_ms.min(TARGET_TIMEOUT_MS),
+        }
+    }
+}
 
 /// A change of one group's placement. Stored by position: append only.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +60,13 @@ pub enum MoveCommand {
     SetLearners(Vec<u64>),
     /// Names the voter's node that should lead.
     PreferLeader(u64),
+    /// Turns a promoted move around, because Raft can't change to its voters. The group's leader proposes it.
+    Revert {
+        /// The move. It gets a new id, so that a late `Finish` can't end it.
+        id: u64,
+        /// The voters that Raft has. All other replicas of the move are leaving from now on.
+        voters: Vec<ReplicaId>,
+    },
 }
 
 /// Why a [`MoveCommand`] is refused.
@@ -107,6 +127,14 @@ pub(super) fn apply(cluster: &mut Cluster, group: GroupId, command: MoveCommand)
         MoveCommand::Cancel { id } => match step_of(&info, id) {
             Some(MoveStep::CatchingUp { joining, .. }) => end(group, &mut info, joining),
             Some(MoveStep::Switching { .. }) => return Err(MoveError::Promoted),
+            None => {}
+        },
+        MoveCommand::Revert { id, voters } => match step_of(&info, id) {
+            Some(MoveStep::Switching { .. }) => {
+                revert(&mut info, &voters, cluster.members.last_move + 1)?;
+                Arc::make_mut(&mut cluster.members).last_move += 1;
+            }
+            Some(MoveStep::CatchingUp { .. }) => return Err(MoveError::Outdated),
             None => {}
         },
         MoveCommand::SetLearners(_) if group == META_GROUP => return Err(MoveError::MetaLearners),
@@ -213,6 +241,22 @@ fn promote(info: &mut GroupInfo, id: u64, caught_up: &[ReplicaId]) -> Result<(),
     Ok(())
 }
 
+/// Makes `voters` the wanted ones. That is a promoted move like any other, so it also ends well if Raft has changed to the
+/// other voters meanwhile.
+fn revert(info: &mut GroupInfo, voters: &[ReplicaId], new_id: u64) -> Result<(), MoveError> {
+    let (staying, leaving): (Vec<ReplicaInfo>, _) = info.serving().partition(|r| voters.contains(&r.replica));
+    let first = staying.first().filter(|_| are_same(&staying, voters));
+    let first = first.ok_or(MoveError::Outdated)?.node;
+    info.replicas = staying;
+    if info.on(info.preferred_leader).is_none() {
+        info.preferred_leader = first;
+    }
+    if let Some(moving) = &mut info.moving {
+        (moving.id, moving.step) = (new_id, MoveStep::Switching { leaving });
+    }
+    Ok(())
+}
+
 /// Ends the move. Its `rest` is dropped, except in the meta group, of which every node keeps a replica.
 fn end(group: GroupId, info: &mut GroupInfo, rest: Vec<ReplicaInfo>) {
     info.moving = None;
@@ -302,6 +346,34 @@ mod tests {
     }
 
     #[test]
+    fn a_reverted_move_drops_its_target_and_ignores_the_finish_of_the_other_direction() {
+        let mut cluster = five_nodes();
+        let before = ids(&cluster.groups[&SHARD].replicas);
+        let revert = |voters: &[ReplicaId]| MoveCommand::Revert {
+            id: 1,
+            voters: voters.to_vec(),
+        };
+        change(&mut cluster, SHARD, |info| begin(info, &[4], &[1]));
+        assert_eq!(
+            apply(&mut cluster, SHARD, revert(&before)),
+            Err(MoveError::Outdated)
+        );
+        change(&mut cluster, SHARD, promotion);
+        for unknown in [&[][..], &[before[0], 77]] {
+            assert_eq!(
+                apply(&mut cluster, SHARD, revert(unknown)),
+                Err(MoveError::Outdated)
+            );
+        }
+        change(&mut cluster, SHARD, |_| revert(&before));
+        change(&mut cluster, SHARD, |_| MoveCommand::Finish { id: 1 });
+        assert_eq!(cluster.groups[&SHARD].leaving()[0].node, 4);
+        change(&mut cluster, SHARD, |_| MoveCommand::Finish { id: 2 });
+        let info = &cluster.groups[&SHARD];
+        assert!(are_same(&info.replicas, &before) && info.held_by(4).is_none());
+    }
+
+    #[test]
     fn a_move_that_can_not_work_is_refused() {
         for (add, remove, error) in [
             (&[9][..], &[][..], MoveError::NotActive(9)),
@@ -340,7 +412,11 @@ mod tests {
             3..5 => promotion(info),
             5 => MoveCommand::Finish { id },
             6 => MoveCommand::Cancel { id },
-            7 => MoveCommand::SetLearners(add.to_vec()),
+            7 => MoveCommand::Revert {
+                id,
+                voters: ids(&[info.leaving(), &info.replicas[1..]].concat()),
+            },
+            8 => MoveCommand::SetLearners(add.to_vec()),
             _ => MoveCommand::PreferLeader(add.first().copied().unwrap_or(1)),
         }
     }
@@ -359,7 +435,7 @@ mod tests {
         #[test]
         fn commands_are_repeatable_and_keep_the_placement_valid(
             group in META_GROUP..=SHARD,
-            choices in prop::collection::vec((0..9_u8, nodes(), nodes()), 1..30),
+            choices in prop::collection::vec((0..10_u8, nodes(), nodes()), 1..30),
         ) {
             let (mut cluster, mut earlier) = (five_nodes(), Vec::new());
             for (choice, add, remove) in choices {
@@ -375,7 +451,7 @@ mod tests {
                     let _ = apply(&mut again, group, MoveCommand::clone(late));
                     prop_assert_eq!(&again, &cluster, "{:?}", late);
                 }
-                if matches!(choice, 3..7) {
+                if matches!(choice, 3..8) {
                     earlier.push(command);
                 }
                 let info = &cluster.groups[&group];

@@ -7,6 +7,7 @@ use quorate_ring::planner::{self as ring, GroupKind, Health, Plan, Reason};
 use quorate_ring::{MAX_WEIGHT, MIN_WEIGHT, RingError};
 
 use super::healing::{Healing, HealingBlocked, judge};
+use super::stalls::is_given_up;
 use super::survey::Survey;
 use crate::meta::{Cluster, GroupInfo, META_GROUP, MoveReason, MoveStep, NodeState, ReplicaInfo, is_shard};
 
@@ -119,6 +120,9 @@ fn group(id: GroupId, info: &GroupInfo, survey: &Survey) -> ring::Group {
     // A learner that is being filled takes space like a joining replica.
     let receiving = info.joining().iter().chain(&info.learners);
     let receiving = receiving.filter(|&&replica| survey.is_copying(info, replica));
+    let stalled = survey
+        .stalls()
+        .filter(|stall| stall.group == id && is_given_up(stall));
     ring::Group {
         id,
         kind: kind(id),
@@ -126,6 +130,7 @@ fn group(id: GroupId, info: &GroupInfo, survey: &Survey) -> ring::Group {
         joining: receiving.map(|replica| replica.node).collect(),
         is_moving: info.moving.is_some(),
         learners: info.learners.iter().map(|replica| replica.node).collect(),
+        avoided: stalled.map(|stall| stall.node).collect(),
         leader: info.preferred_leader,
         bytes: survey.bytes(info),
         load: survey.highest(info, |usage| usage.active_series),

@@ -7,6 +7,7 @@ use quorate_ring::planner::{Obstacle, Reason};
 
 use super::assessment::Assessment;
 use super::healing::Absence;
+use super::stalls::is_given_up;
 use crate::meta::{
     Command, GroupInfo, META_GROUP, MemberCommand, MoveCommand, MoveReason, MoveStep, NodeState,
 };
@@ -19,8 +20,6 @@ const MAX_SENDING: usize = 4;
 const MAX_COMMANDS: usize = 32;
 /// Most leaders that change in one round, because a new leader has to warm up.
 const MAX_LEADER_CHANGES: usize = 4;
-/// A move waits this long for a target that is down, which may just be restarting.
-const TARGET_TIMEOUT_MS: u64 = 60_000;
 
 /// What the leader of the meta group proposes in this round, the most urgent first.
 pub(super) fn commands(assessment: &Assessment, now_ms: i64) -> Vec<Command> {
@@ -68,10 +67,7 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
         return None;
     };
     let is_active = |node: u64| cluster.members.state(node) == NodeState::Active;
-    let timeout_ms = match cluster.members.settings.replace_after_ms {
-        0 => TARGET_TIMEOUT_MS,
-        after_ms => after_ms.min(TARGET_TIMEOUT_MS),
-    };
+    let timeout_ms = cluster.members.settings.target_timeout_ms();
     let is_gone = |node: u64| {
         let missed_ms = Absence::of(cluster, survey, node).confirmed_ms();
         !survey.is_up(node) && missed_ms.is_some_and(|ms| ms >= timeout_ms)
@@ -80,6 +76,9 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
         let is_full = survey.free_bytes(target.node) == Some(0) && survey.is_copying(info, target);
         !is_active(target.node) || is_gone(target.node) || is_full
     });
+    let is_stalled = survey
+        .stalls()
+        .any(|stall| stall.move_id == moving.id && is_given_up(stall));
     let is_needless = matches!(moving.reason, MoveReason::Repair | MoveReason::Drain)
         && replaced.iter().all(|&node| is_active(node) && survey.is_up(node));
     // The plan starts from the end of this move, so it has a repair only if this move leaves a lost voter in place.
@@ -93,7 +92,7 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
     let mut blocked = assessment.plan.blocked.iter();
     let is_stranded =
         joining.is_empty() && blocked.any(|b| b.group == group && b.obstacle == Obstacle::NoQuorum);
-    (lacks_target || is_needless || delays_repair || is_stranded).then_some(moving.id)
+    (lacks_target || is_stalled || is_needless || delays_repair || is_stranded).then_some(moving.id)
 }
 
 /// The copies under way, by node and by whether they are repairs.

@@ -7,6 +7,7 @@
 mod assessment;
 mod commands;
 mod healing;
+mod stalls;
 mod status;
 mod survey;
 mod task;
@@ -15,5 +16,5 @@ mod tests;
 
 pub use healing::{Healing, HealingBlocked};
 pub use quorate_ring::planner::{Blocked, LeaderChange, Obstacle, PlannedMove, Reason};
-pub use status::{MoveStatus, NodeStatus, Status};
+pub use status::{Delay, DelayedMove, MoveStatus, NodeStatus, StallCause, Status};
 pub use task::{Planner, PlannerParts};

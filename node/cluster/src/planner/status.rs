@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use quorate_raft_log::GroupId;
-use quorate_ring::planner::{Blocked, LeaderChange, PlannedMove};
+use quorate_ring::planner::{Blocked, LeaderChange, Obstacle, PlannedMove};
 
 use super::assessment::{Assessment, future_voters, replaced};
 use super::healing::{Absence, Healing};
+use super::stalls::{STALL_TIMEOUT, is_given_up};
 use super::survey::Survey;
 use crate::meta::{GroupInfo, META_GROUP, MoveReason, MoveStep, ReplicaRole};
 
@@ -21,6 +22,8 @@ pub struct Status {
     pub leaders: Vec<LeaderChange>,
     /// What is needed and can't be done.
     pub blocked: Vec<Blocked>,
+    /// The moves that have begun and don't advance.
+    pub delayed: Vec<DelayedMove>,
     /// All members, by id.
     pub nodes: Vec<NodeStatus>,
     /// The groups of which fewer voters are up than they have, or than the replication factor asks for.
@@ -48,8 +51,68 @@ pub struct MoveStatus {
     pub is_switching: bool,
     /// The bytes that the nodes in `add` will hold.
     pub bytes: u64,
-    /// The bytes that they hold now. A snapshot counts once it is installed.
+    /// The bytes that they have received.
     pub copied_bytes: u64,
+}
+
+/// A move that doesn't advance, or that was cancelled for that and has no successor.
+#[derive(Debug, Clone, PartialEq)]
+pub struct DelayedMove {
+    /// The group.
+    pub group: GroupId,
+    /// A node whose voter should leave, if the move is under way and has one.
+    pub node: Option<u64>,
+    /// Why it was begun, if it is under way.
+    pub reason: Option<MoveReason>,
+    /// What is in the way.
+    pub delay: Delay,
+}
+
+/// Why a move doesn't advance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Delay {
+    /// The copy makes no progress.
+    #[error(
+        "the copy to node {node} makes no progress, and is cancelled after {} minutes of that: {cause}",
+        STALL_TIMEOUT.as_secs() / 60
+    )]
+    Stalled {
+        /// The target.
+        node: u64,
+        /// What is known.
+        cause: StallCause,
+    },
+    /// The copy was cancelled because it made no progress.
+    #[error("the copy to node {node} made no progress, and is tried again in some minutes: {cause}")]
+    GivenUp {
+        /// The target.
+        node: u64,
+        /// What is known.
+        cause: StallCause,
+    },
+    /// The voters of a promoted move have no majority.
+    #[error(
+        "the new voters have no majority without node {node}, which is down. The move is reverted within a minute, unless \
+         the group has begun to count that node's vote; then the group has no quorum until you start the node"
+    )]
+    VoterDown {
+        /// One of the new voters that are down.
+        node: u64,
+    },
+}
+
+/// Why a copy makes no progress.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum StallCause {
+    /// The rest of the replica doesn't fit on the target's disk.
+    #[error("that node has too little free disk space")]
+    NoSpace,
+    /// The target applies entries, but no faster than they are written.
+    #[error("that node doesn't keep up with the writes; check its disk and its load")]
+    FallsBehind,
+    /// No data arrives.
+    #[error("no data arrives; check the network, and the logs of that node and of the group's leader")]
+    NoData,
 }
 
 /// What a node holds.
@@ -93,6 +156,7 @@ impl Status {
                 .chain(plan.moves.iter().map(|planned| planned.bytes))
                 .sum(),
             moves,
+            delayed: delayed(assessment),
             planned: plan.moves.clone(),
             leaders: plan.leaders.clone(),
             blocked: plan.blocked.clone(),
@@ -108,9 +172,10 @@ impl Status {
         self.moves.is_empty() && self.planned.is_empty() && self.leaders.is_empty()
     }
 
-    /// Why a replica that has to leave `node` can't.
+    /// Why a replica that has to leave `node` can't. A stalled copy doesn't count, because it is tried again.
     pub fn obstacle_for(&self, node: u64) -> Option<&Blocked> {
         let all = self.blocked.iter().filter(|blocked| blocked.node == Some(node));
+        let all = all.filter(|blocked| blocked.obstacle != Obstacle::Stalled);
         // The reason of a shard says more than that of the meta group.
         all.min_by_key(|blocked| blocked.group == META_GROUP)
     }
@@ -146,9 +211,59 @@ fn move_status(group: GroupId, info: &GroupInfo, survey: &Survey) -> Option<Move
         bytes: bytes * joining.len() as u64,
         copied_bytes: joining
             .iter()
-            .map(|&replica| survey.usage(replica).bytes.min(bytes))
+            .map(|&replica| survey.usage(replica))
+            .map(|usage| usage.bytes.max(usage.received_bytes).min(bytes))
             .sum(),
     })
+}
+
+fn delayed(assessment: &Assessment) -> Vec<DelayedMove> {
+    let groups = assessment.cluster.groups.iter();
+    let delayed = groups.filter_map(|(&group, info)| {
+        Some(DelayedMove {
+            delay: delay(assessment, group, info)?,
+            group,
+            node: replaced(info).first().copied(),
+            reason: info.moving.as_ref().map(|moving| moving.reason),
+        })
+    });
+    delayed.collect()
+}
+
+fn delay(Assessment { survey, plan, .. }: &Assessment, group: GroupId, info: &GroupInfo) -> Option<Delay> {
+    let mut stalls = survey.stalls().filter(|stall| stall.group == group);
+    let Some(moving) = &info.moving else {
+        let stall = stalls.find(|stall| is_given_up(stall))?;
+        let (node, cause) = (stall.node, stall_cause(survey, info, stall.node));
+        let has_successor = plan.moves.iter().any(|planned| planned.group == group);
+        return (!has_successor).then_some(Delay::GivenUp { node, cause });
+    };
+    match moving.step {
+        MoveStep::CatchingUp { .. } => {
+            let stall = stalls.find(|stall| stall.move_id == moving.id)?;
+            let (node, cause) = (stall.node, stall_cause(survey, info, stall.node));
+            Some(Delay::Stalled { node, cause })
+        }
+        MoveStep::Switching { .. } => {
+            let mut down = info.replicas.clone();
+            down.retain(|voter| !survey.is_up(voter.node));
+            let node = down.first()?.node;
+            (down.len() * 2 >= info.replicas.len()).then_some(Delay::VoterDown { node })
+        }
+    }
+}
+
+fn stall_cause(survey: &Survey, info: &GroupInfo, node: u64) -> StallCause {
+    let target = info.joining().iter().find(|target| target.node == node);
+    let usage = target.map(|&target| survey.usage(target)).unwrap_or_default();
+    let missing_bytes = survey
+        .bytes(info)
+        .saturating_sub(usage.bytes.max(usage.received_bytes));
+    match survey.free_bytes(node) {
+        Some(free) if free <= missing_bytes => StallCause::NoSpace,
+        _ if usage.applied_index > 0 && usage.received_bytes == 0 => StallCause::FallsBehind,
+        _ => StallCause::NoData,
+    }
 }
 
 fn nodes(assessment: &Assessment) -> Vec<NodeStatus> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_proto::internal::{ReplicaUsage, UsageResponse};
+use quorate_proto::internal::{ReplicaUsage, Stall, UsageResponse};
 
 use crate::meta::{GroupInfo, ReplicaInfo};
 
@@ -45,6 +45,11 @@ impl Survey {
         let applied = self.usage(replica).applied_index;
         let newest = self.highest(group, |usage| usage.applied_index);
         applied == 0 || newest.saturating_sub(applied) > MAX_LAG_ENTRIES
+    }
+
+    /// The copies that the leader of the meta group finds stalled, or has given up lately.
+    pub(super) fn stalls(&self) -> impl Iterator<Item = &Stall> {
+        self.0.values().flat_map(|report| &report.stalls)
     }
 
     /// For how long each voter of the meta group that misses `node` has missed it, the longest first.

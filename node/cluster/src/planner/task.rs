@@ -17,6 +17,7 @@ use quorate_runtime::{Clock, next_round};
 use super::assessment::{Assessment, is_as_founded};
 use super::commands::commands;
 use super::healing::{Healing, HealingBlocked};
+use super::stalls::{Stalls, is_given_up};
 use super::status::{Status, under_replicated};
 use super::survey::Survey;
 use crate::groups::replicas::Replicas;
@@ -64,6 +65,8 @@ pub struct PlannerParts {
 pub struct Planner {
     parts: PlannerParts,
     observed: Mutex<Observed>,
+    /// The progress of copies, while this node leads.
+    stalls: Mutex<Stalls>,
     /// The status of the last plan, while this node leads.
     led: Mutex<Option<Status>>,
     cached: tokio::sync::Mutex<Option<(Instant, Arc<Survey>)>>,
@@ -101,6 +104,7 @@ impl Planner {
         Planner {
             parts,
             observed: Mutex::default(),
+            stalls: Mutex::default(),
             led: Mutex::default(),
             cached: tokio::sync::Mutex::default(),
         }
@@ -170,6 +174,7 @@ impl Planner {
                 .map(|(&node, since)| (node, ms(since)))
                 .collect(),
             leading_ms: observed.leading.as_ref().map(|(_, since)| ms(since)),
+            stalls: self.stalls.lock().report(),
             ..UsageResponse::default()
         }
     }
@@ -248,6 +253,7 @@ impl Planner {
             let Some(view) = view.filter(|view| view.level >= level::MEMBERS && self.leads()) else {
                 last = None;
                 *self.led.lock() = None;
+                *self.stalls.lock() = Stalls::default();
                 continue;
             };
             let absent: Vec<u64> = self.observed.lock().absent_since.keys().copied().collect();
@@ -265,11 +271,12 @@ impl Planner {
 
     /// Makes a plan and begins what it can. Returns the time until the next one, unless something changes.
     async fn plan(&self, view: &View) -> Duration {
-        let survey = self.survey(view).await;
+        let mut survey = self.survey(view).await;
         // The view may still lack the moves of the last round.
         let Some(cluster) = self.parts.meta.machine.state().cluster else {
             return Duration::ZERO;
         };
+        self.watch_copies(&cluster, &mut survey);
         let now_ms = self.parts.clock.now_ms();
         let assessment = match Assessment::new(&cluster, &survey, now_ms) {
             Ok(assessment) => assessment,
@@ -291,6 +298,23 @@ impl Planner {
         self.publish(status);
         self.propose(commands).await;
         pause
+    }
+
+    /// Adds to `survey` which copies are stalled by now, and logs those that are given up.
+    fn watch_copies(&self, cluster: &Cluster, survey: &mut Survey) {
+        let mut stalls = self.stalls.lock();
+        stalls.observe(cluster, survey, Instant::now());
+        let own = survey.0.entry(self.parts.peers.own()).or_default();
+        let known = std::mem::replace(&mut own.stalls, stalls.report());
+        for stall in own.stalls.iter().filter(|stall| is_given_up(stall)) {
+            if !known
+                .iter()
+                .any(|old| old.move_id == stall.move_id && is_given_up(old))
+            {
+                let (group, node) = (stall.group, stall.node);
+                tracing::warn!(group, node, "a copy makes no progress, so its move is cancelled");
+            }
+        }
     }
 
     /// Keeps `status` for the gauges, and logs the obstacles that are new.

@@ -1,13 +1,15 @@
 //! The planner's decisions, applied to a real meta state.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use quorate_proto::internal::{ReplicaUsage, UsageResponse};
 
 use super::assessment::Assessment;
 use super::commands::commands;
+use super::stalls::Stalls;
 use super::survey::Survey;
-use super::{Healing, HealingBlocked, Obstacle, Status};
+use super::{Delay, Healing, HealingBlocked, Obstacle, StallCause, Status};
 use crate::level;
 use crate::meta::{
     Cluster, Command, GroupInfo, META_GROUP, MemberCommand, MetaState, MoveCommand, MoveReason, NodeInfo,
@@ -378,4 +380,165 @@ fn moves_are_cancelled_when_their_target_or_their_reason_is_gone() {
     let mut survey = bed.survey();
     survey.0.get_mut(&4).unwrap().free_bytes = Some(0);
     assert!(are_cancellations(&bed.decide(&survey, NOW_MS).1));
+}
+
+/// A bed in which time passes, and in which the test says how far the copies are.
+struct Copying {
+    bed: Bed,
+    stalls: Stalls,
+    now: Instant,
+}
+
+impl Copying {
+    /// Node 3 of `nodes` is drained, and its replica of shard 6 is being copied to node 4.
+    fn new(nodes: u64) -> Copying {
+        let mut bed = Bed::new(nodes);
+        bed.change(MemberCommand::Set(vec![Setting::Rebalance(false)]));
+        let groups = &mut bed.state.cluster.as_mut().unwrap().groups;
+        groups.retain(|group, _| [META_GROUP, 6].contains(group));
+        groups
+            .get_mut(&META_GROUP)
+            .unwrap()
+            .replicas
+            .retain(|voter| voter.node <= 2);
+        bed.set_state(3, NodeState::Draining);
+        bed.round();
+        let copying = Copying {
+            bed,
+            stalls: Stalls::default(),
+            now: Instant::now(),
+        };
+        assert_eq!(copying.target(), Some(4));
+        copying
+    }
+
+    fn target(&self) -> Option<u64> {
+        Some(self.bed.cluster().groups[&6].joining().first()?.node)
+    }
+
+    /// Plans a minute later. The voters have applied `newest` entries, and the target reports `usage`.
+    fn minute(&mut self, newest: u64, usage: ReplicaUsage) -> Status {
+        self.now += Duration::from_millis(MINUTE);
+        let (mut survey, info) = (self.bed.survey(), &self.bed.cluster().groups[&6]);
+        let leader = survey.0.get_mut(&1).unwrap();
+        leader
+            .replicas
+            .get_mut(&info.on(1).unwrap())
+            .unwrap()
+            .applied_index = newest;
+        if let Some(target) = info.joining().first() {
+            let report = survey.0.get_mut(&target.node).unwrap();
+            report.replicas.insert(target.replica, usage);
+        }
+        self.stalls.observe(self.bed.cluster(), &survey, self.now);
+        survey.0.get_mut(&1).unwrap().stalls = self.stalls.report();
+        let (mut status, commands) = self.bed.decide(&survey, NOW_MS);
+        status.delayed.retain(|delayed| delayed.group == 6);
+        let of_shard = commands
+            .into_iter()
+            .filter(|command| matches!(command, Command::Move(6, _)));
+        of_shard.for_each(|command| self.bed.apply(command));
+        status
+    }
+
+    /// The minutes until the move is cancelled, if that happens within two hours.
+    fn cancelled_after(&mut self, at: impl Fn(u64) -> (u64, ReplicaUsage)) -> Option<u64> {
+        (0..120).find(|&minute| {
+            let (newest, usage) = at(minute);
+            self.minute(newest, usage);
+            self.target().is_none()
+        })
+    }
+}
+
+fn received(received_bytes: u64) -> ReplicaUsage {
+    ReplicaUsage {
+        received_bytes,
+        ..ReplicaUsage::default()
+    }
+}
+
+fn applied(applied_index: u64) -> ReplicaUsage {
+    ReplicaUsage {
+        applied_index,
+        ..ReplicaUsage::default()
+    }
+}
+
+#[test]
+fn a_copy_is_timed_out_by_its_progress_and_not_by_its_duration() {
+    let minutes = |at: &dyn Fn(u64) -> (u64, ReplicaUsage)| Copying::new(4).cancelled_after(at);
+    let busy = |minute: u64| 1_000_000 + minute * 6_000;
+    assert_eq!(minutes(&|m| (busy(m), received(m + 1))), None, "throttled");
+    assert_eq!(
+        minutes(&|m| (busy(m), applied(m * 6_001))),
+        None,
+        "slowly catching up"
+    );
+    assert_eq!(
+        minutes(&|m| (busy(m), received(m % 50 + 1))),
+        None,
+        "two changes of the leader"
+    );
+    assert_eq!(minutes(&|m| (busy(m), received(m.min(20)))), Some(25), "stuck");
+    assert_eq!(
+        minutes(&|m| (busy(m), applied(m * 5_000))),
+        Some(5),
+        "falling behind"
+    );
+    assert_eq!(
+        minutes(&|m| (busy(m), received(m % 10))),
+        Some(44),
+        "failing at the same place"
+    );
+}
+
+#[test]
+fn a_stalled_copy_is_shown_and_then_goes_to_another_node() {
+    let mut copying = Copying::new(5);
+    let status = copying.minute(9, received(GB));
+    let moving = status.moves.iter().find(|moving| moving.group == 6).unwrap();
+    assert_eq!((moving.copied_bytes, status.delayed.len()), (GB, 0));
+    let delayed = copying.minute(9, received(GB)).delayed.pop().unwrap();
+    let (node, cause) = (4, StallCause::NoData);
+    assert_eq!(
+        (delayed.node, delayed.delay),
+        (Some(3), Delay::Stalled { node, cause })
+    );
+    assert_eq!(copying.cancelled_after(|_| (9, received(GB))), Some(3));
+    assert_eq!(copying.minute(9, received(0)).delayed, []);
+    assert_eq!(copying.target(), Some(5));
+}
+
+#[test]
+fn the_only_target_is_tried_again_after_a_pause() {
+    let mut copying = Copying::new(4);
+    assert_eq!(copying.cancelled_after(|_| (9, received(0))), Some(5));
+    for _ in 1..10 {
+        let status = copying.minute(9, received(0));
+        assert!(
+            status
+                .blocked
+                .iter()
+                .any(|blocked| blocked.obstacle == Obstacle::Stalled)
+        );
+        assert!(matches!(status.delayed[0].delay, Delay::GivenUp { node: 4, .. }));
+        assert_eq!((status.obstacle_for(3), copying.target()), (None, None));
+    }
+    copying.minute(9, received(0));
+    assert_eq!(copying.target(), Some(4));
+}
+
+#[test]
+fn the_status_says_which_node_a_promoted_move_waits_for() {
+    let mut bed = Bed::new(1);
+    bed.join();
+    bed.set_state(1, NodeState::Draining);
+    bed.round();
+    let info = bed.cluster().groups[&1].clone();
+    let (id, caught_up) = (info.moving.as_ref().unwrap().id, vec![info.joining()[0].replica]);
+    bed.apply(Command::Move(1, MoveCommand::Promote { id, caught_up }));
+    assert_eq!(bed.status().delayed, []);
+    bed.down = vec![(2, 1)];
+    assert_eq!(bed.status().delayed[0].delay, Delay::VoterDown { node: 2 });
 }

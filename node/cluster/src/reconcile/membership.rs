@@ -8,24 +8,24 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_api::ApiError;
-use quorate_fault::mutant;
 use quorate_raft_log::{
-    GroupMembership, MemberProgress, MembershipChange, MembershipChangeError, ReplicaId, Role, TransferError,
+    AsyncRuntime, Group, GroupMembership, MaxLag, MemberProgress, MembershipChange, MembershipChangeError,
+    ReplicaId, Role, TransferError,
 };
-use tokio::time::Instant;
 
 use super::step::{Followers, Step, change_of_learners, next_step};
-use crate::groups::replica::{Replica, catch_up};
-use crate::meta::{Command, GroupInfo, Members, MoveCommand, NodeState, ReplicaInfo, Reply};
-use crate::meta_replica::MetaReplica;
-use crate::peers::Peers;
+use crate::groups::replica::catch_up;
+use crate::meta::{GroupInfo, Members, MoveCommand, NodeState, ReplicaInfo};
 
 /// The longest wait for one membership change. The next step goes on where it stopped.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout of each half of a linearizable read.
-const READ_TIMEOUT: Duration = Duration::from_secs(3);
-/// A replica has caught up if it gets within this time what the leader's log holds.
-const MAX_LAG: Duration = Duration::from_secs(1);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(3);
+/// A replica has caught up if it lags by no more. A busy shard commits that many entries in a few seconds.
+const MAX_LAG: MaxLag = MaxLag {
+    time: Duration::from_secs(1),
+    unapplied_entries: 1_000,
+};
 
 /// The result of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,61 +58,91 @@ pub enum StepError {
     Transfer(#[from] TransferError),
 }
 
-/// Changes the membership of one group while its replica on this node leads.
-pub struct MembershipReconciler {
-    replica: Arc<Replica>,
-    meta: MetaReplica,
-    peers: Arc<Peers>,
-    /// The term in which the times below were taken.
-    term: u64,
-    silent_since: BTreeMap<ReplicaId, Instant>,
-    /// The move that only lacks its `Finish`, and since when.
-    switched: Option<(u64, Instant)>,
+/// What a [`MembershipReconciler`] needs from the node that it runs on. The simulation has its own implementation.
+pub trait StepContext: Send + Sync {
+    /// The runtime of the group.
+    type Runtime: AsyncRuntime;
+
+    /// This node's replica of the group.
+    fn group(&self) -> &Group<Self::Runtime>;
+
+    /// The time on a monotonic clock.
+    fn now(&self) -> Duration;
+
+    /// How long a former leader of the group may still act as one.
+    fn leader_lease(&self) -> Duration;
+
+    /// Whether a node should be given a leadership.
+    fn may_lead(&self, node: u64) -> bool;
+
+    /// Reads the group's placement linearizably. `None` if the group doesn't exist.
+    fn placement(&self) -> impl Future<Output = Result<Option<(GroupInfo, Arc<Members>)>, StepError>> + Send;
+
+    /// Has the meta group carry out a command. After an error, that may still happen.
+    fn propose(&self, command: MoveCommand) -> impl Future<Output = Result<(), StepError>> + Send;
+
+    /// Hands the leadership to a voter.
+    fn transfer_leader(&self, to: ReplicaId) -> impl Future<Output = Result<(), TransferError>> + Send;
+
+    /// Is called just before a step is taken.
+    fn begins(&self, _step: &Step) {}
 }
 
-impl MembershipReconciler {
-    /// A reconciler for the group of `replica`.
-    pub fn new(replica: Arc<Replica>, meta: MetaReplica, peers: Arc<Peers>) -> MembershipReconciler {
+/// Changes the membership of one group while its replica on this node leads.
+pub struct MembershipReconciler<C> {
+    context: C,
+    /// The term in which the times below were taken.
+    term: u64,
+    /// Since when a replica hasn't been seen caught up.
+    behind_since: BTreeMap<ReplicaId, Duration>,
+    /// The move that only lacks its `Finish`, and since when.
+    switched: Option<(u64, Duration)>,
+}
+
+impl<C: StepContext> MembershipReconciler<C> {
+    /// A reconciler for the group of `context`.
+    pub fn with_context(context: C) -> Self {
         MembershipReconciler {
-            replica,
-            meta,
-            peers,
+            context,
             term: 0,
-            silent_since: BTreeMap::new(),
+            behind_since: BTreeMap::new(),
             switched: None,
         }
     }
 
     /// Takes the next step. Any leader can go on after any step, also after one that has failed or was cancelled.
     pub async fn step(&mut self) -> Result<StepOutcome, StepError> {
-        let (status, own) = (self.replica.group().status(), self.replica.replica());
+        let status = self.context.group().status();
         if status.role != Role::Leader {
             return Ok(StepOutcome::Idle);
         }
         if std::mem::replace(&mut self.term, status.term) != status.term {
-            self.silent_since.clear();
+            self.behind_since.clear();
             self.switched = None;
         }
         // The membership is noted first, so the placement is at least as new as the one that it was made for.
-        let noted = self.replica.group().membership();
+        let noted = self.context.group().membership();
         if !noted.is_committed {
             return Ok(StepOutcome::Waiting);
         }
         if noted.is_joint {
             return self.change(&noted, MembershipChange::LeaveJoint).await;
         }
-        let Some((wanted, members)) = self.placement().await? else {
+        let Some((wanted, members)) = self.context.placement().await? else {
             return Ok(StepOutcome::Idle);
         };
-        if let Some(change) = change_of_learners(own, &noted, &wanted) {
+        if let Some(change) = change_of_learners(status.replica, &noted, &wanted) {
+            self.context.begins(&Step::Change(change.clone()));
             return self.change(&noted, change).await;
         }
         let followers = self.probe(&wanted, &members).await;
-        match next_step(own, &noted, &wanted, &followers) {
+        let step = next_step(status.replica, &noted, &wanted, &followers);
+        self.context.begins(&step);
+        match step {
             Step::Rest => Ok(StepOutcome::Idle),
-            Step::Await(replicas) => {
-                let silent = replicas.into_iter().filter(|r| self.silent_since.contains_key(r));
-                let nodes: Vec<u64> = silent.filter_map(|replica| wanted.node_of(replica)).collect();
+            Step::Await(mut replicas) => {
+                replicas.retain(|replica| followers.progress.get(replica) == Some(&MemberProgress::Silent));
+                let nodes: Vec<u64> = replicas.iter().filter_map(|r| wanted.node_of(*r)).collect();
                 match nodes.is_empty() {
                     true => Ok(StepOutcome::Waiting),
                     false => Err(StepError::Silent(nodes)),
@@ -121,34 +151,29 @@ impl MembershipReconciler {
             Step::Change(change) => self.change(&noted, change).await,
             Step::HandOver(successors) => self.hand_over(&wanted, &successors).await,
             Step::Propose(MoveCommand::Finish { id }) => self.finish(&noted, id).await,
+            Step::Propose(command @ MoveCommand::Revert { .. }) => self.revert(&noted, command).await,
             Step::Propose(command) => self.propose(command).await,
         }
     }
 
-    /// Reads the group's placement linearizably.
-    async fn placement(&self) -> Result<Option<(GroupInfo, Arc<Members>)>, ApiError> {
-        if !mutant!("old_view_undoes_removal") {
-            let caught_up = catch_up(&self.meta.group, READ_TIMEOUT).await;
-            caught_up.map_err(|e| ApiError::new(e.code, format!("meta group: {}", e.message)))?;
-        }
-        let cluster = self.meta.machine.state().cluster;
-        Ok(cluster.and_then(|mut c| Some((c.groups.remove(&self.replica.id())?, c.members))))
-    }
-
-    /// Finds out how the voters and the joining replicas follow.
+    /// Finds out how the replicas follow that vote or are to vote.
     async fn probe(&mut self, wanted: &GroupInfo, members: &Members) -> Followers {
-        let group = self.replica.group();
-        let asked: Vec<ReplicaInfo> = [&wanted.replicas[..], wanted.joining()].concat();
+        let group = self.context.group();
+        let asked: Vec<ReplicaInfo> = [&wanted.replicas[..], wanted.joining(), wanted.leaving()].concat();
         let answers = join_all(asked.iter().map(|r| group.progress_of(r.replica, MAX_LAG))).await;
-        let replace_after = Duration::from_millis(members.settings.replace_after_ms);
-        let (mut followers, earlier) = (Followers::default(), std::mem::take(&mut self.silent_since));
+        let (now, timeout) = (
+            self.context.now(),
+            Duration::from_millis(members.settings.target_timeout_ms()),
+        );
+        let (mut followers, earlier) = (Followers::default(), std::mem::take(&mut self.behind_since));
         for (ReplicaInfo { replica, node }, progress) in asked.into_iter().zip(answers) {
             followers.progress.insert(replica, progress);
-            if progress == MemberProgress::Silent {
-                let since = earlier.get(&replica).copied().unwrap_or_else(Instant::now);
-                self.silent_since.insert(replica, since);
-                let is_overdue = !replace_after.is_zero() && since.elapsed() >= replace_after;
-                if is_overdue || members.state(node) != NodeState::Active {
+            if progress != MemberProgress::CaughtUp {
+                let since = earlier.get(&replica).copied().unwrap_or(now);
+                self.behind_since.insert(replica, since);
+                let is_given_up =
+                    progress == MemberProgress::Silent && members.state(node) != NodeState::Active;
+                if is_given_up || now >= since + timeout {
                     followers.lost.insert(replica);
                 }
             }
@@ -161,7 +186,7 @@ impl MembershipReconciler {
         noted: &GroupMembership,
         change: MembershipChange,
     ) -> Result<StepOutcome, StepError> {
-        let group = self.replica.group();
+        let group = self.context.group();
         group
             .change_membership_if(noted, change.clone(), CHANGE_TIMEOUT)
             .await?;
@@ -174,36 +199,48 @@ impl MembershipReconciler {
         wanted: &GroupInfo,
         successors: &[ReplicaInfo],
     ) -> Result<StepOutcome, StepError> {
-        let rank = |r: &&ReplicaInfo| (self.peers.may_lead(r.node), r.node == wanted.preferred_leader);
+        let rank = |r: &&ReplicaInfo| (self.context.may_lead(r.node), r.node == wanted.preferred_leader);
         let Some(to) = successors.iter().max_by_key(rank) else {
             return Ok(StepOutcome::Waiting);
         };
-        self.replica.transfer_leader(to.replica).await?;
+        self.context.transfer_leader(to.replica).await?;
         Ok(StepOutcome::Advanced)
     }
 
     /// Ends the move `id`, whose voters are those of `noted`.
     async fn finish(&mut self, noted: &GroupMembership, id: u64) -> Result<StepOutcome, StepError> {
+        let now = self.context.now();
         self.switched.take_if(|(switched, _)| *switched != id);
-        let (_, since) = *self.switched.get_or_insert_with(|| (id, Instant::now()));
-        if since.elapsed() < self.replica.spec().leader_lease {
-            return Ok(StepOutcome::Waiting);
-        }
-        // A leader that was deposed may know only an earlier membership that had the same voters.
-        self.replica.catch_up(READ_TIMEOUT).await?;
-        if self.replica.group().membership() != *noted {
+        let (_, since) = *self.switched.get_or_insert((id, now));
+        if now < since + self.context.leader_lease() || !self.is_newest(noted).await? {
             return Ok(StepOutcome::Waiting);
         }
         self.propose(MoveCommand::Finish { id }).await
     }
 
-    async fn propose(&self, step: MoveCommand) -> Result<StepOutcome, StepError> {
-        let group = self.replica.id();
-        let command = Command::Move(group, step.clone());
-        if let Reply::Refused(why) = self.meta.command(&self.peers, &command).await? {
-            return Err(StepError::Refused(why));
+    /// Takes the move back to the voters of `noted`.
+    async fn revert(&self, noted: &GroupMembership, command: MoveCommand) -> Result<StepOutcome, StepError> {
+        if !self.is_newest(noted).await? {
+            return Ok(StepOutcome::Waiting);
         }
-        tracing::info!(group, ?step, "a move has advanced");
+        self.context.propose(command).await?;
+        tracing::warn!(
+            group = self.context.group().group(),
+            "a move was reverted because its new voters don't follow; the group keeps the voters that it has"
+        );
+        Ok(StepOutcome::Advanced)
+    }
+
+    /// A leader that was deposed may know only an earlier membership.
+    async fn is_newest(&self, noted: &GroupMembership) -> Result<bool, ApiError> {
+        let group = self.context.group();
+        catch_up(group, READ_TIMEOUT).await?;
+        Ok(group.membership() == *noted)
+    }
+
+    async fn propose(&self, step: MoveCommand) -> Result<StepOutcome, StepError> {
+        self.context.propose(step.clone()).await?;
+        tracing::info!(group = self.context.group().group(), ?step, "a move has advanced");
         Ok(StepOutcome::Advanced)
     }
 }

@@ -2,6 +2,7 @@
 //! preferred leader. Also the hand-over of leadership before a node stops.
 
 mod membership;
+mod node_context;
 mod step;
 
 use std::collections::BTreeMap;
@@ -14,8 +15,9 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-pub use self::membership::{MembershipReconciler, StepError, StepOutcome};
-use self::step::is_as_wanted;
+pub use self::membership::{MembershipReconciler, StepContext, StepError, StepOutcome};
+pub use self::node_context::NodeContext;
+pub use self::step::{Step, is_as_wanted};
 use crate::groups::replica::Replica;
 use crate::groups::replicas::Replicas;
 use crate::health::Gate;

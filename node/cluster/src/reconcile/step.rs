@@ -8,7 +8,7 @@ use crate::meta::{GroupInfo, MoveCommand, MoveStep, ReplicaInfo, ReplicaRole};
 
 /// What a leader does next.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Step {
+pub enum Step {
     /// Nothing: the group is as it is wanted.
     Rest,
     /// Waits for these replicas to catch up.
@@ -21,11 +21,11 @@ pub(super) enum Step {
     Propose(MoveCommand),
 }
 
-/// What a leader knows of the voters and the joining replicas.
+/// What a leader knows of the replicas that vote or are to vote.
 #[derive(Debug, Default)]
 pub(super) struct Followers {
     pub(super) progress: BTreeMap<ReplicaId, MemberProgress>,
-    /// The silent ones that aren't expected back.
+    /// Those that aren't expected to catch up any more.
     pub(super) lost: BTreeSet<ReplicaId>,
 }
 
@@ -51,7 +51,7 @@ fn ids<'a>(replicas: impl IntoIterator<Item = &'a ReplicaInfo>) -> BTreeSet<Repl
 }
 
 /// Whether a group has the wanted voters and learners, and no move.
-pub(super) fn is_as_wanted(membership: &GroupMembership, wanted: &GroupInfo) -> bool {
+pub fn is_as_wanted(membership: &GroupMembership, wanted: &GroupInfo) -> bool {
     wanted.moving.is_none()
         && !membership.is_joint
         && membership.voters == ids(&wanted.replicas)
@@ -92,7 +92,16 @@ pub(super) fn next_step(
         return of_voters.unwrap_or(Step::Rest);
     };
     match (&moving.step, of_voters) {
-        (MoveStep::Switching { .. }, Some(step)) => step,
+        (MoveStep::Switching { .. }, Some(step)) => {
+            let voters = membership.voters.iter().copied().collect();
+            match must_revert(membership, wanted, followers, &step) {
+                true => Step::Propose(MoveCommand::Revert {
+                    id: moving.id,
+                    voters,
+                }),
+                false => step,
+            }
+        }
         (MoveStep::Switching { .. }, None) => Step::Propose(MoveCommand::Finish { id: moving.id }),
         // A voter that can't be refilled doesn't hold up the move, which may be the one that replaces it.
         (MoveStep::CatchingUp { joining, replaced }, None | Some(Step::Await(_))) => {
@@ -106,6 +115,25 @@ pub(super) fn next_step(
         }
         (MoveStep::CatchingUp { .. }, Some(step)) => step,
     }
+}
+
+/// Whether a promoted move goes back to the voters that Raft has, instead of taking the step `forward`: the new voters need a
+/// replica that is lost, and the present ones work.
+fn must_revert(
+    membership: &GroupMembership,
+    wanted: &GroupInfo,
+    followers: &Followers,
+    forward: &Step,
+) -> bool {
+    let (present, new) = (&membership.voters, ids(&wanted.replicas));
+    let is_needed = |voter: &ReplicaId| {
+        !present.contains(voter) || matches!(forward, Step::Await(awaited) if awaited.contains(voter))
+    };
+    *present != new
+        && new.intersection(&followers.lost).any(is_needed)
+        // A voter whose node was wiped isn't in the placement any more.
+        && present.is_subset(&ids(wanted.serving()))
+        && followers.missing(present, &BTreeSet::new()).is_none()
 }
 
 /// `None` if the group has the wanted voters, and one of them leads.
@@ -124,7 +152,7 @@ fn change_of_voters(
         wanted.moving.as_ref().map(|m| &m.step),
         Some(MoveStep::Switching { .. })
     ) {
-        // A promoted move can't be cancelled, and no repair can begin before it is finished.
+        // A move that can't be reverted has to go on, because no repair can begin before it is finished.
         required = &required - &followers.lost;
     }
     if let Some(wait) = followers.missing(&voters, &required) {
@@ -270,15 +298,41 @@ mod tests {
         assert_eq!(step(&three, &promoted, &[2]), Step::Await(vec![2]));
     }
 
+    /// The step of replica 1 when these replicas are lost.
+    fn without(lost: &[ReplicaId], membership: &GroupMembership, wanted: &GroupInfo) -> Step {
+        let mut followers = all_but(lost);
+        followers.lost.extend(lost);
+        next_step(1, membership, wanted, &followers)
+    }
+
     #[test]
-    fn the_old_voter_stays_until_the_new_one_has_caught_up_or_is_lost() {
-        let (before, wanted) = (raft(&[1, 2, 3], &[4]), switching(&[1, 2, 4], &[3]));
-        assert_eq!(step(&before, &wanted, &[4]), Step::Await(vec![4]));
-        let mut followers = all_but(&[4]);
-        followers.lost.insert(4);
-        assert_eq!(next_step(1, &before, &wanted, &followers), set_voters(&[1, 2, 4]));
-        let only_copy = next_step(1, &raft(&[1], &[4]), &switching(&[4], &[1]), &followers);
-        assert_eq!(only_copy, Step::Await(vec![4]));
+    fn a_move_whose_new_voters_need_a_lost_replica_is_reverted() {
+        for (present, learners, new, leaving, lost) in [
+            (&[1][..], &[4][..], &[4][..], &[1][..], 4),
+            (&[1, 2], &[4], &[1, 4], &[2], 4),
+            (&[1, 2], &[4], &[2, 4], &[1], 4),
+            (&[1, 2, 3], &[4], &[1, 2, 4], &[3], 4),
+            (&[1, 2, 3], &[], &[1, 2], &[3], 2),
+            // The leader has given the new voters their votes, and can't hand over.
+            (&[1, 4, 5], &[2], &[4, 5], &[1, 2], 5),
+        ] {
+            let (membership, wanted) = (raft(present, learners), switching(new, leaving));
+            assert_eq!(step(&membership, &wanted, &[lost]), Step::Await(vec![lost]));
+            let voters = present.to_vec();
+            let revert = Step::Propose(MoveCommand::Revert { id: 7, voters });
+            assert_eq!(without(&[lost], &membership, &wanted), revert);
+        }
+    }
+
+    #[test]
+    fn a_move_is_not_reverted_to_voters_that_are_no_better() {
+        let (before, forward) = (raft(&[1, 2, 3], &[4]), set_voters(&[1, 2, 4]));
+        let wiped_source = switching(&[1, 2, 4], &[]);
+        assert_eq!(without(&[3, 4], &before, &wiped_source), forward);
+        let lost_bystander = without(&[2], &before, &switching(&[1, 2, 4], &[3]));
+        assert_eq!(lost_bystander, forward);
+        let has_its_vote = without(&[4], &raft(&[1, 4], &[]), &switching(&[4], &[1]));
+        assert_eq!(has_its_vote, Step::Await(vec![4]));
     }
 
     #[test]

@@ -1,0 +1,139 @@
+//! Notices copies that make no progress. A copy may take any time, as long as it advances.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use quorate_proto::internal::Stall;
+use quorate_raft_log::{GroupId, ReplicaId};
+
+use super::survey::Survey;
+use crate::meta::{Cluster, GroupInfo};
+
+/// The status shows a copy that has made no progress for this long.
+const SHOW_AFTER: Duration = Duration::from_secs(30);
+/// A move is cancelled after this time without progress. Installing a large snapshot shows none for a while.
+pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+/// After that, the group isn't copied to the same node for this long. It is enough to try two other nodes.
+const AVOID_FOR: Duration = Duration::from_secs(10 * 60);
+/// A snapshot begins again when its leader changes. One that does so more often than this fails at the same place each time.
+const MAX_RESTARTS: u32 = 3;
+
+/// Whether the planner has given up on a copy.
+pub(super) fn is_given_up(stall: &Stall) -> bool {
+    Duration::from_millis(stall.idle_ms) >= STALL_TIMEOUT
+}
+
+/// What the leader of the meta group has seen of the copies. A new leader begins without it.
+#[derive(Debug, Default)]
+pub(super) struct Stalls {
+    snapshots: BTreeMap<ReplicaId, Received>,
+    /// By the id of the move: those that copy, and those that were given up lately.
+    moves: BTreeMap<u64, Watched>,
+}
+
+/// How far the snapshots for a replica have come.
+#[derive(Debug, Default)]
+struct Received {
+    most_bytes: u64,
+    restarts: u32,
+}
+
+impl Received {
+    /// Notes what the replica has now, and returns whether that is progress.
+    fn advances_to(&mut self, bytes: u64) -> bool {
+        let advances = bytes > self.most_bytes;
+        let restarts = bytes < self.most_bytes && self.restarts < MAX_RESTARTS;
+        self.restarts += u32::from(restarts);
+        if advances || restarts {
+            self.most_bytes = bytes;
+        }
+        advances
+    }
+}
+
+#[derive(Debug)]
+struct Watched {
+    stall: Stall,
+    progressed: Instant,
+    /// The fewest entries that the targets have lacked since a snapshot last advanced.
+    least_lag: u64,
+}
+
+impl Stalls {
+    /// Compares a survey with the earlier ones.
+    pub(super) fn observe(&mut self, cluster: &Cluster, survey: &Survey, now: Instant) {
+        let receiving = self.receiving_nodes(cluster, survey);
+        let mut earlier = std::mem::take(&mut self.moves);
+        for (&group, info) in &cluster.groups {
+            let Some(moving) = info.moving.as_ref().filter(|_| !info.joining().is_empty()) else {
+                continue;
+            };
+            let mut watched = earlier
+                .remove(&moving.id)
+                .unwrap_or_else(|| Watched::new(group, moving.id, now));
+            watched.observe(info, survey, &receiving, now);
+            self.moves.insert(moving.id, watched);
+        }
+        earlier.retain(|_, ended| {
+            is_given_up(&ended.stall) && now < ended.progressed + STALL_TIMEOUT + AVOID_FOR
+        });
+        self.moves.append(&mut earlier);
+    }
+
+    /// The nodes on which a snapshot has advanced.
+    fn receiving_nodes(&mut self, cluster: &Cluster, survey: &Survey) -> BTreeSet<u64> {
+        let (mut earlier, mut nodes) = (std::mem::take(&mut self.snapshots), BTreeSet::new());
+        for (held, _) in cluster.groups.values().flat_map(GroupInfo::members) {
+            let mut received = earlier.remove(&held.replica).unwrap_or_default();
+            if survey.is_up(held.node) && received.advances_to(survey.usage(held).received_bytes) {
+                nodes.insert(held.node);
+            }
+            self.snapshots.insert(held.replica, received);
+        }
+        nodes
+    }
+
+    /// The copies that make no progress, and those that were given up lately.
+    pub(super) fn report(&self) -> Vec<Stall> {
+        let stalls = self.moves.values().map(|watched| &watched.stall);
+        let shown = stalls.filter(|stall| Duration::from_millis(stall.idle_ms) >= SHOW_AFTER);
+        shown.cloned().collect()
+    }
+}
+
+impl Watched {
+    fn new(group: GroupId, move_id: u64, now: Instant) -> Watched {
+        Watched {
+            stall: Stall {
+                group,
+                move_id,
+                ..Stall::default()
+            },
+            progressed: now,
+            least_lag: u64::MAX,
+        }
+    }
+
+    fn observe(&mut self, info: &GroupInfo, survey: &Survey, receiving: &BTreeSet<u64>, now: Instant) {
+        let newest = survey.highest(info, |usage| usage.applied_index);
+        let targets = info.joining().iter().copied();
+        let Some(slowest) = targets.min_by_key(|&target| survey.usage(target).applied_index) else {
+            return;
+        };
+        // If no voter reports, the lag is unknown. A target that applies entries more slowly than they come never catches up.
+        let lag = match newest {
+            0 => u64::MAX,
+            _ => newest.saturating_sub(survey.usage(slowest).applied_index),
+        };
+        // A node admits few snapshots at once, so a copy may be waiting for one of another group.
+        let is_receiving = info
+            .joining()
+            .iter()
+            .any(|target| receiving.contains(&target.node));
+        if is_receiving || lag < self.least_lag {
+            (self.progressed, self.least_lag) = (now, lag);
+        }
+        self.stall.node = slowest.node;
+        self.stall.idle_ms = u64::try_from((now - self.progressed).as_millis()).unwrap_or(u64::MAX);
+    }
+}
