@@ -1,70 +1,68 @@
-//! Moves a replica to the node that has none, in the steps of a cluster: add a learner, let it catch up, hand leadership
-//! over, make one joint change, and erase the old replica. The harness stands in for the meta group.
+//! Moves a replica to the node that has none. Production's reconciler takes the steps, in the process of each node. The harness
+//! begins the move as the planner would, injects the crashes, and has the replica that is left over erased.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
-use quorate_raft_log::{AsyncRuntime, Group, ReplicaId};
+use parking_lot::Mutex;
+use quorate_cluster::meta::{GroupInfo, Members, MoveCommand, Reply};
+use quorate_cluster::{MembershipReconciler, Step, StepContext, StepError, StepOutcome, is_as_wanted};
+use quorate_raft_log::{AsyncRuntime, Group, MembershipChange, ReplicaId, TransferError};
 
+use crate::meta::Fate;
 use crate::network::{GROUP, Place};
 use crate::plan::{MoveCrash, MoveStep, Party, Point, Victim};
 use crate::runtime::{Death, NodeRuntime as R};
 use crate::world::{Tenure, World};
 
 const LOOK: Duration = Duration::from_millis(50);
-/// How long one call to the leader may take.
-const CALL_LIMIT: Duration = Duration::from_secs(1);
+/// A joint configuration lasts about one round trip, so it is looked for this often, and at most this long.
+const JOINT_LOOK: Duration = Duration::from_micros(100);
+const JOINT_LIMIT: Duration = Duration::from_millis(100);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a move may take. All other faults are over long before.
 const MOVE_LIMIT: Duration = Duration::from_secs(120);
-/// A learner has caught up when it lacks at most so many entries.
-const MAX_LAG_ENTRIES: u64 = 20;
-
-/// The replicas of a move.
-#[derive(Debug, Clone)]
-struct Change {
-    leaving: ReplicaId,
-    joining: ReplicaId,
-    /// The voters afterwards.
-    voters: Vec<ReplicaId>,
-}
 
 struct Move {
     world: Arc<World>,
     source: Place,
     target: Place,
-    change: Change,
     /// The crashes that are still to come.
-    crashes: Vec<MoveCrash>,
+    crashes: Mutex<Vec<MoveCrash>>,
+    /// The steps that it has reached, the current one last.
+    steps: Mutex<Vec<MoveStep>>,
+    is_over: AtomicBool,
 }
 
 /// Carries out one move, after those that began before it.
-pub async fn move_replica(world: &Arc<World>, source: Victim, crashes: Vec<MoveCrash>) {
+pub async fn move_replica(
+    world: &Arc<World>,
+    source: Victim,
+    crashes: Vec<MoveCrash>,
+    cancel_after: Option<Duration>,
+) {
     let _alone = world.one_move.lock().await;
-    let mut moving = Move::begin(world, source, crashes);
-    world.trace(format_args!(
-        "moving from node {} to node {}: {:?}",
-        moving.source, moving.target, moving.change
-    ));
-    world.start(moving.target).await;
-    let deadline = R::now() + MOVE_LIMIT;
-    for step in MoveStep::ALL {
-        moving.arm_crashes(step);
-        for attempt in 0.. {
-            if moving.try_step(step, attempt).await {
-                break;
-            }
-            if R::now() >= deadline {
-                return world.violate("not_live", format!("{:?} is stuck at {step:?}", moving.change));
-            }
-            R::sleep(LOOK).await;
-        }
-        world.trace(format_args!("move: {step:?} is done"));
+    let (moving, id) = Move::begin(world, source, crashes);
+    if let Some(after) = cancel_after {
+        moving.apply_after(after, MoveCommand::Cancel { id });
     }
-    world.counts().moves += 1;
+    for node in world.all_nodes() {
+        world.spawn(moving.clone().reconcile_on(node));
+    }
+    world.start(moving.target).await;
+    if R::timeout(MOVE_LIMIT, moving.end()).await.is_err() {
+        let (steps, placement) = (moving.steps.lock().clone(), world.meta().placement());
+        world.violate(
+            "not_live",
+            format!("a move is stuck after {steps:?}: {placement:?}"),
+        );
+    }
+    moving.is_over.store(true, SeqCst);
 }
 
 impl Move {
-    fn begin(world: &Arc<World>, source: Victim, crashes: Vec<MoveCrash>) -> Move {
+    fn begin(world: &Arc<World>, source: Victim, crashes: Vec<MoveCrash>) -> (Arc<Move>, u64) {
         let holders = world.nodes();
         let source = match source {
             Victim::Leader => world.leader().unwrap_or(holders[0]),
@@ -78,131 +76,278 @@ impl Move {
         let joining = world.new_replica();
         world.with_slot(target, |slot| slot.assign(joining));
         world.hub.home(joining, target);
-        let replica_on = |node| world.with_slot(node, |slot| slot.replica);
-        let staying = holders.into_iter().filter(|node| *node != source);
-        let change = Change {
-            leaving: replica_on(source),
-            joining,
-            voters: staying.map(replica_on).chain([joining]).collect(),
-        };
-        Move {
+        let id = world.meta().begin(source, target, joining);
+        world.trace(format_args!(
+            "move {id} from node {source} to node {target}, replica {joining}"
+        ));
+        let moving = Move {
             world: world.clone(),
             source,
             target,
-            change,
-            crashes,
-        }
+            crashes: Mutex::new(crashes),
+            steps: Mutex::default(),
+            is_over: AtomicBool::new(false),
+        };
+        (Arc::new(moving), id)
     }
 
-    /// Lets the processes that are to crash in this step do so within their next polls.
-    fn arm_crashes(&mut self, step: MoveStep) {
-        let world = &self.world;
-        for crash in self.crashes.extract_if(.., |crash| crash.step == step) {
-            let node = match crash.party {
-                Party::Source => Some(self.source),
-                Party::Target => Some(self.target),
-                Party::Leader => world.leader(),
-            };
-            let Some(node) = node else { continue };
-            world.with_slot(node, |slot| slot.set_down(crash.down));
-            let death = crash.crash.death();
-            if (step, crash.party) == (MoveStep::Erase, Party::Source) {
-                // Erasing takes only a few polls.
-                world.with_slot(node, |slot| slot.crash_near(Point::Erase, crash.polls % 4, death));
-            } else if let Some(life) = world.life_of(node) {
-                life.kill_after(crash.polls, death);
-            } else {
-                continue;
+    /// Runs a reconciler in each process of `node`, until the move is over.
+    async fn reconcile_on(self: Arc<Self>, node: Place) {
+        while !self.is_over.load(SeqCst) {
+            if let Some(running) = self.world.running(node) {
+                let reconciling = running.life.spawn(reconcile(self.clone(), running.group.clone()));
+                drop(running);
+                // It fails when the process ends.
+                let _ = reconciling.await;
             }
-            world.counts().move_crashes += 1;
+            R::sleep(LOOK).await;
         }
     }
 
-    /// Works on a step, and returns whether it is done.
-    async fn try_step(&self, step: MoveStep, attempt: usize) -> bool {
-        match step {
-            MoveStep::Erase => self.erase().await,
-            MoveStep::Switch => {
-                self.at_leader(step, attempt).await;
-                self.has_left().await
-            }
-            _ => self.at_leader(step, attempt).await,
+    /// Waits until the meta group has ended the move, and erases the replica that it has dropped.
+    async fn end(self: &Arc<Self>) {
+        while self.world.meta().placement().moving.is_some() {
+            R::sleep(LOOK).await;
         }
+        let is_undone = self.world.meta().placement().on(self.source).is_some();
+        let node = if is_undone { self.target } else { self.source };
+        while !self.has_left(node).await {
+            R::sleep(LOOK).await;
+        }
+        self.erase(node).await;
+        let counts = &mut self.world.counts().moves;
+        counts.undone += u64::from(is_undone);
+        counts.finished += u64::from(!is_undone);
     }
 
-    async fn at_leader(&self, step: MoveStep, attempt: usize) -> bool {
-        let Some(running) = self.world.leader().and_then(|node| self.world.running(node)) else {
+    /// Has `node` ask whether the group has committed a membership without its replica.
+    async fn has_left(&self, node: Place) -> bool {
+        let Some(running) = self.world.running(node) else {
             return false;
         };
-        let leading = lead(running.group.clone(), self.change.clone(), step, attempt);
-        let led = running.life.spawn(leading);
-        drop(running);
-        led.await.unwrap_or(false)
-    }
-
-    /// Has the source ask whether the group has committed a membership without it.
-    async fn has_left(&self) -> bool {
-        let Some(running) = self.world.running(self.source) else {
-            return false;
-        };
-        let (log, change) = (running.log.clone(), self.change.clone());
-        let asking = async move {
-            log.has_left(GROUP, change.leaving, &change.voters, LOOK * 6)
-                .await
-        };
-        let asked = running.life.spawn(asking);
+        let voters = self.world.meta().placement().replicas;
+        let voters: Vec<ReplicaId> = voters.iter().map(|held| held.replica).collect();
+        let (log, replica) = (running.log.clone(), running.group.replica());
+        let asked = running
+            .life
+            .spawn(async move { log.has_left(GROUP, replica, &voters, LOOK * 6).await });
         drop(running);
         asked.await.unwrap_or(false)
     }
 
-    /// Restarts the source, which then finds a replica that has left, and erases it.
-    async fn erase(&self) -> bool {
-        let (world, node) = (&self.world, self.source);
-        if world.with_slot(node, |slot| slot.tenure) == Tenure::Member {
-            world.with_slot(node, |slot| slot.tenure = Tenure::Erasing);
-            world
-                .observer()
-                .replicated(|copies| copies.erasing(self.change.leaving));
-            if let Some(life) = world.life_of(node) {
-                // A process that ends forgets the crashes that were armed for it.
-                let armed = world.with_slot(node, |slot| slot.take_crash_near());
-                life.kill(Death::Stopped);
-                if let Some((point, polls, death)) = armed {
-                    world.with_slot(node, |slot| slot.crash_near(point, polls, death));
-                }
-            }
-            world.start(node).await;
+    /// Restarts `node`, which then finds a replica that has left, and erases it.
+    async fn erase(self: &Arc<Self>, node: Place) {
+        let world = &self.world;
+        let replica = world.with_slot(node, |slot| {
+            slot.tenure = Tenure::Erasing;
+            slot.replica
+        });
+        world.observer().replicated(|copies| copies.erasing(replica));
+        if let Some(life) = world.life_of(node) {
+            life.kill(Death::Stopped);
         }
-        world.with_slot(node, |slot| slot.tenure) == Tenure::Empty
+        // Erasing takes only a few polls and no time, so a crash of this node is tied to that point.
+        let party = if node == self.source {
+            Party::Source
+        } else {
+            Party::Target
+        };
+        let is_own = |crash: &mut MoveCrash| (crash.step, crash.party) == (MoveStep::Erase, party);
+        let own = self.crashes.lock().extract_if(.., is_own).last();
+        if let Some(crash) = own {
+            world.with_slot(node, |slot| {
+                slot.set_down(crash.down);
+                slot.crash_near(
+                    Point::Erase,
+                    u64::from(crash.after.subsec_micros() % 2),
+                    crash.crash.death(),
+                );
+            });
+            world.counts().moves.kill(MoveStep::Erase, party);
+        }
+        self.enter(MoveStep::Erase);
+        world.start(node).await;
+        while world.with_slot(node, |slot| slot.tenure) != Tenure::Empty {
+            R::sleep(LOOK).await;
+        }
+    }
+
+    /// Notes the current step, and schedules the crashes that are aimed at it.
+    fn enter(self: &Arc<Self>, step: MoveStep) {
+        let mut steps = self.steps.lock();
+        if steps.last() == Some(&step) {
+            return;
+        }
+        if !steps.contains(&step) {
+            self.world.counts().moves.reach(step);
+        }
+        steps.push(step);
+        self.world.trace(format_args!("move: {step:?}"));
+        for crash in self.crashes.lock().extract_if(.., |crash| crash.step == step) {
+            self.world.spawn(self.clone().crash(crash));
+        }
+    }
+
+    /// Kills a party, and counts that for the step that the move is in by then.
+    async fn crash(self: Arc<Self>, crash: MoveCrash) {
+        R::sleep(crash.after).await;
+        let world = &self.world;
+        let step = match self.steps.lock().last().copied().unwrap_or(crash.step) {
+            MoveStep::Switch | MoveStep::Joint if self.is_joint() => MoveStep::Joint,
+            MoveStep::Joint => MoveStep::Switch,
+            step => step,
+        };
+        let node = match crash.party {
+            _ if self.is_over.load(SeqCst) => None,
+            Party::Source => Some(self.source),
+            Party::Target => Some(self.target),
+            Party::Leader => world.leader(),
+            Party::MetaLeader => {
+                world.meta().kill_leader(crash.down);
+                return world.counts().moves.kill(step, crash.party);
+            }
+        };
+        if let Some((node, life)) = node.and_then(|node| Some((node, world.life_of(node)?))) {
+            world.with_slot(node, |slot| slot.set_down(crash.down));
+            world.counts().moves.kill(step, crash.party);
+            life.kill(crash.crash.death());
+        }
+    }
+
+    fn is_joint(&self) -> bool {
+        let leader = self.world.leader().and_then(|node| self.world.running(node));
+        leader.is_some_and(|leader| leader.group.membership().is_joint)
+    }
+
+    async fn watch_for_joint(self: Arc<Self>) {
+        let deadline = R::now() + JOINT_LIMIT;
+        while R::now() < deadline {
+            if self.is_joint() {
+                return self.enter(MoveStep::Joint);
+            }
+            R::sleep(JOINT_LOOK).await;
+        }
+    }
+
+    fn apply(&self, command: MoveCommand) -> Reply {
+        let reply = self.world.meta().apply(command.clone());
+        self.world.trace(format_args!("meta: {command:?}: {reply:?}"));
+        reply
+    }
+
+    /// Commits a command later, whatever becomes of its proposer.
+    fn apply_after(self: &Arc<Self>, delay: Duration, command: MoveCommand) {
+        let moving = self.clone();
+        self.world.spawn(async move {
+            R::sleep(delay).await;
+            moving.apply(command);
+        });
     }
 }
 
-/// The leader's part of a step. A new leader may lack the effect of earlier steps, so it repeats them. Failures need no
-/// handling, because the caller tries again. Returns whether the step is done.
-async fn lead(group: Group<R>, change: Change, step: MoveStep, attempt: usize) -> bool {
-    let status = group.status();
-    let is_voter = status
-        .voters
-        .iter()
-        .flatten()
-        .any(|voter| *voter == change.joining);
-    if !is_voter && !status.learners.contains(&change.joining) {
-        let _ = group.add_learner(change.joining, LOOK).await;
-        return false;
+/// The loop of a node's process. A leader that was deposed and doesn't know it takes steps too.
+async fn reconcile(moving: Arc<Move>, group: Group<R>) {
+    let mut reconciler = MembershipReconciler::with_context(Process {
+        moving: moving.clone(),
+        group: group.clone(),
+    });
+    while !moving.is_over.load(SeqCst) {
+        let has_work = !is_as_wanted(&group.membership(), &moving.world.meta().placement());
+        // A step that fails is tried again.
+        if !has_work || !matches!(reconciler.step().await, Ok(StepOutcome::Advanced)) {
+            R::sleep(LOOK).await;
+        } else if moving.steps.lock().last() == Some(&MoveStep::AddLearner) {
+            moving.enter(MoveStep::CatchUp);
+        }
     }
-    match step {
-        MoveStep::AddLearner | MoveStep::Erase => true,
-        MoveStep::CatchUp => {
-            let matched = status.matched.get(&change.joining).copied().flatten();
-            matched.is_some_and(|matched| Some(matched + MAX_LAG_ENTRIES) >= status.last_log)
+}
+
+/// What the reconciler sees of the world.
+struct Process {
+    moving: Arc<Move>,
+    group: Group<R>,
+}
+
+impl Process {
+    /// Waits for a message to travel to the meta group or back.
+    async fn travel(&self) {
+        let delay = self.moving.world.meta().delay();
+        R::sleep(delay).await;
+    }
+}
+
+fn no_meta_leader() -> StepError {
+    StepError::Refused("it has no leader".into())
+}
+
+impl StepContext for Process {
+    type Runtime = R;
+
+    fn group(&self) -> &Group<R> {
+        &self.group
+    }
+
+    fn now(&self) -> Duration {
+        R::now()
+    }
+
+    fn leader_lease(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn may_lead(&self, node: u64) -> bool {
+        self.moving.world.running(node).is_some()
+    }
+
+    async fn placement(&self) -> Result<Option<(GroupInfo, Arc<Members>)>, StepError> {
+        self.travel().await;
+        let read = {
+            let mut meta = self.moving.world.meta();
+            meta.has_leader().then(|| (meta.placement(), meta.members()))
+        };
+        self.travel().await;
+        read.map(Some).ok_or_else(no_meta_leader)
+    }
+
+    async fn propose(&self, command: MoveCommand) -> Result<(), StepError> {
+        self.travel().await;
+        let world = &self.moving.world;
+        let fate = world.meta().fate();
+        match fate {
+            Fate::Answered => {
+                let reply = self.moving.apply(command);
+                self.travel().await;
+                return match reply {
+                    Reply::Refused(why) => Err(StepError::Refused(why)),
+                    _ => Ok(()),
+                };
+            }
+            Fate::Lost => world.counts().moves.lost_commands += 1,
+            Fate::Unanswered(delay) => {
+                world.counts().moves.unanswered_commands += 1;
+                self.moving.apply_after(delay, command);
+            }
         }
-        MoveStep::HandOver | MoveStep::Switch if group.replica() == change.leaving => {
-            let staying = &change.voters[..change.voters.len() - 1];
-            let successor = staying[attempt % staying.len()];
-            group.transfer_leader(successor, CALL_LIMIT).await.is_ok()
-        }
-        MoveStep::HandOver => true,
-        MoveStep::Switch if status.is_joint() => group.finish_joint(CALL_LIMIT).await.is_ok(),
-        MoveStep::Switch => group.change_membership(&change.voters, CALL_LIMIT).await.is_ok(),
+        Err(no_meta_leader())
+    }
+
+    async fn transfer_leader(&self, to: ReplicaId) -> Result<(), TransferError> {
+        self.group.transfer_leader(to, TRANSFER_TIMEOUT).await
+    }
+
+    fn begins(&self, step: &Step) {
+        self.moving.enter(match step {
+            Step::Rest | Step::Await(_) => return,
+            Step::Change(MembershipChange::AddLearners(_)) => MoveStep::AddLearner,
+            Step::Change(MembershipChange::RemoveLearners(_)) => MoveStep::RemoveLearner,
+            Step::Change(MembershipChange::SetVoters(_) | MembershipChange::LeaveJoint) => {
+                self.moving.world.spawn(self.moving.clone().watch_for_joint());
+                MoveStep::Switch
+            }
+            Step::HandOver(_) => MoveStep::HandOver,
+            Step::Propose(MoveCommand::Promote { .. }) => MoveStep::Promote,
+            Step::Propose(MoveCommand::Revert { .. }) => MoveStep::Revert,
+            Step::Propose(_) => MoveStep::Finish,
+        });
     }
 }

@@ -144,7 +144,11 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
             });
         }
         Fault::Wipe { node } => wipe(&world, node).await,
-        Fault::Move { source, crashes } => move_replica(&world, source, crashes).await,
+        Fault::Move {
+            source,
+            crashes,
+            cancel_after,
+        } => move_replica(&world, source, crashes, cancel_after).await,
     }
 }
 

@@ -45,21 +45,36 @@ pub enum MoveStep {
     AddLearner,
     /// The learner gets a snapshot or the log.
     CatchUp,
+    /// The leader asks the meta group to promote it.
+    Promote,
     /// A leader that is to leave hands over to a voter that stays.
     HandOver,
-    /// The voters change, through a joint configuration.
+    /// The leader changes the voters.
     Switch,
-    /// The old replica is erased.
+    /// The group is in the joint configuration of that change.
+    Joint,
+    /// The leader asks the meta group to take the move back, because the target is away.
+    Revert,
+    /// The leader asks the meta group to end the move.
+    Finish,
+    /// The leader removes the replica that has left.
+    RemoveLearner,
+    /// That replica is erased.
     Erase,
 }
 
 impl MoveStep {
     /// All steps, in order.
-    pub const ALL: [MoveStep; 5] = [
+    pub const ALL: [MoveStep; 10] = [
         Self::AddLearner,
         Self::CatchUp,
+        Self::Promote,
         Self::HandOver,
         Self::Switch,
+        Self::Joint,
+        Self::Revert,
+        Self::Finish,
+        Self::RemoveLearner,
         Self::Erase,
     ];
 }
@@ -71,8 +86,15 @@ pub enum Party {
     Source,
     /// It gets the new replica.
     Target,
-    /// It leads when the step begins.
+    /// It leads the group.
     Leader,
+    /// It leads the meta group, and holds no replica of the simulated one.
+    MetaLeader,
+}
+
+impl Party {
+    /// All parties.
+    pub const ALL: [Party; 4] = [Self::Source, Self::Target, Self::Leader, Self::MetaLeader];
 }
 
 /// A crash during a move.
@@ -82,8 +104,8 @@ pub struct MoveCrash {
     pub step: MoveStep,
     /// Of which node.
     pub party: Party,
-    /// At which poll after the step's beginning.
-    pub polls: u64,
+    /// How long after the step's beginning.
+    pub after: Duration,
     /// How it crashes.
     pub crash: Crash,
     /// How long it stays down.
@@ -231,6 +253,8 @@ pub enum Fault {
         source: Victim,
         /// The crashes on the way.
         crashes: Vec<MoveCrash>,
+        /// When the planner tries to cancel it, if it does.
+        cancel_after: Option<Duration>,
     },
 }
 
@@ -396,18 +420,42 @@ fn add_moves(faults: &mut Vec<(Duration, Fault)>, seed: u64, nodes: u64, lasts: 
     faults.retain(|(_, fault)| !matches!(fault, Fault::Wipe { .. }));
     for _ in 0..r.between(1, 3) {
         let (at, source) = (millis(r, 800, lasts.as_millis() as u64 * 2 / 3), victim(r, nodes));
-        let crashes = (0..r.between(0, 3)).map(|_| move_crash(r)).collect();
-        faults.push((at, Fault::Move { source, crashes }));
+        let mut crashes: Vec<MoveCrash> = (0..r.between(0, 4)).map(|_| move_crash(r)).collect();
+        if r.permille(200) {
+            // The target stays away after its promotion, so that the move is reverted.
+            let (step, party, down) = (MoveStep::Promote, Party::Target, millis(r, 1_500, 4_000));
+            crashes = vec![
+                MoveCrash {
+                    step,
+                    party,
+                    down,
+                    ..move_crash(r)
+                },
+                MoveCrash {
+                    step: MoveStep::Revert,
+                    ..move_crash(r)
+                },
+            ];
+        }
+        let cancel_after = r.permille(100).then(|| millis(r, 0, 400));
+        faults.push((
+            at,
+            Fault::Move {
+                source,
+                crashes,
+                cancel_after,
+            },
+        ));
     }
     faults.sort_by_key(|(at, _)| *at);
 }
 
 fn move_crash(r: &mut Random) -> MoveCrash {
-    let within = *r.pick(&[20, 100, 400]);
+    let within_us = *r.pick(&[1, 1_000, 10_000]);
     MoveCrash {
         step: *r.pick(&MoveStep::ALL),
-        party: *r.pick(&[Party::Source, Party::Target, Party::Leader]),
-        polls: r.below(within),
+        party: *r.pick(&Party::ALL),
+        after: Duration::from_micros(r.below(within_us)),
         crash: crash(r),
         down: millis(r, 0, 1_500),
     }

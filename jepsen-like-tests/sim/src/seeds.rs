@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use crate::move_counts::MoveCounts;
 use crate::observer::Violation;
 use crate::plan::Plan;
 use crate::run::{Outcome, RunOptions, run};
@@ -29,10 +30,8 @@ pub struct Summary {
     pub snapshot_crashes: u64,
     /// Crashes near a point of a node's work.
     pub near: u64,
-    /// Replicas that moved to another node.
-    pub moves: u64,
-    /// Crashes that were aimed at a step of a move.
-    pub move_crashes: u64,
+    /// Moves, and the crashes in their steps.
+    pub moves: MoveCounts,
     /// Acknowledged requests and samples.
     pub acked: (u64, u64),
     /// Reads that were compared, and linearizable ones among them.
@@ -63,8 +62,7 @@ impl Summary {
         self.others.3 += counts.wipes;
         self.snapshot_crashes += counts.snapshot_crashes;
         self.near += counts.near;
-        self.moves += counts.moves;
-        self.move_crashes += counts.move_crashes;
+        self.moves.add(&counts.moves);
         self.acked.0 += outcome.acked.0;
         self.acked.1 += outcome.acked.1;
         self.reads.0 += outcome.reads.0;
@@ -106,11 +104,7 @@ impl std::fmt::Display for Summary {
              {flushes} flushes, {snapshots} snapshots installed; {} crashes in a snapshot, {} near a flush, purge, vote, cut or install",
             self.snapshot_crashes, self.near
         )?;
-        writeln!(
-            f,
-            "{} replicas moved, with {} crashes aimed at their steps",
-            self.moves, self.move_crashes
-        )?;
+        writeln!(f, "{}", self.moves)?;
         let (deletions, retired, refused) = self.storage;
         writeln!(
             f,

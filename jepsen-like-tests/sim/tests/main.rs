@@ -5,4 +5,5 @@
 mod determinism;
 mod disk_errors;
 mod harness;
+mod moves;
 mod seeds;

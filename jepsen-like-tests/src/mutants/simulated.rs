@@ -28,9 +28,11 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
 /// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) and bit rot (`wal_checksum_skipped`).
 /// Those that real nodes show too are explained at [`MUTANTS`](super::MUTANTS).
 pub const SIMULATED: [Simulated; 25] = [
+    // After a power cut, a node may itself find that its log lacks what it has acknowledged, and refuse to go on.
     bug(
         "ack_before_fsync",
         &[
+            "crashed",
             "lost",
             "two_terms",
             "truncated_committed",

@@ -277,7 +277,10 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ),
     ("checks", &[]),
     ("jepsen-like-tests", &["proto", "client"]),
-    ("sim", &["fault", "series", "raft-log", "storage", "replica"]),
+    (
+        "sim",
+        &["fault", "series", "raft-log", "storage", "replica", "cluster"],
+    ),
     (
         "bench",
         &[

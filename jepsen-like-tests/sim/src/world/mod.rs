@@ -12,11 +12,14 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
+use quorate_cluster::meta::ReplicaInfo;
 use quorate_raft_log::{AsyncRuntime, ReplicaId, Role};
 use quorate_storage::Shard;
 use tokio::sync::Notify;
 
 use crate::disk::{Db, Disk, Survival};
+use crate::meta::Meta;
+use crate::move_counts::MoveCounts;
 use crate::network::{Hub, Place, Surroundings};
 use crate::observer::Observer;
 use crate::plan::{Plan, Point};
@@ -54,10 +57,8 @@ pub struct Counts {
     pub near: u64,
     /// Disks replaced.
     pub wipes: u64,
-    /// Replicas moved to another node.
-    pub moves: u64,
-    /// Crashes that were aimed at a step of a move.
-    pub move_crashes: u64,
+    /// Moves, and the crashes in their steps.
+    pub moves: MoveCounts,
     /// Leaderships handed over.
     pub transfers: u64,
     /// Other faults.
@@ -118,6 +119,7 @@ pub struct World {
     pub one_move: tokio::sync::Mutex<()>,
     life: Arc<Life>,
     slots: Mutex<BTreeMap<Place, Slot>>,
+    meta: Mutex<Meta>,
     observer: Mutex<Observer>,
     trace: Mutex<Trace>,
     counts: Mutex<Counts>,
@@ -154,6 +156,10 @@ impl World {
             slots.insert(node, Slot::new(disk, 100 + node, tenure));
         }
         let nodes = plan.nodes;
+        let founders = (1..=nodes).map(|node| ReplicaInfo {
+            replica: 100 + node,
+            node,
+        });
         let world = Arc::new_cyclic(|world: &Weak<Self>| Self {
             hub: Hub::new(world.clone(), plan.conditions, random.fork("network", 0)),
             plan,
@@ -161,6 +167,7 @@ impl World {
             one_move: tokio::sync::Mutex::default(),
             life,
             slots: Mutex::new(slots),
+            meta: Mutex::new(Meta::new(founders.collect(), random.fork("meta", 0))),
             observer: Mutex::default(),
             trace: Mutex::new(Trace::new(keep_trace)),
             counts: Mutex::default(),
@@ -183,6 +190,11 @@ impl World {
     /// The observer. Not to be held across anything that may call it too.
     pub fn observer(&self) -> MutexGuard<'_, Observer> {
         self.observer.lock()
+    }
+
+    /// The meta group. It follows moves, and not replaced disks.
+    pub fn meta(&self) -> MutexGuard<'_, Meta> {
+        self.meta.lock()
     }
 
     /// Adds a line to the trace.

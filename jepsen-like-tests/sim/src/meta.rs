@@ -1,0 +1,155 @@
+//! Stands in for the meta group: production's state and commands, without a log. Its leader can be away.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_cluster::level;
+use quorate_cluster::meta::{
+    Cluster, ClusterLimits, Command, GroupInfo, Members, MetaState, MoveCommand, MoveReason, NodeInfo,
+    ReplicaInfo, Reply, Tenants,
+};
+use quorate_raft_log::ReplicaId;
+
+use crate::network::{GROUP, Place};
+use crate::random::Random;
+use crate::runtime::NodeRuntime as R;
+
+/// The shortest that a cluster allows, so that moves are reverted within a run.
+const REPLACE_AFTER_MS: u64 = 1_000;
+
+/// What becomes of a command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fate {
+    /// It is applied and answered.
+    Answered,
+    /// It is lost with the leader that had it.
+    Lost,
+    /// Its proposer gets an error, and the next leader commits it after this time.
+    Unanswered(Duration),
+}
+
+/// The meta group.
+pub struct Meta {
+    state: MetaState,
+    random: Random,
+    /// Until then, it has no leader.
+    leaderless_until: Duration,
+}
+
+impl Meta {
+    /// A cluster whose group is on `founders`. One more node is empty.
+    pub fn new(founders: Vec<ReplicaInfo>, random: Random) -> Meta {
+        let node = |id| NodeInfo {
+            id,
+            grpc: String::new(),
+            http: String::new(),
+            zone: String::new(),
+            weight: 1.0,
+        };
+        let mut members = Members::default();
+        members.settings.replace_after_ms = REPLACE_AFTER_MS;
+        let cluster = Cluster {
+            id: "simulated".into(),
+            ring: Vec::new(),
+            replication_factor: founders.len() as u32,
+            // The shard gets its limits from the plan.
+            limits: ClusterLimits {
+                ooo_window_ms: 0,
+                retention_ms: 0,
+                max_ahead_ms: 0,
+                max_series_per_shard: 0,
+                max_exemplars_per_shard: 0,
+                max_metadata_per_shard: 0,
+                max_labels: 0,
+                max_label_name_bytes: 0,
+                max_label_value_bytes: 0,
+                max_series: 0,
+                max_samples_per_second: 0,
+            },
+            nodes: (1..=founders.len() as u64 + 1).map(|id| (id, node(id))).collect(),
+            groups: BTreeMap::from([(GROUP, GroupInfo::founded(founders, 1))]),
+            next_replica: 0,
+            joins: BTreeMap::new(),
+            tenants: Tenants::default(),
+            level: level::HIGHEST,
+            access: Arc::default(),
+            scraping: Arc::default(),
+            documents: Arc::default(),
+            members: Arc::new(members),
+        };
+        Meta {
+            state: MetaState {
+                cluster: Some(cluster),
+            },
+            random,
+            leaderless_until: Duration::ZERO,
+        }
+    }
+
+    fn cluster(&mut self) -> &mut Cluster {
+        self.state.cluster.as_mut().expect("it is founded in `new`")
+    }
+
+    /// The group's placement.
+    pub fn placement(&mut self) -> GroupInfo {
+        self.cluster().groups[&GROUP].clone()
+    }
+
+    /// The states of nodes, and the settings.
+    pub fn members(&mut self) -> Arc<Members> {
+        self.cluster().members.clone()
+    }
+
+    /// Begins a move, as the planner does, and returns its id. The target gets the replica `joining`.
+    pub fn begin(&mut self, source: Place, target: Place, joining: ReplicaId) -> u64 {
+        self.cluster().next_replica = joining;
+        let begin = MoveCommand::Begin {
+            voters: self
+                .placement()
+                .replicas
+                .iter()
+                .map(|held| held.replica)
+                .collect(),
+            add: vec![target],
+            remove: vec![source],
+            reason: MoveReason::Balance,
+            now_ms: 0,
+        };
+        assert_eq!(self.apply(begin), Reply::Done);
+        self.cluster().members.last_move
+    }
+
+    /// Commits a command.
+    pub fn apply(&mut self, command: MoveCommand) -> Reply {
+        self.state.apply(Command::Move(GROUP, command))
+    }
+
+    /// Kills the leader. The next one is elected after `down`.
+    pub fn kill_leader(&mut self, down: Duration) {
+        self.leaderless_until = self.leaderless_until.max(R::now() + down);
+    }
+
+    /// Whether it can answer.
+    pub fn has_leader(&self) -> bool {
+        R::now() >= self.leaderless_until
+    }
+
+    /// How long a message to it or from it takes.
+    pub fn delay(&mut self) -> Duration {
+        let most_us = *self.random.pick(&[2_000, 10_000, 10_000, 200_000]);
+        Duration::from_micros(self.random.between(200, most_us))
+    }
+
+    /// What becomes of a command that arrives now. Some go wrong even without a kill, as in any change of the leader.
+    pub fn fate(&mut self) -> Fate {
+        if self.has_leader() && !self.random.permille(100) {
+            return Fate::Answered;
+        }
+        match self.random.below(3) {
+            0 => Fate::Lost,
+            1 => Fate::Unanswered(Duration::ZERO),
+            _ => Fate::Unanswered(Duration::from_millis(self.random.below(3_000))),
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Each party of a move crashes in each step, one at a time. The seeds combine these crashes with other faults.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_sim::plan::{Crash, Fault, MoveCrash, MoveStep, Party, Plan, Victim};
+use quorate_sim::run::{RunOptions, run};
+use quorate_sim::series::Catalogue;
+
+fn crash(step: MoveStep, party: Party, down_ms: u64) -> MoveCrash {
+    MoveCrash {
+        step,
+        party,
+        after: Duration::ZERO,
+        crash: Crash::Power,
+        down: Duration::from_millis(down_ms),
+    }
+}
+
+/// A short run in which the leader's replica moves.
+fn plan(seed: u64, crashes: Vec<MoveCrash>) -> Plan {
+    let mut plan = Plan::new(seed);
+    let moving = Fault::Move {
+        source: Victim::Leader,
+        crashes,
+        cancel_after: None,
+    };
+    plan.faults = vec![(Duration::from_millis(300), moving)];
+    (plan.nodes, plan.lasts, plan.series) = (3, Duration::from_secs(1), 4);
+    plan.conditions.loss_permille = 0;
+    plan.clients.truncate(1);
+    plan
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn a_move_ends_whoever_crashes_in_whichever_step() {
+    let (catalogue, mut seeds) = (Arc::new(Catalogue::new()), 0..);
+    for step in MoveStep::ALL {
+        for party in Party::ALL {
+            let mut crashes = vec![crash(step, party, 300)];
+            // Only a move whose target stays away is reverted.
+            match (step, party) {
+                (MoveStep::Revert, Party::Target) => continue,
+                (MoveStep::Revert, _) => crashes.push(crash(MoveStep::Promote, Party::Target, 4_000)),
+                _ => {}
+            }
+            let seed = seeds.next().unwrap();
+            let outcome = run(plan(seed, crashes), &catalogue, RunOptions::default()).unwrap();
+            let (moves, what) = (
+                outcome.counts.moves,
+                format!("{party:?} at {step:?}, seed {seed}"),
+            );
+            assert!(outcome.violation.is_none(), "{what}: {:?}", outcome.violation);
+            assert_eq!(moves.kills(step)[party as usize], 1, "{what}:\n{moves}");
+            assert_eq!(moves.finished + moves.undone, 1, "{what}:\n{moves}");
+            assert!(step != MoveStep::Revert || moves.undone == 1, "{what}:\n{moves}");
+        }
+    }
+}
