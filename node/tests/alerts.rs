@@ -10,15 +10,15 @@ use crate::support::{Cluster, data, is_missing, quorate, wait_for};
 use serde_json::Value;
 
 /// A server that takes every POST, and keeps what it was told.
-struct Hook {
-    address: String,
+pub(crate) struct Hook {
+    pub(crate) address: String,
     told: Arc<Mutex<Vec<Value>>>,
     /// How many requests it refuses first.
     refuses: Arc<Mutex<u32>>,
 }
 
 impl Hook {
-    fn start() -> Hook {
+    pub(crate) fn start() -> Hook {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let hook = Hook {
             address: listener.local_addr().unwrap().to_string(),
@@ -36,7 +36,7 @@ impl Hook {
     }
 
     /// What it was told: status, number of alerts, name of the group.
-    fn told(&self) -> Vec<(String, usize, String)> {
+    pub(crate) fn told(&self) -> Vec<(String, usize, String)> {
         let told = self.told.lock().unwrap();
         let text = |value: &Value| value.as_str().unwrap().to_owned();
         told.iter()

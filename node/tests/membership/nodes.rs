@@ -129,6 +129,26 @@ impl Nodes {
         self.dir.path().join(format!("log-{id}"))
     }
 
+    /// The lines at the level ERROR in the logs of the running nodes.
+    pub(super) fn logged_errors(&self) -> Vec<String> {
+        let logs = self
+            .running
+            .keys()
+            .map(|&id| std::fs::read_to_string(self.log(id)).unwrap());
+        let text: String = logs.collect();
+        let errors = text.lines().filter(|line| line.contains(" ERROR "));
+        errors.map(str::to_owned).collect()
+    }
+
+    /// Runs a command line with a file that holds `text` as its last argument, until it succeeds.
+    pub(super) fn apply(&self, line: &str, text: &str) {
+        let file = self.dir.path().join("applied.yml");
+        std::fs::write(&file, text).unwrap();
+        // The rules group is founded a moment after the start.
+        let line = format!("{line} {}", file.display());
+        wait_for(&line, || self.try_run(&line).is_success.then_some(()));
+    }
+
     pub(super) fn http(&self, id: u64) -> &str {
         &self.addresses[&id].http
     }

@@ -135,6 +135,7 @@ async fn what_a_release_stored_is_answered_alike() {
                 expected.compare(&found, &place);
             }
             if finalize {
+                refuses_to_change_nodes(&cluster);
                 let endpoint = cluster.grpc(0).to_string();
                 let finalized = quorate()
                     .args(["cluster", "finalize", "--endpoint", &endpoint])
@@ -175,4 +176,29 @@ async fn manual_record_a_release() {
     answers.write(&release.join("answers.json"));
     let bytes = archive::pack(dir.path(), &release.join("data.tar.gz"));
     say(format_args!("{}: {bytes} bytes of data", release.display()));
+}
+
+/// Until the upgrade is finalized, the commands that change nodes fail, and say what to do.
+fn refuses_to_change_nodes(cluster: &Cluster) {
+    for line in [
+        "invite",
+        "drain 1",
+        "drain 1 --dry-run",
+        "undrain 1",
+        "remove 1",
+        "resize 2",
+        "maintenance 1 --for 1h",
+        "set replication_factor=5",
+        "set --node 1 weight=2",
+        "rebalance",
+    ] {
+        let mut command = quorate();
+        command.arg("cluster").args(line.split(' '));
+        let output = command.env("QUORATE_ENDPOINT", cluster.grpc(0)).output().unwrap();
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            !output.status.success() && said.contains("quorate cluster finalize"),
+            "{line}: {said}"
+        );
+    }
 }

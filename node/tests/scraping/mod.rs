@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 type Answer = (u16, &'static str, String);
 
 /// Starts a server on loopback, and returns its address. `answer` gets the path and the whole head of a request.
-fn serve(answer: impl Fn(&str, &str) -> Answer + Send + Sync + 'static) -> String {
+pub(crate) fn serve(answer: impl Fn(&str, &str) -> Answer + Send + Sync + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let (address, answer) = (listener.local_addr().unwrap().to_string(), Arc::new(answer));
     std::thread::spawn(move || {
