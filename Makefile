@@ -286,6 +286,13 @@ upgrade: ## Upgrade three nodes under load, one by one: make upgrade RELEASE=5cb
 		$(CARGO) build $(LOCKED) --package quorate-node --package quorate-jepsen-like-tests; \
 		exec "$(dir $(QUORATE))upgrade" --from "$$from" $(ARGS)
 
+.PHONY: membership
+membership: ## Add, drain, remove and kill nodes of an upgraded cluster under load: make membership ARGS="kills --minutes 30"
+	@scripts/setup.sh test
+	@from="$(FROM)"; from="$${from:-$$(scripts/released.sh "$(RELEASE)")}"; \
+		$(CARGO) build $(LOCKED) --package quorate-node --package quorate-jepsen-like-tests; \
+		exec "$(dir $(QUORATE))membership" --from "$$from" $(or $(ARGS),load)
+
 .PHONY: setup
 setup: ## Install what building, testing and benchmarking need
 	@scripts/setup.sh bench

@@ -17,6 +17,7 @@ pub mod failover;
 pub mod history;
 pub mod http;
 pub mod keeping;
+pub mod membership;
 pub mod mutants;
 pub mod nemesis;
 pub mod operator;

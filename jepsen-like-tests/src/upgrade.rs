@@ -104,7 +104,7 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
 }
 
 /// Makes the nodes write the new version's formats, and waits until all of them know.
-async fn finalize(nodes: &[Node]) -> Result<()> {
+pub(crate) async fn finalize(nodes: &[Node]) -> Result<()> {
     let level = client_of(&nodes[0])?.finalize().await?;
     let until = Instant::now() + READY;
     for node in nodes {

@@ -17,6 +17,7 @@ mod harness;
 mod leader_loss;
 mod lifecycle;
 mod limits;
+mod membership;
 mod migration;
 mod operator;
 mod peers;

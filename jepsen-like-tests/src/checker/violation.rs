@@ -227,10 +227,36 @@ pub enum Violation {
         /// How it ended.
         detail: String,
     },
+    /// A slot of a scraped target doesn't hold exactly one scrape.
+    Slot {
+        /// The rule of [`super::scrapes::check`] that is broken.
+        rule: &'static str,
+        /// The target.
+        target: u64,
+        /// The slot, in milliseconds since the Unix epoch.
+        time_ms: i64,
+        /// What is stored in it and in the slots beside it.
+        stored: String,
+    },
+    /// No notification says that an alert began or ended.
+    Untold(String),
+    /// A notification came again with another id, or although no node had failed.
+    ToldTwice(String),
+    /// A counter isn't the sum of its deltas.
+    WrongSum {
+        /// The counter.
+        series: u32,
+        /// Its newest value.
+        found: Option<f64>,
+        /// The sum of what was acknowledged.
+        sent: u64,
+    },
+    /// A cluster at rest doesn't have the members and replicas that it should have.
+    NotReplicated(String),
 }
 
 /// Every name that [`Violation::checker`] gives.
-pub const CHECKERS: [&str; 21] = [
+pub const CHECKERS: [&str; 31] = [
     "lost",
     "invented",
     "altered",
@@ -252,6 +278,16 @@ pub const CHECKERS: [&str; 21] = [
     "quota_lost",
     "void",
     "crashed",
+    "gap",
+    "double",
+    "torn",
+    "stale",
+    "unmarked",
+    "between_slots",
+    "untold",
+    "told_twice",
+    "wrong_sum",
+    "replicated",
 ];
 
 impl Violation {
@@ -283,6 +319,11 @@ impl Violation {
             Violation::QuotaLost { .. } => "quota_lost",
             Violation::NeverFired(_) | Violation::Idle(_) => "void",
             Violation::Crashed { .. } => "crashed",
+            Violation::Slot { rule, .. } => rule,
+            Violation::Untold(_) => "untold",
+            Violation::ToldTwice(_) => "told_twice",
+            Violation::WrongSum { .. } => "wrong_sum",
+            Violation::NotReplicated(_) => "replicated",
         }
     }
 }

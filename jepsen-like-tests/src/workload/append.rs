@@ -1,5 +1,6 @@
 //! The bulk of the load: writers that append to their series, in every protocol.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -10,6 +11,11 @@ use super::pace::{Batches, write_paced};
 use super::send::Target;
 use crate::cluster::Node;
 use crate::history::Recorder;
+
+/// The writers of [`Load::start_many`]. Their numbers are above those of other loads.
+const MANY_WRITERS: Range<u32> = 100..340;
+/// They share this many clients: two of each protocol.
+const SHARED_CLIENTS: u32 = 6;
 
 /// How much load.
 #[derive(Debug, Clone, Copy)]
@@ -46,6 +52,33 @@ impl Load {
                 recorder.clone(),
                 stopped.clone(),
             ));
+        }
+        Ok(Load { stop, writers })
+    }
+
+    /// Starts so many writers that all shards get about the same share. Each writes about once a second.
+    pub fn start_many(nodes: &[Node], samples_per_second: u64, recorder: &Recorder) -> Result<Load> {
+        let (stop, stopped) = watch::channel(false);
+        let targets = (0..SHARED_CLIENTS).map(|client| Target::new(nodes, client));
+        let targets = targets.collect::<Result<Vec<_>>>()?;
+        let count = MANY_WRITERS.end - MANY_WRITERS.start;
+        let series = u32::try_from(samples_per_second.div_ceil(count.into()))?;
+        let interval = Duration::from_secs_f64(f64::from(series * count) / samples_per_second as f64);
+        let mut writers = JoinSet::new();
+        for (writer, target) in MANY_WRITERS.zip(targets.into_iter().cycle()) {
+            let (recorder, stopped) = (recorder.clone(), stopped.clone());
+            writers.spawn(async move {
+                // Otherwise they would all send at the same moment.
+                tokio::time::sleep(interval * (writer - MANY_WRITERS.start) / count).await;
+                write_paced(
+                    Batches::new(writer, series, 0),
+                    interval,
+                    target,
+                    recorder,
+                    stopped,
+                )
+                .await;
+            });
         }
         Ok(Load { stop, writers })
     }

@@ -1,14 +1,17 @@
 //! Clients that load all nodes at a set pace, in every way that the cluster has to bear, and record all outcomes.
 //! [`crate::values::Kind`] says what each kind of writer does.
 
+pub mod alerts;
 mod append;
 mod ask;
+pub mod deltas;
 mod keeping;
 mod overwrite;
 mod pace;
 pub mod probes;
 mod questions;
 mod readers;
+pub mod scrapes;
 mod send;
 mod storm;
 

@@ -70,6 +70,16 @@ impl Probes {
         Ok(Probes { stop, tasks })
     }
 
+    /// Only sends linearizable queries, which read every shard, to one node.
+    pub fn start_queries(node: &Node, recorder: &Recorder) -> Result<Probes> {
+        let client = node.client().max_attempts(1).timeout(QUERY_TIMEOUT).connect()?;
+        let (stop, stopped) = watch::channel(false);
+        let mut tasks = JoinSet::new();
+        let (level, recorder) = (Level::Linearizable, recorder.clone());
+        tasks.spawn(query_steadily(node.id, level, client, recorder, stopped));
+        Ok(Probes { stop, tasks })
+    }
+
     /// Stops sending and waits for all answers.
     pub async fn stop(mut self) -> Result<()> {
         self.stop.send_replace(true);

@@ -50,10 +50,20 @@ pub struct Keeping {
 impl Keeping {
     /// Sets the first limits, and starts. The nodes have to have `enable_admin_api`.
     pub async fn start(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<Keeping> {
+        Keeping::start_with(nodes, &[(5_000, limited::next_limit)], seed, recorder).await
+    }
+
+    /// As [`Keeping::start`], but the limit of series stays. After each change of it, the new series of every tenant
+    /// take a second write, so a failover can tear a scrape.
+    pub async fn start_with_fixed_limit(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<Keeping> {
+        Keeping::start_with(nodes, &[], seed, recorder).await
+    }
+
+    async fn start_with(nodes: &[Node], more: &[Duty], seed: u64, recorder: &Recorder) -> Result<Keeping> {
         let executor = Arc::new(Executor::new(nodes, recorder)?);
         let first = executor.carry_out(Order::MaxSeries(limited::FIRST_LIMIT)).await;
         first.context("the first limit of series")?;
-        Ok(Keeping::run(&executor, &[(5_000, limited::next_limit)], seed))
+        Ok(Keeping::run(&executor, more, seed))
     }
 
     /// As [`Keeping::start`], and also backfills and deletes months of short-lived series while their retention

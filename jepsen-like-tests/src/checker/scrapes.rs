@@ -1,0 +1,80 @@
+//! Every slot of every scraped target is stored once (SCR-1), and only series that have left their page end (SCR-2).
+//!
+//! Each page has its number as the value of `page`, and of a series `turn` that the pages around it lack. So two
+//! scrapes in one slot show, although the first value of a series stays.
+
+use std::collections::BTreeMap;
+
+/// The time between two slots.
+pub const INTERVAL_MS: i64 = 5_000;
+/// How many series `turn` a target has.
+pub const TURNS: u64 = 16;
+
+/// What is stored of a target, by time and series. `None` is a stale marker.
+pub type History = BTreeMap<i64, BTreeMap<String, Option<u64>>>;
+/// First and last millisecond.
+pub type Span = (i64, i64);
+
+/// The rules that are broken, and when.
+pub fn check(history: &History, (from_ms, to_ms): Span) -> Vec<(&'static str, i64)> {
+    let first_ms = history.keys().next().copied().unwrap_or(from_ms);
+    let off_slots = history
+        .keys()
+        .filter(|time_ms| (*time_ms - first_ms) % INTERVAL_MS != 0);
+    let mut broken: Vec<_> = off_slots.map(|time_ms| ("between_slots", *time_ms)).collect();
+    let value = |time_ms, series: &str| history.get(&time_ms)?.get(series).copied();
+    let turn = |page: u64| format!("turn{}", page % TURNS);
+    for slot_ms in (first_ms..=to_ms)
+        .step_by(INTERVAL_MS as usize)
+        .filter(|ms| *ms >= from_ms)
+    {
+        let before = value(slot_ms - INTERVAL_MS, "page").flatten();
+        let all = history.get(&slot_ms).into_iter().flatten();
+        let turns = all
+            .filter(|(series, value)| series.starts_with("turn") && value.is_some())
+            .count();
+        let rule = match (value(slot_ms, "up"), value(slot_ms, "page")) {
+            (Some(None), _) | (Some(Some(1)), Some(None)) => "stale",
+            (None | Some(Some(0)), _) => "gap",
+            (_, Some(Some(page))) if turns > 1 || before >= Some(page) => "double",
+            (_, Some(Some(page))) if value(slot_ms, &turn(page)) == Some(Some(page)) => match before {
+                Some(before) if value(slot_ms, &turn(before)).is_none() => "unmarked",
+                _ => continue,
+            },
+            _ => "torn",
+        };
+        broken.push((rule, slot_ms));
+    }
+    broken
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_checker_tells_right_from_wrong() {
+        for (second, rules) in [
+            ("up=1 page=2 turn2=2 turn1=", &[][..]),
+            ("", &["gap"]),
+            ("up=0 page= turn1=", &["gap"]),
+            ("up= page= turn1=", &["stale"]),
+            ("up=1 page=2 turn2=2 turn3=3 turn1=", &["double"]),
+            ("up=1 page=2 turn1=", &["torn"]),
+            ("up=1 page=2 turn2=2", &["unmarked"]),
+        ] {
+            let slot = |text: &str| {
+                text.split(' ')
+                    .filter_map(|word| word.split_once('='))
+                    .map(|(series, value)| (series.into(), value.parse().ok()))
+                    .collect()
+            };
+            let history = [(0, slot("up=1 page=1 turn1=1")), (INTERVAL_MS, slot(second))].into();
+            let found: Vec<_> = check(&history, (0, INTERVAL_MS))
+                .into_iter()
+                .map(|(rule, _)| rule)
+                .collect();
+            assert_eq!(found, rules, "{second}");
+        }
+    }
+}

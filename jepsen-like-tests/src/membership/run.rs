@@ -1,0 +1,206 @@
+//! A cluster under every checked workload, from its founding to the verdict.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_client::{Client, MembershipStatus};
+
+use super::change::{Change, POLL, Progress};
+use super::figures::{Moved, Traffic};
+use super::machines::{LIMIT, Machines, Programs, Shape};
+use super::survey;
+use crate::checker::{Verdict, check_notifications};
+use crate::cluster::client_of_all;
+use crate::history::Recorder;
+use crate::report::say;
+use crate::workload::alerts::Alerts;
+use crate::workload::deltas::Deltas;
+use crate::workload::scrapes::Scrapes;
+use crate::workload::{self, Keeping, Load, Workload, WorkloadOptions, now_ms};
+use crate::{readback, wait};
+
+/// The tenant of scrapes, alerts and deltas. The history doesn't have their samples.
+const TENANT: &str = "monitored";
+/// The part of the load that the small writers and their queries make up.
+const BASE_RATE: u64 = 800;
+
+/// How much load a run has.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Demand {
+    /// At least [`BASE_RATE`] are sent.
+    pub(super) samples_per_second: u64,
+    pub(super) targets: u64,
+    /// How many alerts are beginning or ending at any time.
+    pub(super) alerts: u64,
+    /// Whether series are deleted too, which would distort a measurement.
+    pub(super) deletes: bool,
+    pub(super) seed: u64,
+}
+
+/// A cluster under load.
+#[derive(Debug)]
+pub(super) struct Run {
+    pub(super) machines: Machines,
+    pub(super) recorder: Recorder,
+    /// A client of all machines, for [`TENANT`].
+    client: Client,
+    workload: Workload,
+    bulk: Option<Load>,
+    keeping: Option<Keeping>,
+    scrapes: Scrapes,
+    alerts: Alerts,
+    deltas: Deltas,
+    /// Since when every slot has to be scraped.
+    began_ms: i64,
+}
+
+impl Run {
+    /// Founds a cluster of three nodes and starts the load. A release is upgraded while it is written to.
+    pub(super) async fn start(
+        programs: &Programs,
+        shape: Shape,
+        demand: Demand,
+        directory: &Path,
+    ) -> Result<Run> {
+        std::fs::create_dir_all(directory)?;
+        let recorder = Recorder::to_file(&directory.join("history.jsonl.zst"))?;
+        let mut machines = Machines::found(programs, shape, directory, &recorder)?;
+        let nodes = machines.addresses();
+        let keeping = match demand.deletes {
+            true => Some(Keeping::start_with_fixed_limit(&nodes, demand.seed, &recorder).await?),
+            false => None,
+        };
+        let base = WorkloadOptions {
+            samples_per_second: BASE_RATE,
+            shards: shape.shards,
+            seed: demand.seed,
+        };
+        let workload = workload::start_without_probes(&nodes, base, &recorder)?;
+        let bulk = match demand.samples_per_second.saturating_sub(BASE_RATE) {
+            0 => None,
+            rate => Some(Load::start_many(&nodes, rate, &recorder)?),
+        };
+        let client = client_of_all(&nodes).tenant(TENANT).connect()?;
+        let scrapes = Scrapes::start(&client, TENANT, demand.targets).await?;
+        scrapes.await_up(&client, 0).await?;
+        if programs.from.is_some() {
+            machines.upgrade(&programs.binary).await.context("the upgrade")?;
+            scrapes.await_up(&client, now_ms()).await?;
+        }
+        Ok(Run {
+            alerts: Alerts::start(&client, demand.alerts).await?,
+            deltas: Deltas::start(&nodes, TENANT),
+            began_ms: now_ms(),
+            machines,
+            recorder,
+            client,
+            workload,
+            bulk,
+            keeping,
+            scrapes,
+        })
+    }
+
+    /// The status as a node has it that reaches all members that run.
+    pub(super) async fn membership(&mut self) -> Result<MembershipStatus> {
+        let machines = &mut self.machines;
+        wait::until_async("a status of all nodes", LIMIT, async || {
+            let status = machines.membership().await?;
+            let mut members = status.members.iter();
+            let down = members.find(|member| machines.is_running(member.id) && !member.up);
+            ensure!(down.is_none(), "{down:?} is down");
+            Ok(status)
+        })
+        .await
+    }
+
+    /// Makes a change, and waits until neither replicas nor leaders move. Prints and returns what was moved.
+    pub(super) async fn measure(&mut self, change: Change) -> Result<Moved> {
+        let mut traffic = Traffic::new(self.membership().await?);
+        let (began, name) = (Instant::now(), change.to_string());
+        let mut progress = Progress::begin(change, &mut self.machines).await?;
+        let after = loop {
+            let status = progress.next(&mut self.machines, POLL).await?;
+            traffic.note(&status);
+            if progress.is_complete(&status, &self.machines) && status.leader_moves.is_empty() {
+                break status;
+            }
+        };
+        progress.finish(&mut self.machines)?;
+        let moved = traffic.moved(&after);
+        say(format_args!(
+            "{name}: {:.0} s; {moved}",
+            began.elapsed().as_secs_f64()
+        ));
+        Ok(moved)
+    }
+
+    /// Leaves the cluster alone for a time, and returns how many replicas it moves nevertheless.
+    pub(super) async fn rest(&mut self, time: Duration) -> Result<usize> {
+        let (mut traffic, until) = (Traffic::new(self.membership().await?), Instant::now() + time);
+        while Instant::now() < until {
+            tokio::time::sleep(POLL).await;
+            self.machines.reap()?;
+            traffic.note(&self.membership().await?);
+        }
+        Ok(traffic.copies())
+    }
+
+    /// Stops the load and runs all checkers. Every member has to run. An error means that the cluster could not be checked.
+    pub(super) async fn judge(mut self) -> Result<Verdict> {
+        let span = (self.began_ms, now_ms());
+        let bulk = async {
+            match self.bulk {
+                Some(bulk) => bulk.stop().await,
+                None => Ok(()),
+            }
+        };
+        let keeping = async {
+            match self.keeping {
+                Some(keeping) => keeping.stop().await,
+                None => Ok(()),
+            }
+        };
+        let (mut violations, ..) = tokio::try_join!(
+            self.deltas.check(&self.client),
+            self.alerts.stop(),
+            self.workload.stop(),
+            keeping,
+            bulk
+        )?;
+        self.scrapes.await_up(&self.client, span.1).await?;
+        let slots = self.scrapes.check(span).await?;
+        say(format_args!(
+            "scrapes: {} slots stored, {} missed or wrong, and {} more incomplete in {} stalls of the cluster",
+            slots.stored,
+            slots.violations.len(),
+            slots.excused,
+            slots.stalls
+        ));
+        violations.extend(slots.violations);
+        self.client.set_rules("rules.yml", "").await?;
+        self.scrapes.remove().await?;
+        violations.extend(survey::check(&self.machines).await?);
+
+        let events = self.alerts.events();
+        say(format_args!(
+            "notifications: {} expected, {} lost, {} repeated",
+            events.len(),
+            events.values().filter(|received| received.is_empty()).count(),
+            events.values().filter(|received| received.len() > 1).count()
+        ));
+        violations.extend(check_notifications(&events, &self.machines.kills_ms));
+
+        // The rule `owner` compares all that the shards hold with the history.
+        self.client
+            .delete_series(&["{__name__!=''}".to_owned()], None, None)
+            .await?;
+        let mut verdict = readback::final_check(&self.machines.running(), &self.recorder, LIMIT).await?;
+        self.recorder.finish()?;
+        self.machines.reap()?;
+        verdict.blame_all(violations);
+        say(format_args!("samples: {verdict}"));
+        Ok(verdict)
+    }
+}

@@ -1,0 +1,64 @@
+//! Collects what the checker `replicated` needs.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+
+use super::machines::{LIMIT, Machines, REMOVED, REPLICATION_FACTOR};
+use crate::checker::{Comeback, NodeReport, Survey, Violation, check_replicated};
+use crate::cluster::client_of;
+use crate::ports;
+use crate::process::Process;
+
+const POLL: Duration = Duration::from_millis(500);
+
+/// Starts every removed node again, and then checks the cluster. Nothing may be written meanwhile.
+pub(super) async fn check(machines: &Machines) -> Result<Vec<Violation>> {
+    let mut survey = Survey {
+        shards: machines.shape.shards,
+        replication_factor: REPLICATION_FACTOR,
+        ids: machines.ids.clone(),
+        ..Survey::default()
+    };
+    for (node, directory) in &machines.removed {
+        // Its data may tell it of its removal. With an empty directory, only the others can refuse its certificate.
+        for data in ["data", "empty"] {
+            survey
+                .comebacks
+                .push(come_back(machines, *node, directory, data)?);
+        }
+    }
+    // A replica is erased a moment after it has left, and followers learn of the last commit a moment later too.
+    let deadline = Instant::now() + LIMIT;
+    loop {
+        survey.reports.clear();
+        for node in machines.running() {
+            let client = client_of(&node)?.with_timeout(LIMIT);
+            survey.reports.push(NodeReport {
+                membership: client.membership().await?,
+                status: client.status().await?,
+                checksums: client.checksum(&[]).await?.groups,
+            });
+        }
+        let violations = check_replicated(&survey);
+        if violations.is_empty() || Instant::now() >= deadline {
+            return Ok(violations);
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+fn come_back(machines: &Machines, node: u64, directory: &Path, data: &str) -> Result<Comeback> {
+    let mut command = machines.command(directory, data, &ports::free_address()?, &ports::free_address()?);
+    let members = Vec::from_iter(machines.running().into_iter().map(|member| member.grpc));
+    command.arg(format!("--join={}", members.join(",")));
+    let log = directory.join(format!("comeback-with-{data}.log"));
+    let mut process = Process::spawn(&format!("node {node}"), command, &log)?;
+    let failure = match process.wait(LIMIT) {
+        Ok(status) if status.code() == Some(1) && process.log_tail().contains(REMOVED) => None,
+        Ok(status) => Some(format!("it ended with {status}: {}", process.log_tail())),
+        Err(running) => Some(format!("{running:#}")),
+    };
+    Ok(Comeback { node, failure })
+}

@@ -1,0 +1,182 @@
+//! Alerts that begin and end all the time, and a webhook that notes their notifications.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use parking_lot::Mutex;
+use quorate_client::{Client, Series};
+use serde_json::Value;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::now_ms;
+use crate::checker::{AlertEvent, Notification};
+use crate::report::say;
+use crate::wait;
+
+const RULES: &str = "groups: [{name: g, interval: 1s, rules: [{alert: Broken, expr: broken == 1}]}]";
+/// How long a write or a notification may take. A sample is looked back on for longer.
+const LIMIT: Duration = Duration::from_secs(120);
+const POLL: Duration = Duration::from_millis(100);
+const MAX_BODY_BYTES: usize = 1 << 20;
+
+/// Every event that was caused, with its notifications.
+type Events = Arc<Mutex<BTreeMap<AlertEvent, Vec<Notification>>>>;
+
+/// Running alerts. The webhook ends when this is dropped.
+#[derive(Debug)]
+pub struct Alerts {
+    events: Events,
+    stop: watch::Sender<bool>,
+    causes: JoinSet<Result<()>>,
+    _webhook: JoinSet<()>,
+}
+
+impl Alerts {
+    /// Applies a rule and a receiver to the client's tenant, and keeps `concurrent` alerts changing.
+    pub async fn start(client: &Client, concurrent: u64) -> Result<Alerts> {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let config = format!(
+            "route: {{receiver: nobody, routes: [{{matchers: [alertname=Broken], receiver: hook, group_by: [alert], \
+             group_wait: 0s, group_interval: 1s}}]}}\n\
+             receivers: [{{name: nobody}}, {{name: hook, webhook_configs: [{{url: 'http://{}/'}}]}}]",
+            listener.local_addr()?
+        );
+        wait::until_async("the rules group", LIMIT, async || {
+            client.set_notify_config(&config, HashMap::new()).await?;
+            Ok(client.set_rules("rules.yml", RULES).await?)
+        })
+        .await?;
+        let (events, (stop, stopped)) = (Events::default(), watch::channel(false));
+        let (mut webhook, mut causes) = (JoinSet::new(), JoinSet::new());
+        webhook.spawn(serve(listener, events.clone()));
+        for first in 0..concurrent {
+            causes.spawn(cause(
+                client.clone(),
+                first,
+                concurrent,
+                events.clone(),
+                stopped.clone(),
+            ));
+        }
+        Ok(Alerts {
+            events,
+            stop,
+            causes,
+            _webhook: webhook,
+        })
+    }
+
+    /// Begins no more alerts, and waits until the others have ended.
+    pub async fn stop(&mut self) -> Result<()> {
+        self.stop.send_replace(true);
+        while let Some(ended) = self.causes.join_next().await {
+            ended??;
+        }
+        Ok(())
+    }
+
+    /// Every event that was caused, with its notifications so far.
+    pub fn events(&self) -> BTreeMap<AlertEvent, Vec<Notification>> {
+        self.events.lock().clone()
+    }
+}
+
+/// Begins and ends one alert after another. Each change waits for its notification, because a newer one would replace it.
+async fn cause(
+    client: Client,
+    first: u64,
+    step: u64,
+    events: Events,
+    stopped: watch::Receiver<bool>,
+) -> Result<()> {
+    let mut alert = first;
+    while !*stopped.borrow() {
+        for is_firing in [true, false] {
+            let event = AlertEvent { alert, is_firing };
+            events.lock().entry(event).or_default();
+            let series = Series::new("broken").label("alert", alert.to_string());
+            let series = series.sample(now_ms(), f64::from(u8::from(is_firing)));
+            let deadline = tokio::time::Instant::now() + LIMIT;
+            while let Err(error) = client.write(vec![series.clone()]).await {
+                ensure!(
+                    tokio::time::Instant::now() < deadline,
+                    "the sample for {event:?}: {error}"
+                );
+                tokio::time::sleep(POLL).await;
+            }
+            // The checker reports a notification that never comes.
+            while tokio::time::Instant::now() < deadline
+                && events.lock().get(&event).is_some_and(Vec::is_empty)
+            {
+                tokio::time::sleep(POLL).await;
+            }
+        }
+        alert += step;
+    }
+    Ok(())
+}
+
+async fn serve(listener: TcpListener, events: Events) {
+    while let Ok((stream, _)) = listener.accept().await {
+        let events = events.clone();
+        tokio::spawn(async move {
+            // The connections of a killed node break, which is no news.
+            if let Err(error) = receive(stream, &events).await
+                && !error.is::<std::io::Error>()
+            {
+                say(format_args!("the webhook can't read a notification: {error:#}"));
+            }
+        });
+    }
+}
+
+/// Answers the requests of one connection.
+async fn receive(stream: TcpStream, events: &Events) -> Result<()> {
+    let mut stream = BufReader::new(stream);
+    let (mut id, mut length, mut line) = (String::new(), 0, String::new());
+    while stream.read_line(&mut line).await? > 0 {
+        match line.split_once(':') {
+            Some((name, value)) if name.eq_ignore_ascii_case("idempotency-key") => {
+                id = value.trim().to_owned()
+            }
+            Some((name, value)) if name.eq_ignore_ascii_case("content-length") => {
+                length = value.trim().parse()?
+            }
+            None if line == "\r\n" => {
+                ensure!(length <= MAX_BODY_BYTES, "its body has {length} bytes");
+                let mut body = vec![0; length];
+                stream.read_exact(&mut body).await?;
+                let event = event_of(&body)?;
+                ensure!(!id.is_empty(), "it has no Idempotency-Key");
+                let (id, at_ms) = (std::mem::take(&mut id), now_ms());
+                events
+                    .lock()
+                    .entry(event)
+                    .or_default()
+                    .push(Notification { id, at_ms });
+                stream
+                    .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
+                    .await?;
+            }
+            _ => {}
+        }
+        line.clear();
+    }
+    Ok(())
+}
+
+fn event_of(body: &[u8]) -> Result<AlertEvent> {
+    let message: Value = serde_json::from_slice(body)?;
+    let alert = message["groupLabels"]["alert"]
+        .as_str()
+        .context("it has no label `alert`")?;
+    Ok(AlertEvent {
+        alert: alert.parse()?,
+        is_firing: message["status"] == "firing",
+    })
+}

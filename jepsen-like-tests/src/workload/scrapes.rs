@@ -1,0 +1,216 @@
+//! Targets that the cluster scrapes. Their pages are those that [`crate::checker::scrapes`] expects.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use parking_lot::Mutex;
+use quorate_client::{Client, ReadLevel, Series};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::now_ms;
+use crate::checker::Violation;
+use crate::checker::scrapes::{History, INTERVAL_MS, Span, TURNS, check};
+use crate::wait;
+
+/// Pages are slow, so that many are under way when a shard changes its leader.
+const PAGE_TAKES: Duration = Duration::from_millis(1_500);
+const STALE_NAN_BITS: u64 = 0x7ff0_0000_0000_0002;
+/// How long it may take until all targets are scraped, or none is.
+const LIMIT: Duration = Duration::from_secs(120);
+const POLL: Duration = Duration::from_millis(300);
+
+/// Targets that are being scraped. They end when this is dropped.
+#[derive(Debug)]
+pub struct Scrapes {
+    client: Client,
+    tenant: &'static str,
+    targets: u64,
+    stalls: Arc<Mutex<Vec<Span>>>,
+    tasks: JoinSet<()>,
+}
+
+/// What became of the slots in a span of time.
+#[derive(Debug, Default)]
+pub struct Slots {
+    /// The slots that hold anything.
+    pub stored: usize,
+    /// The times at which the cluster took no writes or answered no reads for half an interval.
+    pub stalls: usize,
+    /// The slots that are empty or incomplete because of a stall.
+    pub excused: usize,
+    /// All other slots that break a rule.
+    pub violations: Vec<Violation>,
+}
+
+impl Scrapes {
+    /// Serves the targets, and makes them the only ones of a tenant.
+    pub async fn start(client: &Client, tenant: &'static str, targets: u64) -> Result<Scrapes> {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let config = format!(
+            "scrape_configs:\n- job_name: pages\n  scrape_interval: {INTERVAL_MS}ms\n  static_configs: [{{targets: {:?}}}]\n  \
+         relabel_configs:\n  - {{source_labels: [__address__], target_label: instance}}\n  \
+         - {{source_labels: [instance], target_label: __metrics_path__}}\n  \
+         - {{target_label: __address__, replacement: '{}'}}\n",
+            Vec::from_iter(0..targets),
+            listener.local_addr()?
+        );
+        let (client, stalls) = (client.with_tenant(tenant)?, Arc::default());
+        let mut tasks = JoinSet::new();
+        tasks.spawn(serve(listener));
+        tasks.spawn(probe(client.clone(), Arc::clone(&stalls)));
+        client.set_scrape_config(tenant, &config).await?;
+        Ok(Scrapes {
+            client,
+            tenant,
+            targets,
+            stalls,
+            tasks,
+        })
+    }
+
+    /// Waits until `client` is told of every target that it was up after this time.
+    pub async fn await_up(&self, client: &Client, after_ms: i64) -> Result<()> {
+        let client = client.with_tenant(self.tenant)?;
+        wait::until_async("a scrape of every target", LIMIT, async || {
+            sleep(POLL).await;
+            let all = client.targets().await?;
+            let targets = all.jobs.iter().flat_map(|job| &job.targets);
+            let scrapes = targets.filter_map(|target| target.last.as_ref());
+            let up = scrapes.filter(|last| last.up && last.time_ms > after_ms).count() as u64;
+            ensure!(
+                up == self.targets && all.problems.is_empty(),
+                "{up} are up; {:?}",
+                all.problems
+            );
+            Ok(())
+        })
+        .await
+    }
+
+    /// Checks the slots in a span, after which every target has to have been scraped.
+    pub async fn check(&self, span: Span) -> Result<Slots> {
+        let stalls: Vec<Span> = self.stalls.lock().clone();
+        let mut slots = Slots {
+            stalls: stalls.len(),
+            ..Slots::default()
+        };
+        let mut histories = histories(&self.client).await?;
+        for target in 0..self.targets {
+            let history = histories.remove(&target).unwrap_or_default();
+            slots.stored += history.range(span.0..=span.1).count();
+            for (rule, time_ms) in check(&history, span) {
+                // A cluster that is starved of CPU stores nothing in time. That excuses what is missing, never what is wrong.
+                let is_stalled = stalls
+                    .iter()
+                    .any(|(from, to)| (from - INTERVAL_MS..to + INTERVAL_MS).contains(&time_ms));
+                match is_stalled && matches!(rule, "gap" | "unmarked") {
+                    true => slots.excused += 1,
+                    false => slots.violations.push(Violation::Slot {
+                        rule,
+                        target,
+                        time_ms,
+                        stored: format!(
+                            "{:?}",
+                            Vec::from_iter(history.range(time_ms - INTERVAL_MS..=time_ms + INTERVAL_MS))
+                        ),
+                    }),
+                }
+            }
+        }
+        Ok(slots)
+    }
+
+    /// Removes the targets, and waits for their stale markers. Nothing more is written after those.
+    pub async fn remove(mut self) -> Result<()> {
+        self.client.set_scrape_config(self.tenant, "").await?;
+        self.tasks.shutdown().await;
+        wait::until_async("a stale marker of every target", LIMIT, async || {
+            sleep(POLL).await;
+            let up = self
+                .client
+                .read("up", 0, i64::MAX / 2, ReadLevel::Linearizable)
+                .await?;
+            let newest = up.series.iter().filter_map(|series| series.values.last());
+            let ended = newest.filter(|value| value.to_bits() == STALE_NAN_BITS).count() as u64;
+            ensure!(ended == self.targets, "{ended} have one");
+            Ok(())
+        })
+        .await
+    }
+}
+
+async fn histories(client: &Client) -> Result<BTreeMap<u64, History>> {
+    let selector = "{job='pages', __name__=~'up|page|turn.*'}";
+    let mut histories = BTreeMap::<u64, History>::new();
+    for series in client
+        .read(selector, 0, now_ms(), ReadLevel::Linearizable)
+        .await?
+        .series
+    {
+        let name = series.labels.metric_name().context("a series without a name")?;
+        let target = series.labels.get("instance").unwrap_or_default().parse()?;
+        let history = histories.entry(target).or_default();
+        for sample in series.samples() {
+            let value = (sample.value.to_bits() != STALE_NAN_BITS).then_some(sample.value as u64);
+            history
+                .entry(sample.timestamp_ms)
+                .or_default()
+                .insert(name.into(), value);
+        }
+    }
+    Ok(histories)
+}
+
+/// Notes when writing to all shards and reading them takes more than half an interval. An election takes less.
+async fn probe(client: Client, stalls: Arc<Mutex<Vec<Span>>>) {
+    let mut last_ms = now_ms();
+    loop {
+        sleep(Duration::from_millis(200)).await;
+        let series = (0..64).map(|number| {
+            Series::new("probe")
+                .label("n", number.to_string())
+                .sample(last_ms, 1.0)
+        });
+        if client.write(series.collect()).await.is_ok()
+            && client.read("none", 0, 0, ReadLevel::Linearizable).await.is_ok()
+        {
+            let span = (last_ms, now_ms());
+            stalls
+                .lock()
+                .extend((span.1 - span.0 > INTERVAL_MS / 2).then_some(span));
+            last_ms = span.1;
+        }
+    }
+}
+
+/// All targets, each at its path.
+async fn serve(listener: TcpListener) {
+    let pages = Arc::<Mutex<BTreeMap<String, u64>>>::default();
+    while let Ok((stream, _)) = listener.accept().await {
+        let (pages, mut lines) = (pages.clone(), BufReader::new(stream).lines());
+        tokio::spawn(async move {
+            while let Some(line) = lines.next_line().await? {
+                if line.starts_with("GET ") {
+                    let page = *pages
+                        .lock()
+                        .entry(line)
+                        .and_modify(|page| *page += 1)
+                        .or_default();
+                    sleep(PAGE_TAKES).await;
+                    let body = format!("page {page}\nturn{} {page}\n", page % TURNS);
+                    let answer = format!(
+                        "HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ncontent-length: {}\r\n\r\n{body}",
+                        body.len()
+                    );
+                    lines.get_mut().write_all(answer.as_bytes()).await?;
+                }
+            }
+            std::io::Result::Ok(())
+        });
+    }
+}
