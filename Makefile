@@ -216,6 +216,12 @@ bench-restart: ## Measure how long a killed cluster takes to be ready again, wit
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))restart" $(ARGS)
 
+.PHONY: bench-transfer
+bench-transfer: ## Measure the move of a shard of 2 GB whose receiver is killed at half: bytes sent, memory and rate
+	@scripts/setup.sh build
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))transfer" $(ARGS)
+
 .PHONY: bench-year
 bench-year: ## Measure memory and restarts after a month and a year of 24,000 series that are replaced daily
 	@scripts/setup.sh build

@@ -12,5 +12,6 @@ mod random;
 pub mod servers;
 pub mod table;
 pub mod tenant;
+pub mod transfer;
 pub mod webhook;
 mod wire;

@@ -41,8 +41,12 @@ pub struct GroupConfig {
     pub append_ack_timeout_ms: u64,
     /// A snapshot transfer without progress for this long fails. Default 10 s.
     pub snapshot_idle_timeout_ms: u64,
-    /// Limit for installing a snapshot once all of it is transferred. Default 120 s.
+    /// Once all of a snapshot is sent, how long a receiver may take that doesn't say that it is still installing. Older
+    /// versions never say so. Default 120 s.
     pub snapshot_install_timeout_ms: u64,
+    /// A transfer that can be resumed goes on with a newer snapshot after this time, so that the log behind the older one
+    /// can be purged. The time doubles whenever that happens. Default 30 min.
+    pub snapshot_max_hold_ms: u64,
     /// How long after a snapshot transfer the log that follows it is kept for the receiver. Default 60 s.
     pub purge_hold_ms: u64,
 }
@@ -63,6 +67,7 @@ impl Default for GroupConfig {
             append_ack_timeout_ms: 5_000,
             snapshot_idle_timeout_ms: 10_000,
             snapshot_install_timeout_ms: 120_000,
+            snapshot_max_hold_ms: 30 * 60_000,
             purge_hold_ms: 60_000,
         }
     }
@@ -161,6 +166,7 @@ impl GroupConfig {
             ("max_append_entries", self.max_append_entries),
             ("snapshot_idle_timeout_ms", self.snapshot_idle_timeout_ms),
             ("snapshot_install_timeout_ms", self.snapshot_install_timeout_ms),
+            ("snapshot_max_hold_ms", self.snapshot_max_hold_ms),
         ];
         for (setting, value) in positive {
             if value == 0 {

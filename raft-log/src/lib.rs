@@ -41,9 +41,11 @@ pub use log::{
     TornTail, WriterStats, check_synced, column_families, inspect_logs, open_database, torn_tail,
     tune_database,
 };
-pub use machine::{Durable, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StateMachine};
+pub use machine::{
+    Durable, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StagedSnapshot, StateMachine,
+};
 pub use membership::{MembershipError, describe as describe_membership};
-pub use net::{Network, NetworkError, Room, Target};
+pub use net::{Network, NetworkError, Room, Target, TransferStats};
 pub use offload::run_blocking;
 pub use openraft::AsyncRuntime;
 pub use position::{GroupId, LogKey, LogPosition, ReplicaId};

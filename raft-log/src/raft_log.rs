@@ -17,7 +17,9 @@ use crate::config::{GroupConfig, LogOptions};
 use crate::group::{Group, LeftAsk, OnGroupFatal, OpenError, Parts};
 use crate::log::{DeviceOp, LogDevice, LogWriter, OnFatal, RiderRow, WriterStats};
 use crate::machine::StateMachine;
-use crate::net::{Control, Network, NetworkError, OnContradiction, Room, Target, frame};
+use crate::net::{
+    Control, Network, NetworkError, OnContradiction, Room, Target, TransferStats, Transfers, frame,
+};
 use crate::position::{GroupId, LogKey, ReplicaId};
 use crate::runtime::TokioRuntime;
 
@@ -54,7 +56,7 @@ pub struct RaftLog<R: AsyncRuntime = TokioRuntime> {
     writer: Arc<LogWriter>,
     options: LogOptions,
     hooks: Hooks,
-    bucket: Arc<TokenBucket<R>>,
+    transfers: Arc<Transfers<R>>,
     groups: RwLock<Groups<R>>,
     groups_changed: watch::Sender<()>,
     started: R::Instant,
@@ -104,7 +106,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             writer,
             options,
             hooks,
-            bucket: Arc::new(TokenBucket::new(0)),
+            transfers: Arc::new(Transfers::new()),
             groups,
             groups_changed: watch::Sender::default(),
             started: <R::Instant as openraft::Instant>::now(),
@@ -139,6 +141,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             device: self.device.clone(),
             writer: self.writer.clone(),
             network: self.network.clone(),
+            transfers: self.transfers.clone(),
             tail_bytes: self.options.tail_bytes,
             stalled: self.writer.stalled(),
             on_group_fatal: self.hooks.on_group_fatal.clone(),
@@ -294,6 +297,8 @@ impl<R: AsyncRuntime> RaftLog<R> {
             Control::Applied => open.answer_applied(),
             Control::LastVote => open.answer_last_vote(),
             Control::Left => open.answer_left(payload).await,
+            Control::SnapshotOffer => server.snapshot_offer(payload).await,
+            Control::SnapshotProgress => server.snapshot_progress(),
             Control::Hurry => {
                 open.inner.peers.spares.hurry();
                 Ok(Bytes::new())
@@ -321,7 +326,18 @@ impl<R: AsyncRuntime> RaftLog<R> {
 
     /// The rate limit for the background transfers of this node. It has no limit until one is set.
     pub fn bucket(&self) -> &Arc<TokenBucket<R>> {
-        &self.bucket
+        &self.transfers.bucket
+    }
+
+    /// From now on, a large snapshot is received only if it fits into `free_bytes`, which returns `None` while the free
+    /// space is unknown. Later calls change nothing.
+    pub fn follow_free_space(&self, free_bytes: impl Fn() -> Option<u64> + Send + Sync + 'static) {
+        self.transfers.free_space.get_or_init(|| Box::new(free_bytes));
+    }
+
+    /// What this node has done with large snapshots so far.
+    pub fn transfer_stats(&self) -> TransferStats {
+        self.transfers.stats()
     }
 
     /// What the log writer did so far.

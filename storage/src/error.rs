@@ -105,6 +105,13 @@ impl StorageError {
         }
     }
 
+    pub(crate) fn snapshot(shard: u32, detail: &str) -> Self {
+        Self::Snapshot {
+            shard,
+            detail: detail.to_owned(),
+        }
+    }
+
     pub(crate) fn misuse(shard: u32, detail: impl Into<String>) -> Self {
         Self::Misuse {
             shard,

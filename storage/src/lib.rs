@@ -52,6 +52,7 @@ pub use shard::flush::{PendingFlush, RiderRow};
 pub use shard::{DurableState, LogPosition, Shard, ShardStats};
 pub use snapshot::ShardSnapshot;
 pub use snapshot::install::SnapshotInstall;
+pub use snapshot::staging::StagedRows;
 pub use stats::cardinality::{Cardinality, SeriesMemory};
 pub use stats::checksum::LogicalChecksum;
 pub use stats::chunk_stats::{ChunkStats, CodecStats, Sizes};

@@ -110,7 +110,9 @@ impl Store {
         }
         // First, so that no restart looks for rows that are gone.
         let mut batch = WriteBatch::default();
-        batch.delete_cf(&cf(&self.db, shard, CF_SHARD_META)?, key.prefix());
+        for row in [key.prefix(), key.staging()] {
+            batch.delete_cf(&cf(&self.db, shard, CF_SHARD_META)?, row);
+        }
         self.db
             .write_opt(batch, &rows::synced())
             .map_err(StorageError::rocks(shard, "dropping a replica"))?;

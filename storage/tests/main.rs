@@ -14,6 +14,7 @@ mod extras;
 mod histograms;
 mod inspect;
 mod model;
+mod resuming;
 mod retirement;
 mod rewriting;
 mod start_timestamps;

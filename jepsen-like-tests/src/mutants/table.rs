@@ -277,6 +277,11 @@ pub const TESTED: &[Tested] = &[
         "only_the_day_with_deleted_samples_is_rewritten",
     ),
     (
+        "wrong_generation_skipped",
+        "storage/tests/resuming.rs",
+        "a_generation_that_only_looks_the_same_is_sent_again",
+    ),
+    (
         "merged_before_deletion_durable",
         "storage/tests/rewriting.rs",
         "a_merge_takes_effect_only_when_its_deletions_are_durable",

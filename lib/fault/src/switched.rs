@@ -83,6 +83,7 @@ pub const MUTANTS: &[&str] = &[
     "window_closed_before_stored",
     "window_missed_but_acked",
     "wiped_keeps_id",
+    "wrong_generation_skipped",
 ];
 
 /// All crash points.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use quorate_raft_log::{
-    Durable, LogPosition, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StateMachine,
+    Durable, LogPosition, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StagedSnapshot, StateMachine,
 };
 use quorate_storage::{ApplyOutcome, Shard, ShardSnapshot, SnapshotInstall, StorageError};
 
@@ -19,6 +19,9 @@ pub trait Observer: Send + Sync + 'static {
 
     /// The transfer of a snapshot has begun.
     fn install_begins(&self) {}
+
+    /// A chunk of the snapshot was written, or failed to be. Files may have been ingested.
+    fn chunk_written(&self) {}
 
     /// The shard switched to a snapshot's state, which is durable.
     fn installed(&self, _position: LogPosition) -> io::Result<()> {
@@ -131,11 +134,35 @@ impl<O: Observer> StateMachine for ShardMachine<O> {
             observer: self.observer.clone(),
         }))
     }
+
+    fn is_large(&self) -> bool {
+        true
+    }
+
+    fn staged(&self) -> io::Result<StagedSnapshot> {
+        let staged = self.shard.staged_rows().map_err(io)?;
+        Ok(StagedSnapshot {
+            disk_bytes: staged.disk_bytes,
+            description: staged.description,
+        })
+    }
 }
 
 struct Chunks(ShardSnapshot);
 
 impl SnapshotReader for Chunks {
+    fn disk_bytes(&self) -> io::Result<u64> {
+        self.0.disk_bytes().map_err(io)
+    }
+
+    fn resume(&mut self, description: &[u8]) -> bool {
+        self.0.resume(description)
+    }
+
+    fn skipped_bytes(&self) -> u64 {
+        self.0.skipped_bytes()
+    }
+
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
         self.0.next_chunk().map_err(io)
     }
@@ -153,7 +180,9 @@ fn ended() -> io::Error {
 
 impl<O: Observer> SnapshotWriter for Install<O> {
     fn write(&mut self, chunk: Bytes) -> io::Result<()> {
-        self.inner.as_mut().ok_or_else(ended)?.write(&chunk).map_err(io)
+        let written = self.inner.as_mut().ok_or_else(ended)?.write(&chunk);
+        self.observer.chunk_written();
+        written.map_err(io)
     }
 
     fn finish(mut self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()> {

@@ -65,6 +65,8 @@ impl Groups {
         let _ = cells.log.set(log.clone());
         let gate = cells.gate.clone();
         gate.follow_log(log.stalled());
+        let disk = gate.clone();
+        log.follow_free_space(move || disk.disk_headroom_bytes());
         gate.follow_memory(memory.clone());
         let shards: Arc<Shards> = Arc::default();
         let (states, meta_states) = watch::channel(Arc::new(MetaState::default()));

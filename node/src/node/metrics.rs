@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use quorate_api::limits::MAX_SERIES;
 use quorate_cluster::meta::SHARD_GROUPS;
 use quorate_metrics::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons, TenantMetrics};
-use quorate_raft_log::WriterStats;
+use quorate_raft_log::{TransferStats, WriterStats};
 use quorate_replica::Group;
 use quorate_storage::{ExtraCounts, ShardStats, Urgency};
 use quorate_write::InvalidExtras;
@@ -88,6 +88,7 @@ impl MetricSource for NodeMetrics {
                 .collect(),
             counters: log_counters(&log)
                 .into_iter()
+                .chain(snapshot_counters(node.groups.log.transfer_stats()))
                 .chain([
                     (
                         "quorate_replica_reads",
@@ -255,6 +256,36 @@ fn log_counters(log: &WriterStats) -> [(&'static str, &'static str, u64); 4] {
             "quorate_disk_stalls",
             "Times that a write or sync of the Raft log stalled",
             log.stalls,
+        ),
+    ]
+}
+
+fn snapshot_counters(stats: TransferStats) -> [(&'static str, &'static str, u64); 5] {
+    [
+        (
+            "quorate_snapshot_sent_bytes",
+            "Bytes of shards' snapshots that this node sent",
+            stats.sent_bytes,
+        ),
+        (
+            "quorate_snapshot_skipped_bytes",
+            "Bytes of shards' snapshots that this node didn't send, because the receiver had kept them from an earlier attempt",
+            stats.skipped_bytes,
+        ),
+        (
+            "quorate_snapshot_received_bytes",
+            "Bytes of shards' snapshots that this node received",
+            stats.received_bytes,
+        ),
+        (
+            "quorate_snapshots_deferred",
+            "Attempts to send this node a snapshot that had to wait for other snapshots",
+            stats.deferred,
+        ),
+        (
+            "quorate_snapshots_refused",
+            "Attempts to send this node a snapshot that it refused or broke off for lack of disk space",
+            stats.refused,
         ),
     ]
 }

@@ -27,6 +27,7 @@ use crate::log::{DeviceOp, LogDevice, LogStore, LogView, LogWriter, RecoveredLog
 use crate::machine::{Machine, MachineState, StateMachine};
 use crate::net::{
     Contradictions, Network, OnContradiction, PeerFactory, Peers, PurgeHolds, SentCommitted, Server, Spares,
+    Transfers,
 };
 use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
 use crate::runtime::TokioRuntime;
@@ -134,10 +135,11 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
 }
 
 /// The node's resources that its groups share.
-pub(crate) struct Parts {
+pub(crate) struct Parts<R: AsyncRuntime> {
     pub(crate) device: Arc<dyn LogDevice>,
     pub(crate) writer: Arc<LogWriter>,
     pub(crate) network: Arc<dyn Network>,
+    pub(crate) transfers: Arc<Transfers<R>>,
     pub(crate) tail_bytes: usize,
     pub(crate) stalled: watch::Receiver<bool>,
     pub(crate) on_group_fatal: OnGroupFatal,
@@ -146,7 +148,7 @@ pub(crate) struct Parts {
 
 impl<R: AsyncRuntime> Group<R> {
     pub(crate) async fn open(
-        parts: Parts,
+        parts: Parts<R>,
         log: LogKey,
         machine: Arc<dyn StateMachine>,
         config: GroupConfig,
@@ -163,6 +165,7 @@ impl<R: AsyncRuntime> Group<R> {
         let peers = Arc::new(Peers {
             group: log.group,
             network: parts.network,
+            transfers: machine.is_large().then_some(parts.transfers),
             holds: PurgeHolds::new(Duration::from_millis(config.purge_hold_ms)),
             config: config.clone(),
             missed: Arc::default(),
@@ -205,6 +208,8 @@ impl<R: AsyncRuntime> Group<R> {
             config: config.clone(),
             votes_from,
             receiving: Arc::default(),
+            log,
+            transfers: peers.transfers.clone(),
         };
         let (handing_over, _) = watch::channel(false);
         let (status, _) = watch::channel(status::initial(log));
@@ -252,8 +257,8 @@ impl<R: AsyncRuntime> Group<R> {
 /// Empties the log if its entry at `durable`, the state machine's position, has another term. This happens when a
 /// snapshot was installed and a crash undid the truncation that went with it. Every entry in such a log is covered by
 /// the snapshot or follows one that was never committed, and openraft refuses to start on it.
-async fn drop_contradicted(
-    parts: &Parts,
+async fn drop_contradicted<R: AsyncRuntime>(
+    parts: &Parts<R>,
     log: LogKey,
     recovered: &mut RecoveredLog,
     durable: LogPosition,
@@ -277,8 +282,8 @@ async fn drop_contradicted(
 }
 
 /// Recovers a replica's log and state machine, dropping a log that contradicts the state machine.
-async fn recover(
-    parts: &Parts,
+async fn recover<R: AsyncRuntime>(
+    parts: &Parts<R>,
     log: LogKey,
     machine: Arc<dyn StateMachine>,
 ) -> Result<(RecoveredLog, Arc<MachineState>), OpenError> {

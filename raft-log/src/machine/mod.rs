@@ -32,8 +32,8 @@ pub enum Payload<'a> {
 
 /// A deterministic state machine: what it becomes depends on the entries alone.
 ///
-/// Calls come from one thread at a time, except `snapshot` and `begin_install`, which may run beside
-/// `apply`. Any error stops the group (see [`GroupStatus::fatal`](crate::GroupStatus::fatal)), so
+/// Calls come from one thread at a time, except `snapshot`, `staged` and `begin_install`, which may run
+/// beside `apply`. Any error stops the group (see [`GroupStatus::fatal`](crate::GroupStatus::fatal)), so
 /// errors are for I/O and corruption only; what is wrong with a command goes into its reply.
 pub trait StateMachine: Send + Sync + 'static {
     /// What would be left after a restart now. Entries after it are applied again then.
@@ -46,8 +46,29 @@ pub trait StateMachine: Send + Sync + 'static {
     /// The durable state, pinned until the reader is dropped. Must be quick; the work is in reading.
     fn snapshot(&self) -> io::Result<SnapshotOut>;
 
-    /// Begins to stage a state received from elsewhere. Dropping the writer discards it.
+    /// Begins to stage a state received from elsewhere. Dropping the writer discards it, apart from what
+    /// [`staged`](Self::staged) reports.
     fn begin_install(&self) -> io::Result<Box<dyn SnapshotWriter>>;
+
+    /// Whether its snapshots can be large. Those are throttled, and wait until the receiver has a place and disk space for
+    /// them. Others wait for nothing.
+    fn is_large(&self) -> bool {
+        false
+    }
+
+    /// What it has kept of large snapshots that were interrupted.
+    fn staged(&self) -> io::Result<StagedSnapshot> {
+        Ok(StagedSnapshot::default())
+    }
+}
+
+/// What a state machine has kept of snapshots that were interrupted.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct StagedSnapshot {
+    /// About how much disk space it takes. The next snapshot reuses or frees that space.
+    pub disk_bytes: u64,
+    /// For [`SnapshotReader::resume`] on the sender.
+    pub description: Vec<u8>,
 }
 
 /// A durable state on its way out.
@@ -62,13 +83,29 @@ pub struct SnapshotOut {
 
 /// Reads the content of a snapshot.
 pub trait SnapshotReader: Send {
-    /// The next piece, at most a few MiB; `None` at the end.
+    /// The next piece, at most a few MiB; `None` at the end. A long search returns empty pieces in between.
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>>;
+
+    /// About how much disk space a [large](StateMachine::is_large) snapshot takes.
+    fn disk_bytes(&self) -> io::Result<u64> {
+        Ok(0)
+    }
+
+    /// Leaves out what the receiver has [staged](StateMachine::staged). It is called before the first piece is read, and
+    /// not for a receiver of an older version. Returns whether the receiver will keep what arrives.
+    fn resume(&mut self, _description: &[u8]) -> bool {
+        false
+    }
+
+    /// The bytes that were left out so far.
+    fn skipped_bytes(&self) -> u64 {
+        0
+    }
 }
 
 /// Stages a snapshot.
 pub trait SnapshotWriter: Send {
-    /// Takes the next piece, exactly as the sender's reader gave it.
+    /// Takes the next piece, exactly as the sender's reader gave it. A large snapshot may have more empty ones.
     fn write(&mut self, chunk: Bytes) -> io::Result<()>;
 
     /// Replaces the whole state by the staged one, atomically; durable on return.

@@ -2,14 +2,12 @@
 
 use std::collections::VecDeque;
 use std::future::Future;
-use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
-use openraft::async_runtime::Select3;
+use openraft::async_runtime::Select2;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{
@@ -27,12 +25,12 @@ use tokio::sync::Notify;
 use super::commits::{COMMIT_WAIT, SentCommitted, paced};
 use super::frame::{self, Control, FrameError, TransferAnswer, TransferAsk, VoteAnswer, VoteAsk};
 use super::hold::PurgeHolds;
-use super::snapshot_frame::{SnapshotHeader, Total, encode_chunk, encode_end};
-use super::{Network, NetworkError, Spares, Target};
+use super::snapshot_frame::SnapshotHeader;
+use super::snapshot_sender::SnapshotSender;
+use super::{Network, NetworkError, Spares, Target, Transfers};
 use crate::config::GroupConfig;
-use crate::machine::{SnapshotBody, SnapshotReader};
+use crate::machine::SnapshotBody;
 use crate::membership;
-use crate::offload;
 use crate::position::{GroupId, ReplicaId};
 use crate::type_config::{CommittedLeaderId, TypeConfig, Vote, log_id, position};
 
@@ -54,6 +52,8 @@ pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) missed: Arc<Notify>,
     pub(crate) told: SentCommitted,
     pub(crate) spares: Arc<Spares<R>>,
+    /// `None` if the group's snapshots are small.
+    pub(crate) transfers: Option<Arc<Transfers<R>>>,
 }
 
 /// Makes a [`Peer`] per member.
@@ -61,12 +61,21 @@ pub(crate) struct PeerFactory<R: AsyncRuntime>(pub(crate) Arc<Peers<R>>);
 
 impl<R: AsyncRuntime> PeerFactory<R> {
     fn peer(&self, replica: ReplicaId, heartbeats: bool) -> Peer<R> {
+        let Peers {
+            group,
+            network,
+            config,
+            transfers,
+            ..
+        } = &*self.0;
+        let target = Target {
+            group: *group,
+            replica,
+        };
         Peer {
             peers: self.0.clone(),
-            target: Target {
-                group: self.0.group,
-                replica,
-            },
+            target,
+            snapshots: SnapshotSender::new(network.clone(), target, config.clone(), transfers.clone()),
             heartbeats,
         }
     }
@@ -88,6 +97,7 @@ impl<R: AsyncRuntime> RaftNetworkFactory<C<R>> for PeerFactory<R> {
 pub(crate) struct Peer<R: AsyncRuntime> {
     peers: Arc<Peers<R>>,
     target: Target,
+    snapshots: SnapshotSender<R>,
     /// Sends AppendEntries as control messages, so that they never wait behind bulk.
     heartbeats: bool,
 }
@@ -332,95 +342,18 @@ impl<R: AsyncRuntime> NetSnapshot<C<R>> for Peer<R> {
         };
         let header = frame::encode(&header).map_err(|e: FrameError| Unreachable::from_string(e))?;
         let _hold = self.peers.holds.transfer(self.target.replica, at.index);
-        let answer = self.send_snapshot(header, reader, cancel).await?;
+        let is_voter = snapshot
+            .meta
+            .last_membership
+            .voter_ids()
+            .any(|voter| voter == self.target.replica);
+        let answer = match R::select2(cancel, self.snapshots.send(header, reader, is_voter)).await {
+            Select2::First(closed) => return Err(closed.into()),
+            Select2::Second(answer) => answer.map_err(Unreachable::from_string)?,
+        };
         let vote = frame::decode(&answer).map_err(|e: FrameError| Unreachable::from_string(e))?;
         Ok(SnapshotResponse {
             vote: frame::from_stored(vote),
         })
-    }
-}
-
-impl<R: AsyncRuntime> Peer<R> {
-    async fn send_snapshot(
-        &self,
-        header: Bytes,
-        reader: Box<dyn SnapshotReader>,
-        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
-    ) -> Result<Bytes, StreamingError<C<R>>> {
-        let progress = Arc::new(Progress::default());
-        let frames = snapshot_frames(reader, progress.clone());
-        let transfer = self.peers.network.snapshot(self.target, header, Box::pin(frames));
-        let watchdog = stalled::<R>(progress.clone(), &self.peers.config);
-        match R::select3(cancel, transfer, watchdog).await {
-            Select3::First(closed) => Err(closed.into()),
-            Select3::Second(Ok(answer)) => Ok(answer),
-            Select3::Second(Err(error)) => {
-                let error = progress
-                    .failed
-                    .lock()
-                    .take()
-                    .map_or(error.to_string(), |e| e.to_string());
-                Err(Unreachable::from_string(error).into())
-            }
-            Select3::Third(limit) => Err(Unreachable::from_string(NetworkError::Timeout(limit)).into()),
-        }
-    }
-}
-
-/// How far a transfer is.
-#[derive(Default)]
-struct Progress {
-    /// Frames the transport took.
-    frames: AtomicU64,
-    /// 1 once the end frame is taken.
-    finished: AtomicU64,
-    /// Why the local snapshot could not be read.
-    failed: Mutex<Option<io::Error>>,
-}
-
-/// The frames of a snapshot, read as the transport asks for them. An error while reading ends the
-/// stream without an end frame, which the receiver refuses.
-fn snapshot_frames(
-    reader: Box<dyn SnapshotReader>,
-    progress: Arc<Progress>,
-) -> impl futures_util::Stream<Item = Bytes> + Send + 'static {
-    stream::unfold(Some((reader, Total::default(), progress)), |state| async move {
-        let (mut reader, mut total, progress) = state?;
-        let read = offload::run_blocking(move || {
-            let chunk = reader.next_chunk();
-            (reader, chunk)
-        });
-        progress.frames.fetch_add(1, Relaxed);
-        match read.await {
-            Ok((reader, Ok(Some(chunk)))) => {
-                total.add(&chunk);
-                Some((encode_chunk(&chunk), Some((reader, total, progress))))
-            }
-            Ok((_, Ok(None))) => {
-                progress.finished.store(1, Relaxed);
-                Some((encode_end(total), None))
-            }
-            Ok((_, Err(error))) | Err(error) => {
-                *progress.failed.lock() = Some(error);
-                None
-            }
-        }
-    })
-}
-
-/// Ends when the transfer made no progress for too long; tells for how long.
-async fn stalled<R: AsyncRuntime>(progress: Arc<Progress>, config: &GroupConfig) -> Duration {
-    let idle = Duration::from_millis(config.snapshot_idle_timeout_ms);
-    let install = Duration::from_millis(config.snapshot_install_timeout_ms);
-    loop {
-        let before = progress.frames.load(Relaxed);
-        if progress.finished.load(Relaxed) == 1 {
-            R::sleep(install).await;
-            return install;
-        }
-        R::sleep(idle).await;
-        if progress.frames.load(Relaxed) == before && progress.finished.load(Relaxed) == 0 {
-            return idle;
-        }
     }
 }

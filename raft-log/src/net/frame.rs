@@ -34,6 +34,10 @@ pub(crate) enum Control {
     Applied = 20,
     /// A reader waits for what the leader may hold back. No payload; older versions refuse it.
     Hurry = 8,
+    /// Whether the replica takes a large snapshot, and what it has staged of one. Older versions refuse it.
+    SnapshotOffer = 9,
+    /// Whether the replica is receiving or installing a snapshot. No payload; older versions refuse it.
+    SnapshotProgress = 10,
 }
 
 impl Control {
@@ -48,6 +52,8 @@ impl Control {
             Self::Left,
             Self::Applied,
             Self::Hurry,
+            Self::SnapshotOffer,
+            Self::SnapshotProgress,
         ]
         .into_iter()
         .find(|kind| *kind as u32 == number)

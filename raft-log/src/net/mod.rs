@@ -7,7 +7,9 @@ pub(crate) mod frame;
 mod hold;
 mod server;
 mod snapshot_frame;
+mod snapshot_sender;
 mod spares;
+mod transfers;
 
 use std::io;
 use std::time::Duration;
@@ -27,6 +29,8 @@ pub(crate) use hold::PurgeHolds;
 pub use server::Room;
 pub(crate) use server::Server;
 pub(crate) use spares::Spares;
+pub use transfers::TransferStats;
+pub(crate) use transfers::Transfers;
 
 /// A replica somewhere in the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -12,13 +12,15 @@ use openraft::storage::{Snapshot, SnapshotMeta};
 use openraft::{AsyncRuntime, Raft};
 
 use super::frame::{self, Control, TransferAnswer, TransferAsk, VoteAnswer, VoteAsk};
-use super::snapshot_frame::{self, Frame, SnapshotHeader, Total};
-use super::{Contradictions, NetworkError};
+use super::snapshot_frame::{self, Frame, Offer, OfferAnswer, SnapshotHeader, Total};
+use super::transfers::Admitted;
+use super::{Contradictions, NetworkError, Transfers};
 use crate::config::GroupConfig;
 use crate::contact::Contact;
-use crate::machine::{Machine, SnapshotBody, StateMachine};
+use crate::machine::{Machine, SnapshotBody, SnapshotWriter, StateMachine};
 use crate::membership;
 use crate::offload;
+use crate::position::LogKey;
 use crate::type_config::{EntryPayload, TypeConfig, log_id, position};
 
 type C<R> = TypeConfig<R>;
@@ -37,6 +39,9 @@ pub(crate) struct Server<R: AsyncRuntime> {
     pub(crate) votes_from: Option<R::Instant>,
     /// One snapshot is received at a time.
     pub(crate) receiving: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) log: LogKey,
+    /// `None` if the group's snapshots are small.
+    pub(crate) transfers: Option<Arc<Transfers<R>>>,
 }
 
 fn refused(error: impl ToString) -> NetworkError {
@@ -149,8 +154,29 @@ impl<R: AsyncRuntime> Server<R> {
         frame::encode(&answer).map_err(refused)
     }
 
+    /// Answers the offer of a large snapshot, and reserves what it needs.
+    pub(crate) async fn snapshot_offer(&self, payload: Bytes) -> Result<Bytes, NetworkError> {
+        let offer: Offer = frame::decode(&payload).map_err(refused)?;
+        let machine = self.machine.clone();
+        let staged = offload::run_blocking(move || machine.staged())
+            .await?
+            .map_err(refused)?;
+        let needed_bytes = offer.disk_bytes.saturating_sub(staged.disk_bytes);
+        let patience = Duration::from_millis(self.config.snapshot_idle_timeout_ms);
+        let reserved = self.transfers.as_ref().map_or(Ok(()), |transfers| {
+            transfers.reserve(self.log, needed_bytes, offer.is_voter, patience)
+        });
+        let answer: OfferAnswer = reserved.map(|()| staged.description);
+        frame::encode(&answer).map_err(refused)
+    }
+
+    /// Answers whether a snapshot is being received or installed.
+    pub(crate) fn snapshot_progress(&self) -> Result<Bytes, NetworkError> {
+        frame::encode(&self.receiving.try_lock().is_err()).map_err(refused)
+    }
+
     /// Receives a snapshot: stages it, verifies that it is whole, installs it, and answers when it is
-    /// durable. A transfer that breaks leaves nothing behind.
+    /// durable. A transfer that breaks changes nothing but what is [staged](StateMachine::staged).
     pub(crate) async fn snapshot(
         &self,
         header: Bytes,
@@ -167,6 +193,30 @@ impl<R: AsyncRuntime> Server<R> {
         let Ok(_receiving) = self.receiving.try_lock() else {
             return Err(refused("another snapshot is being received"));
         };
+        let admitted = self.transfers.as_ref().map(|transfers| transfers.admit(self.log));
+        let admitted = admitted.transpose().map_err(refused)?;
+        let writer = self.stage(&mut frames, admitted.as_ref()).await?;
+        let meta = SnapshotMeta {
+            last_log_id: Some(log_id(header.position)),
+            last_membership,
+        };
+        let snapshot = Snapshot {
+            meta,
+            snapshot: SnapshotBody::Incoming(writer),
+        };
+        let answer = self
+            .raft
+            .install_full_snapshot(frame::from_stored(header.vote), snapshot)
+            .await;
+        frame::encode(&frame::to_stored(&answer.map_err(refused)?.vote)).map_err(refused)
+    }
+
+    /// Passes the chunks of a snapshot to the state machine, up to the end frame.
+    async fn stage(
+        &self,
+        frames: &mut BoxStream<'static, Result<Bytes, NetworkError>>,
+        admitted: Option<&Admitted<'_, R>>,
+    ) -> Result<Box<dyn SnapshotWriter>, NetworkError> {
         let machine = self.machine.clone();
         let mut writer = offload::run_blocking(move || machine.begin_install())
             .await?
@@ -182,11 +232,14 @@ impl<R: AsyncRuntime> Server<R> {
             match snapshot_frame::decode(&frame).map_err(refused)? {
                 Frame::Chunk(chunk) => {
                     total.add(&chunk);
+                    if let Some(admitted) = admitted {
+                        admitted.receive(chunk.len() as u64).await.map_err(refused)?;
+                    }
                     writer = offload::run_blocking(move || writer.write(chunk).map(|()| writer))
                         .await?
                         .map_err(refused)?;
                 }
-                Frame::End(expected) if expected == total => break,
+                Frame::End(expected) if expected == total => return Ok(writer),
                 Frame::End(expected) => {
                     return Err(refused(format!(
                         "received {total:?} of a snapshot of {expected:?}"
@@ -194,18 +247,5 @@ impl<R: AsyncRuntime> Server<R> {
                 }
             }
         }
-        let meta = SnapshotMeta {
-            last_log_id: Some(log_id(header.position)),
-            last_membership,
-        };
-        let snapshot = Snapshot {
-            meta,
-            snapshot: SnapshotBody::Incoming(writer),
-        };
-        let answer = self
-            .raft
-            .install_full_snapshot(frame::from_stored(header.vote), snapshot)
-            .await;
-        frame::encode(&frame::to_stored(&answer.map_err(refused)?.vote)).map_err(refused)
     }
 }

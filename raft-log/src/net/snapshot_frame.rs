@@ -1,4 +1,4 @@
-//! A snapshot on the wire: a header, then frames.
+//! A snapshot on the wire: for a large one an offer, then a header, then frames.
 //!
 //! Frame: `u32 crc32c` of the rest (LE), `u8 kind`, body. Kind 0 carries a chunk; kind 1 is the end
 //! and carries the number of chunks and their total length (u64 LE each). A stream that breaks has
@@ -8,11 +8,24 @@ use bytes::{BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
 use super::frame::FrameError;
+use super::transfers::Refusal;
 use crate::log::StoredVote;
 use crate::position::LogPosition;
 
 const CHUNK: u8 = 0;
 const END: u8 = 1;
+
+/// Announces a large snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Offer {
+    /// About how much disk space it takes.
+    pub(crate) disk_bytes: u64,
+    /// Whether the receiver is a voter. An empty replica doesn't know that.
+    pub(crate) is_voter: bool,
+}
+
+/// The state machine's description of what it has staged, or why the snapshot has to wait.
+pub(crate) type OfferAnswer = Result<Vec<u8>, Refusal>;
 
 /// What the receiver must know before the first chunk.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,6 +117,28 @@ mod tests {
             bytes: 300,
         });
         assert_eq!(hex(end), "5dddd8620102000000000000002c01000000000000");
+    }
+
+    #[test]
+    fn golden_offers() {
+        use crate::net::frame::encode;
+        let offer = Offer {
+            disk_bytes: 300,
+            is_voter: true,
+        };
+        assert_eq!(encode(&offer).unwrap(), [1, 0xac, 2, 1][..]);
+        let no_space = Refusal::NoSpace {
+            needed_bytes: 5,
+            free_bytes: 4,
+        };
+        let answers: [(OfferAnswer, &[u8]); 3] = [
+            (Ok(vec![7]), &[1, 0, 1, 7]),
+            (Err(Refusal::Busy), &[1, 1, 0]),
+            (Err(no_space), &[1, 1, 1, 5, 4]),
+        ];
+        for (answer, bytes) in answers {
+            assert_eq!(encode(&answer).unwrap(), bytes);
+        }
     }
 
     proptest! {

@@ -10,6 +10,7 @@ mod reads;
 mod simulated;
 mod support;
 mod torn_log;
+mod transfers;
 
 use quorate_raft_log::{TokioRuntime, WriterMode};
 

@@ -10,4 +10,5 @@ pub(crate) mod rows;
 pub(crate) mod series_rows;
 pub(crate) mod slab;
 pub(crate) mod sst;
+pub(crate) mod staged;
 pub(crate) mod tombstones;

@@ -2,13 +2,14 @@
 
 use std::ops::ControlFlow;
 
-use rocksdb::{DBRawIteratorWithThreadMode, ReadOptions};
+use rocksdb::{DBRawIteratorWithThreadMode, Range, ReadOptions};
 
 use crate::disk::flushed::{
     RowRange, activity_range, cf, chunk_range, extras_range, index_range, label_range, state_range,
 };
 use crate::disk::meta_row::ShardMeta;
 use crate::disk::rows::{self, CF_CHUNKS, CF_SERIES, Db, ReplicaKey, synced};
+use crate::disk::staged::Staged;
 use crate::error::StorageError;
 use crate::extras::{self, Extras};
 use crate::index::activity::Activity;
@@ -96,6 +97,12 @@ pub(crate) fn range_iterator<'db>(
     Ok(db.raw_iterator_cf_opt(&handle, options))
 }
 
+/// About how much disk space the rows of a range take. It reads no rows.
+pub(crate) fn approximate_bytes(db: &Db, shard: u32, range: &RowRange) -> Result<u64, StorageError> {
+    let sizes = db.get_approximate_sizes_cf(&cf(db, shard, range.cf)?, &[Range::new(&range.from, &range.to)]);
+    Ok(sizes.into_iter().sum())
+}
+
 /// Deletes rows that the meta row does not list: leftovers of flushes and installs cut off by a crash.
 pub(crate) fn delete_unlisted(
     db: &Db,
@@ -113,7 +120,7 @@ pub(crate) fn delete_unlisted(
     Ok(())
 }
 
-/// Ranges that hold rows which the meta row does not list.
+/// Ranges that hold rows which neither the meta row nor the staging row lists.
 pub(crate) fn unlisted(
     db: &Db,
     key: ReplicaKey,
@@ -132,6 +139,10 @@ pub(crate) fn unlisted(
         });
         series.push(state_range(key, meta.epoch, meta.state_generation));
         series.push(extras_range(key, meta.epoch, meta.state_generation));
+    }
+    if let Some(staged) = Staged::load(db, key)? {
+        chunks.extend(staged.ranges(key));
+        chunks.sort_by(|a, b| a.from.cmp(&b.from));
     }
     let mut found = gaps(db, key, CF_CHUNKS, chunks)?;
     found.extend(gaps(db, key, CF_SERIES, series)?);

@@ -5,7 +5,8 @@
 //! rows: `prefix | generation u64 | 'T' | row u64`. Label rows: `prefix | epoch u64 | 'L' | series u64`.
 //! State rows: `prefix | epoch u64 | 'T' | generation u64 | block u64`. Activity rows: `prefix | epoch u64 |
 //! 'A' | generation u64 | span`. Rows of extras: `prefix | epoch u64 | 'X' | generation u64 | row u64`. Rows of
-//! index blocks: `prefix | epoch u64 | 'I' | block u64 | key within the block`. Meta row: the prefix alone.
+//! index blocks: `prefix | epoch u64 | 'I' | block u64 | key within the block`. Meta row: the prefix alone. Staging row:
+//! `prefix | 'S'`.
 
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBWithThreadMode, MultiThreaded,
@@ -19,10 +20,12 @@ pub(crate) type Db = DBWithThreadMode<MultiThreaded>;
 pub const CF_CHUNKS: &str = "chunks";
 /// Labels of series, and the state and activity that recovery needs.
 pub const CF_SERIES: &str = "series";
-/// One row per replica of a shard: what is durable.
+/// The meta row of each replica, which says what is durable, and its staging row while it receives a snapshot.
 pub const CF_SHARD_META: &str = "shard_meta";
 
 const BLOCK_BYTES: usize = 32 * 1024;
+/// Bytes of shard, replica and generation at the front of the key of a row of samples.
+pub(crate) const GENERATION_PREFIX_BYTES: usize = 20;
 
 /// The column families of the store with their options, sharing a block cache if one is given.
 pub(crate) fn column_families(cache: Option<&Cache>) -> Vec<ColumnFamilyDescriptor> {
@@ -103,6 +106,11 @@ impl ReplicaKey {
         key.extend_from_slice(&self.shard.to_be_bytes());
         key.extend_from_slice(&self.replica.to_be_bytes());
         key
+    }
+
+    /// The key of the staging row.
+    pub(crate) fn staging(self) -> Vec<u8> {
+        [self.prefix(), vec![b'S']].concat()
     }
 
     /// The first key after all rows of the replica.

@@ -306,13 +306,12 @@ impl Tombstones {
         self.unaffected = Arc::new(noted.filter(|_| !self.trees.is_empty()).collect());
     }
 
-    /// Changes the bounds to other numbers of the same generations, which ascend from `first` in the
-    /// order of `old`.
-    pub(crate) fn renumber(&mut self, old: &[Generation], first: u64) {
+    /// Changes the bounds to other numbers of the same generations: those of `new`, which are all below `end`.
+    pub(crate) fn renumber(&mut self, old: &[Generation], new: &[Generation], end: u64) {
         for tombstone in std::mem::take(self).list() {
             let older = old.partition_point(|g| g.number < tombstone.before);
             self.push(Tombstone {
-                before: first + older as u64,
+                before: new.get(older).map_or(end, |g| g.number),
                 ..tombstone.clone()
             });
         }

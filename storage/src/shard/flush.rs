@@ -477,7 +477,8 @@ impl Shard {
                     }
                     (std::mem::replace(&mut state.flushed, new.clone()), new)
                 };
-                self.or_poison(self.retire(old, &new))
+                self.or_poison(self.retire(old, &new))?;
+                self.or_poison(self.discard_overtaken(pending.meta.position.index))
             });
         self.open_gate();
         result

@@ -12,6 +12,7 @@ pub(crate) mod open;
 pub(crate) mod retire;
 
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -230,6 +231,10 @@ pub struct Shard {
     pub(crate) retired: Mutex<Vec<Arc<RowRange>>>,
     pub(crate) stale_labels: Mutex<StaleLabels>,
     pub(crate) expiries: Mutex<Expiries>,
+    /// Set while somebody changes the staged rows of a snapshot.
+    pub(crate) is_staging: AtomicBool,
+    /// See [`Shard::received_bytes`].
+    pub(crate) received_bytes: AtomicU64,
     poison: OnceLock<String>,
 }
 
@@ -245,6 +250,8 @@ impl Shard {
             retired: Mutex::new(Vec::new()),
             stale_labels: Mutex::default(),
             expiries: Mutex::default(),
+            is_staging: AtomicBool::new(false),
+            received_bytes: AtomicU64::new(0),
             poison: OnceLock::new(),
         }
     }

@@ -11,6 +11,7 @@ use crate::disk::recover::{delete_unlisted, load_activity, load_extras, scan};
 use crate::disk::rows::{self, CF_SHARD_META, Db, ReplicaKey};
 use crate::disk::series_rows::{BLOCK_SERIES, decode_labels_row, decode_states};
 use crate::disk::slab::metric_number;
+use crate::disk::staged::Staged;
 use crate::entry::Columns;
 use crate::error::StorageError;
 use crate::extras::Extras;
@@ -26,6 +27,14 @@ use crate::shard::changes::Changes;
 
 /// Reads the meta row, deletes unlisted rows, and loads the state at the durable position.
 pub(crate) fn open(db: &Db, key: ReplicaKey) -> Result<State, StorageError> {
+    let mut state = open_durable(db, key)?;
+    if let Some(staged) = Staged::load(db, key)? {
+        state.next_generation = state.next_generation.max(staged.end());
+    }
+    Ok(state)
+}
+
+fn open_durable(db: &Db, key: ReplicaKey) -> Result<State, StorageError> {
     let meta_cf = cf(db, key.shard, CF_SHARD_META)?;
     let row = db
         .get_cf(&meta_cf, key.prefix())

@@ -1,12 +1,15 @@
 //! Receiving a snapshot: its rows go to a fresh epoch and fresh generations, which nothing refers to
 //! until one synced meta row switches to them. A crash before leaves the old state, after it the new.
+//! A snapshot of version 2 keeps its generations for the next attempt, see [`staging`](super::staging).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use hashbrown::HashMap;
 use quorate_fault::{crash_point, mutant};
 use quorate_series::varint::Reader;
+use rocksdb::WriteBatch;
 
 use crate::disk::flushed::{RowRange, cf, chunk_range};
 use crate::disk::index::check_row;
@@ -19,11 +22,15 @@ use crate::disk::rows::{
 use crate::disk::series_rows::{decode_labels_row, decode_states};
 use crate::disk::slab::{Slab, TimesRow};
 use crate::disk::sst::SstFile;
+use crate::disk::staged::Digest;
 use crate::error::StorageError;
 use crate::extras;
 use crate::index::activity;
 use crate::shard::{Gate, LogPosition, Shard, open};
-use crate::snapshot::{FAMILY_CHUNKS, FAMILY_SERIES, KIND_END, KIND_META, KIND_ROWS, VERSION};
+use crate::snapshot::staging::Staging;
+use crate::snapshot::{
+    FAMILY_CHUNKS, FAMILY_SERIES, KIND_END, KIND_META, KIND_ROWS, KIND_SKIPPED, VERSION, VERSION_RESUMABLE,
+};
 
 /// The largest frame accepted, in bytes.
 const FRAME_BYTES_MAX: usize = 64 << 20;
@@ -52,6 +59,8 @@ struct Incoming {
     /// The index block whose rows came last.
     index_block: Option<u64>,
     chunks: SstFile,
+    /// `None` for a snapshot of version 1.
+    staging: Option<Staging>,
 }
 
 impl Shard {
@@ -66,6 +75,11 @@ impl Shard {
             ended: false,
             finished: false,
         })
+    }
+
+    /// The bytes that it has of the snapshot that it is receiving, with those that were skipped; 0 if there is none.
+    pub fn received_bytes(&self) -> u64 {
+        self.received_bytes.load(Relaxed)
     }
 
     /// Waits for a flush to be committed or aborted, then keeps others from beginning.
@@ -112,6 +126,7 @@ impl SnapshotInstall {
         match body.split_first() {
             Some((&KIND_META, payload)) => self.meta_frame(payload),
             Some((&KIND_ROWS, payload)) => self.rows_frame(payload),
+            Some((&KIND_SKIPPED, payload)) => self.skipped_frame(payload),
             Some((&KIND_END, payload)) => {
                 if Reader::new(payload).varint() != Some(self.rows) {
                     return Err(self.damaged("rows are missing"));
@@ -124,28 +139,38 @@ impl SnapshotInstall {
     }
 
     fn meta_frame(&mut self, payload: &[u8]) -> Result<(), StorageError> {
-        let Some((&VERSION, row)) = payload.split_first().filter(|_| self.incoming.is_none()) else {
+        let parsed = parse_meta_frame(payload).filter(|_| self.incoming.is_none());
+        let Some((row, offsets)) = parsed else {
             return Err(self.damaged("its version is unknown, or it begins twice"));
         };
         let source = ShardMeta::decode(row).map_err(|detail| self.damaged(detail))?;
-        let shard = &self.shard;
-        let (epoch, first) = {
+        let (shard, count) = (&self.shard, source.generations.len());
+        if offsets.as_ref().is_some_and(|offsets| offsets.len() != count) {
+            return Err(self.damaged("it doesn't number each of its generations"));
+        }
+        let staging = offsets
+            .as_ref()
+            .map(|offsets| Staging::begin(shard, &source, offsets));
+        let staging = staging.transpose()?;
+        let (epoch, fresh) = {
             let mut state = shard.state.write();
             let numbers = (state.next_epoch, state.next_generation);
             state.next_epoch += 1;
-            state.next_generation += source.generations.len() as u64 + 1;
+            state.next_generation += count as u64 + 1;
             numbers
         };
+        let first = staging.as_ref().map_or(fresh, Staging::first);
+        let offsets = offsets.unwrap_or_else(|| (0..count as u64).collect());
         let mut meta = source.clone();
         meta.epoch = epoch;
         let mut numbers = HashMap::new();
-        for (offset, generation) in meta.generations.iter_mut().enumerate() {
-            let number = first + offset as u64;
-            numbers.insert(generation.number, number);
-            generation.number = number;
+        for (offset, generation) in offsets.into_iter().zip(&mut meta.generations) {
+            numbers.insert(generation.number, first + offset);
+            generation.number = first + offset;
         }
-        meta.tombstones.renumber(&source.generations, first);
-        meta.state_generation = first + source.generations.len() as u64;
+        meta.state_generation = fresh + count as u64;
+        meta.tombstones
+            .renumber(&source.generations, &meta.generations, meta.state_generation);
         let series = SstFile::new(
             shard.destination(),
             CF_SERIES,
@@ -163,6 +188,7 @@ impl SnapshotInstall {
             series,
             index_block: None,
             chunks,
+            staging,
         });
         Ok(())
     }
@@ -185,7 +211,27 @@ impl SnapshotInstall {
             }
             self.rows += 1;
         }
-        Ok(())
+        shard.received_bytes.fetch_add(payload.len() as u64, Relaxed);
+        match &mut incoming.staging {
+            Some(staging) => staging.save_if_due(&mut incoming.chunks),
+            None => Ok(()),
+        }
+    }
+
+    fn skipped_frame(&mut self, payload: &[u8]) -> Result<(), StorageError> {
+        let mut reader = Reader::new(payload);
+        let skipped = reader.varint().zip(Digest::decode(&mut reader));
+        if let Some(incoming) = &mut self.incoming
+            && let Some(staging) = &mut incoming.staging
+            && let Some((generation, digest)) = skipped.filter(|_| reader.is_empty())
+            && let Some(number) = incoming.numbers.get(&generation)
+        {
+            staging.reuse(*number, digest, &mut incoming.chunks)?;
+            self.rows += digest.rows;
+            self.shard.received_bytes.fetch_add(digest.bytes, Relaxed);
+            return Ok(());
+        }
+        Err(self.damaged("it skips rows of a generation that is not listed"))
     }
 
     /// Switches to the received state; durable on return. The shard then stands at `position`, which
@@ -200,7 +246,7 @@ impl SnapshotInstall {
             return Err(self.damaged("it is empty"));
         };
         incoming.meta.membership = membership;
-        let ours = cleanup_ranges(&shard, &incoming.meta);
+        let ours = cleanup_ranges(&shard, &incoming);
         if incoming.meta.position != position {
             return Err(self.damaged("its position is not the one announced"));
         }
@@ -223,10 +269,13 @@ impl SnapshotInstall {
 }
 
 impl Drop for SnapshotInstall {
-    /// Deletes what an unfinished transfer ingested; reopening would do so otherwise.
+    /// Deletes what an unfinished transfer ingested and didn't stage; reopening would do so otherwise.
     fn drop(&mut self) {
+        if self.rows > 0 {
+            self.shard.received_bytes.store(0, Relaxed);
+        }
         if let Some(incoming) = self.incoming.take().filter(|_| !self.finished) {
-            for range in cleanup_ranges(&self.shard, &incoming.meta) {
+            for range in cleanup_ranges(&self.shard, &incoming) {
                 let _ = delete_range(&self.shard.db, self.shard.key.shard, &range);
             }
         }
@@ -311,9 +360,28 @@ impl Incoming {
             _ => Err("a row of samples has a malformed key"),
         };
         read.map_err(damaged)?;
+        if let Some(staging) = &mut self.staging {
+            staging.note_row(*number, (tail, value), &mut self.chunks)?;
+        }
         let mut key = shard.key.generation(*number);
         key.extend_from_slice(tail);
         self.chunks.put(&key, value)
+    }
+}
+
+/// The meta row of the first frame, and from version 2 on the offsets of the generations' numbers.
+fn parse_meta_frame(payload: &[u8]) -> Option<(&[u8], Option<Vec<u64>>)> {
+    match payload.split_first()? {
+        (&VERSION, row) => Some((row, None)),
+        (&VERSION_RESUMABLE, rest) => {
+            let mut reader = Reader::new(rest);
+            let (row, mut offsets) = (reader.bytes()?, Vec::new());
+            while !reader.is_empty() {
+                offsets.push(reader.varint()?);
+            }
+            Some((row, Some(offsets)))
+        }
+        _ => None,
     }
 }
 
@@ -339,9 +407,15 @@ fn switch(shard: &Shard, incoming: &mut Incoming) -> Result<(), StorageError> {
         }
     }
     let handle = cf(&shard.db, number, CF_SHARD_META)?;
+    let mut batch = WriteBatch::default();
+    batch.put_cf(&handle, shard.key.prefix(), meta.encode());
+    if incoming.staging.is_some() {
+        // In the same write, because whoever found this row later would delete generations that are live.
+        batch.delete_cf(&handle, shard.key.staging());
+    }
     let written = shard
         .db
-        .put_cf_opt(&handle, shard.key.prefix(), meta.encode(), &synced())
+        .write_opt(batch, &synced())
         .map_err(StorageError::rocks(number, "writing the meta row of a snapshot"));
     // After a failed write nobody knows which state a restart would find.
     shard.or_poison(written)?;
@@ -359,12 +433,12 @@ fn switch(shard: &Shard, incoming: &mut Incoming) -> Result<(), StorageError> {
     shard.or_poison(shard.retire(old, &flushed))
 }
 
-/// The rows that an install may have written.
-fn cleanup_ranges(shard: &Shard, meta: &ShardMeta) -> Vec<RowRange> {
-    let epoch = shard.key.generation(meta.epoch);
-    let mut ranges: Vec<RowRange> = meta
-        .generations
-        .iter()
+/// The rows that an install may have written, and that no later one can use.
+fn cleanup_ranges(shard: &Shard, incoming: &Incoming) -> Vec<RowRange> {
+    let epoch = shard.key.generation(incoming.meta.epoch);
+    let generations = incoming.meta.generations.iter();
+    let mut ranges: Vec<RowRange> = generations
+        .filter(|_| incoming.staging.is_none())
         .map(|g| chunk_range(shard.key, g.number))
         .collect();
     ranges.push(RowRange {
@@ -376,8 +450,5 @@ fn cleanup_ranges(shard: &Shard, meta: &ShardMeta) -> Vec<RowRange> {
 }
 
 fn snapshot_error(shard: &Shard, detail: &str) -> StorageError {
-    StorageError::Snapshot {
-        shard: shard.key.shard,
-        detail: detail.to_owned(),
-    }
+    StorageError::snapshot(shard.key.shard, detail)
 }

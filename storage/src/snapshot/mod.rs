@@ -2,33 +2,45 @@
 //!
 //! A snapshot is a sequence of frames: `length u32 | kind u8 | payload | crc32c(kind, payload)`, numbers
 //! little endian. Kind 1, first: `version`, then the meta row. Kind 2: `family u8`, then rows as
-//! length-prefixed key (without the replica's prefix) and value, ascending within a family; all rows of
-//! `series` come before those of `chunks`. Kind 3, last: the number of rows. Frames may be cut into
-//! chunks anywhere.
+//! length-prefixed key (without the replica's prefix) and value, ascending within a family. Kind 3, last: the number
+//! of rows. Frames may be cut into chunks anywhere.
+//!
+//! Version 2 can be [resumed](ShardSnapshot::resume). Its first frame also numbers the generations for the receiver,
+//! and a frame of kind 4 stands for the first rows of a generation, which the receiver has staged.
 
 pub(crate) mod install;
+mod numbering;
+pub(crate) mod staging;
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hashbrown::HashMap;
 use quorate_fault::{crash_point, mutant};
 use quorate_series::varint::{put_bytes, put_u64};
 
 use crate::disk::flushed::{Flushed, RowRange};
 use crate::disk::meta_row::ShardMeta;
-use crate::disk::recover::range_iterator;
-use crate::disk::rows::{CF_SERIES, Db, ReplicaKey};
+use crate::disk::recover::{approximate_bytes, range_iterator};
+use crate::disk::rows::{CF_SERIES, Db, GENERATION_PREFIX_BYTES, ReplicaKey, generation_of};
+use crate::disk::staged::{Digest, Staged, fingerprint};
 use crate::error::StorageError;
+use crate::frame::unseal;
 use crate::shard::{LogPosition, Shard};
 
 pub(crate) const VERSION: u8 = 1;
+pub(crate) const VERSION_RESUMABLE: u8 = 2;
 pub(crate) const KIND_META: u8 = 1;
 pub(crate) const KIND_ROWS: u8 = 2;
 pub(crate) const KIND_END: u8 = 3;
+pub(crate) const KIND_SKIPPED: u8 = 4;
 pub(crate) const FAMILY_SERIES: u8 = 1;
 pub(crate) const FAMILY_CHUNKS: u8 = 2;
 /// A frame of rows is closed when it has this many bytes.
 const FRAME_BYTES: usize = 512 * 1024;
+/// The bytes of rows that one call compares with what the receiver has staged.
+const COMPARED_BYTES: u64 = 8 << 20;
 /// Bytes of shard and replica at the front of every key.
 pub(crate) const PREFIX_BYTES: usize = 12;
 
@@ -46,6 +58,11 @@ pub struct ShardSnapshot {
     ranges: Vec<RowRange>,
     at: Place,
     rows: u64,
+    /// For version 2: the offsets of the generations' numbers on the receiver.
+    offsets: Option<Vec<u64>>,
+    /// What the receiver has staged, by the number of the generation here that may begin with the same rows.
+    staged: HashMap<u64, Digest>,
+    skipped_bytes: u64,
 }
 
 /// What comes next.
@@ -55,6 +72,12 @@ enum Place {
     Rows {
         range: usize,
         from: Vec<u8>,
+    },
+    /// The same while rows are only read, to compare them with staged ones.
+    Comparing {
+        range: usize,
+        from: Vec<u8>,
+        read: Digest,
     },
     End,
     Done,
@@ -101,24 +124,66 @@ impl Shard {
             ranges,
             at: Place::Meta,
             rows: 0,
+            offsets: None,
+            staged: HashMap::new(),
+            skipped_bytes: 0,
         })
     }
 }
 
 impl ShardSnapshot {
-    /// The next piece, `None` after the last. Pieces have about half a megabyte.
+    /// About how much disk space its rows take.
+    pub fn disk_bytes(&self) -> Result<u64, StorageError> {
+        let ranges = self.ranges.iter();
+        ranges
+            .map(|range| approximate_bytes(&self.db, self.key.shard, range))
+            .sum()
+    }
+
+    /// Makes the receiver keep what arrives, and skips what it has kept before. `description` is from its
+    /// [`Shard::staged_rows`]. Returns `false` and changes nothing once a chunk was read, and below format level 6, where
+    /// the receiver must store nothing that older versions don't know.
+    pub fn resume(&mut self, description: &[u8]) -> bool {
+        if !self.meta.clock.limits().active_series || !matches!(self.at, Place::Meta) {
+            return false;
+        }
+        let staged = Staged::decode(description).unwrap_or_default();
+        let fingerprints: Vec<u64> = self.meta.generations.iter().map(fingerprint).collect();
+        let offsets = numbering::offsets(&fingerprints, &staged);
+        let alike = self
+            .meta
+            .generations
+            .iter()
+            .zip(&offsets)
+            .filter_map(|(generation, offset)| {
+                let staged = staged.generations.get(offset)?;
+                (staged.fingerprint == fingerprint(generation)).then_some((generation.number, staged.digest))
+            });
+        self.staged = alike.collect();
+        self.offsets = Some(offsets);
+        // The rows of series change with each flush and aren't staged. They go last, so that an interruption rarely wastes them.
+        self.ranges.sort_by_key(|range| range.cf == CF_SERIES);
+        true
+    }
+
+    /// The bytes of rows that were left out so far, because the receiver has them.
+    pub fn skipped_bytes(&self) -> u64 {
+        self.skipped_bytes
+    }
+
+    /// The next chunk, `None` after the last. Chunks have about half a megabyte, and are empty while rows are skipped.
+    /// A row whose checksum doesn't match gives [`StorageError::Corrupt`].
     pub fn next_chunk(&mut self) -> Result<Option<Bytes>, StorageError> {
         loop {
             match std::mem::replace(&mut self.at, Place::Done) {
                 Place::Meta => {
                     self.at = self.begin(0);
-                    let mut payload = vec![VERSION];
-                    payload.extend_from_slice(&self.meta.encode());
-                    return Ok(Some(frame(KIND_META, &payload)));
+                    return Ok(Some(self.meta_frame()));
                 }
+                Place::Comparing { range, from, read } => return self.compare(range, &from, read).map(Some),
                 Place::Rows { range, from } => {
                     crash_point!("snapshot_half_read");
-                    if let Some(frame) = self.rows_frame(range, from)? {
+                    if let Some(frame) = self.rows_frame(range, &from)? {
                         return Ok(Some(frame));
                     }
                 }
@@ -132,48 +197,123 @@ impl ShardSnapshot {
         }
     }
 
+    fn meta_frame(&self) -> Bytes {
+        let Some(offsets) = &self.offsets else {
+            return frame(KIND_META, &[vec![VERSION], self.meta.encode()].concat());
+        };
+        let mut payload = vec![VERSION_RESUMABLE];
+        put_bytes(&mut payload, &self.meta.encode());
+        for offset in offsets {
+            put_u64(&mut payload, *offset);
+        }
+        frame(KIND_META, &payload)
+    }
+
     fn begin(&self, range: usize) -> Place {
-        match self.ranges.get(range) {
-            Some(rows) => Place::Rows {
+        let Some(from) = self.ranges.get(range).map(|rows| rows.from.clone()) else {
+            return Place::End;
+        };
+        match self.staged_of(range) {
+            Some(_) => Place::Comparing {
                 range,
-                from: rows.from.clone(),
+                from,
+                read: Digest::default(),
             },
-            None => Place::End,
+            None => Place::Rows { range, from },
         }
     }
 
+    /// The generation that a range holds, if the receiver has staged rows that may be its first.
+    fn staged_of(&self, range: usize) -> Option<(u64, Digest)> {
+        let rows = self.ranges.get(range).filter(|rows| rows.cf != CF_SERIES)?;
+        let generation = generation_of(&rows.from)?;
+        Some((generation, *self.staged.get(&generation)?))
+    }
+
+    /// Goes on from `next` in a range, or with the next range.
+    fn after(&self, range: usize, next: Option<Vec<u8>>) -> Place {
+        next.map_or_else(|| self.begin(range + 1), |from| Place::Rows { range, from })
+    }
+
+    /// Reads more rows of a generation. Returns the frame that skips them if they are all that is staged and equal to it,
+    /// and else nothing. Sets the next place.
+    fn compare(&mut self, range: usize, from: &[u8], mut read: Digest) -> Result<Bytes, StorageError> {
+        let (generation, staged) = self.staged_of(range).unwrap_or_default();
+        let enough_bytes = read.bytes + COMPARED_BYTES;
+        let next = self.read_rows(range, from, |key, value| {
+            if read.rows >= staged.rows || read.bytes >= enough_bytes {
+                return ControlFlow::Break(());
+            }
+            read.add(key.get(GENERATION_PREFIX_BYTES..).unwrap_or_default(), value);
+            ControlFlow::Continue(())
+        })?;
+        if let Some(from) = next.clone().filter(|_| read.rows < staged.rows) {
+            self.at = Place::Comparing { range, from, read };
+            return Ok(Bytes::new());
+        }
+        if read != staged && !mutant!("wrong_generation_skipped") {
+            self.at = self.after(range, Some(self.ranges[range].from.clone()));
+            return Ok(Bytes::new());
+        }
+        self.at = self.after(range, next);
+        self.rows += staged.rows;
+        self.skipped_bytes += staged.bytes;
+        let mut payload = Vec::new();
+        put_u64(&mut payload, generation);
+        staged.encode(&mut payload);
+        Ok(frame(KIND_SKIPPED, &payload))
+    }
+
     /// Rows of one range from a key on; `None` when there are no more. Sets the next place.
-    fn rows_frame(&mut self, range: usize, from: Vec<u8>) -> Result<Option<Bytes>, StorageError> {
+    fn rows_frame(&mut self, range: usize, from: &[u8]) -> Result<Option<Bytes>, StorageError> {
         let family = if self.ranges[range].cf == CF_SERIES {
             FAMILY_SERIES
         } else {
             FAMILY_CHUNKS
         };
         let mut payload = vec![family];
-        let mut iterator = range_iterator(&self.db, self.key.shard, &self.ranges[range])?;
-        iterator.seek(&from);
-        let mut next = None;
         let mut rows = 0;
-        while let Some((key, value)) = iterator.item() {
+        let next = self.read_rows(range, from, |key, value| {
             if payload.len() >= FRAME_BYTES {
-                next = Some(key.to_vec());
-                break;
+                return ControlFlow::Break(());
             }
             put_bytes(&mut payload, key.get(PREFIX_BYTES..).unwrap_or_default());
             put_bytes(&mut payload, value);
             rows += 1;
-            iterator.next();
-        }
-        iterator
-            .status()
-            .map_err(StorageError::rocks(self.key.shard, "reading a snapshot's rows"))?;
-        drop(iterator);
+            ControlFlow::Continue(())
+        })?;
         self.rows += rows;
-        self.at = match next {
-            Some(from) => Place::Rows { range, from },
-            None => self.begin(range + 1),
-        };
+        self.at = self.after(range, next);
         Ok((rows > 0).then(|| frame(KIND_ROWS, &payload)))
+    }
+
+    /// Offers `take` the rows of a range from a key on, and returns the key of the first that it refuses. Their checksums
+    /// are checked here, because a receiver that finds damage can do nothing about it.
+    fn read_rows(
+        &self,
+        range: usize,
+        from: &[u8],
+        mut take: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
+    ) -> Result<Option<Vec<u8>>, StorageError> {
+        let (shard, range) = (self.key.shard, &self.ranges[range]);
+        let mut rows = range_iterator(&self.db, shard, range)?;
+        rows.seek(from);
+        while let Some((key, value)) = rows.item() {
+            if let Err(damage) = unseal(value) {
+                let what = match generation_of(key).filter(|_| range.cf != CF_SERIES) {
+                    Some(generation) => format!("a row of generation {generation}"),
+                    None => "a row of the series".to_owned(),
+                };
+                return Err(StorageError::corrupt(shard, what, damage.into()));
+            }
+            if take(key, value).is_break() {
+                return Ok(Some(key.to_vec()));
+            }
+            rows.next();
+        }
+        rows.status()
+            .map_err(StorageError::rocks(shard, "reading a snapshot's rows"))?;
+        Ok(None)
     }
 }
 

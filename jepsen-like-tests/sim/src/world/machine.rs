@@ -67,6 +67,10 @@ impl Observer for Watched {
         }
     }
 
+    fn chunk_written(&self) {
+        self.disk.note_ingested();
+    }
+
     fn installed(&self, position: LogPosition) -> io::Result<()> {
         // The one write of storage that has to survive by itself.
         self.disk.note_ingested();

@@ -161,6 +161,7 @@ impl Planner {
             let series = stats.series + stats.ended_series + stats.indexed_series;
             // A sample in the head counts about the byte that it will take, so that a flush doesn't change the size.
             usage.bytes = stats.flushed_bytes + stats.head_samples + series * SERIES_BYTES;
+            usage.received_bytes = shard.storage().received_bytes();
             usage.active_series = stats.active_series;
         }
         let ms = |since: &Instant| u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX);

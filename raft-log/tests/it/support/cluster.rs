@@ -78,6 +78,13 @@ impl<R: AsyncRuntime> Cluster<R> {
         );
     }
 
+    /// Gives all nodes machines with large snapshots. They must not have been started.
+    pub fn make_large(&mut self) {
+        for node in self.nodes.values_mut() {
+            node.machine_disk = MachineDisk::large();
+        }
+    }
+
     /// A started and initialized cluster, and its leader's node.
     pub async fn formed(nodes: u64, writer: WriterMode) -> (Self, Node) {
         let mut cluster = Self::new(nodes, writer);

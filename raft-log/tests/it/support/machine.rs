@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::{Condvar, Mutex};
 use quorate_raft_log::{
-    Durable, LogPosition, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StateMachine,
+    Durable, LogPosition, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StagedSnapshot, StateMachine,
 };
 
 /// What one replica applied.
@@ -20,9 +20,17 @@ pub struct Applied {
 
 /// The durable part, which survives a restart.
 #[derive(Clone, Default)]
-pub struct MachineDisk(Arc<Mutex<Applied>>);
+pub struct MachineDisk(Arc<Mutex<Applied>>, Option<Staging>);
+
+/// What has arrived of a large snapshot.
+type Staging = Arc<Mutex<BytesMut>>;
 
 impl MachineDisk {
+    /// The disk of a machine whose snapshots are large and can be resumed.
+    pub fn large() -> Self {
+        Self(Arc::default(), Some(Staging::default()))
+    }
+
     pub fn load(&self) -> Applied {
         self.0.lock().clone()
     }
@@ -156,6 +164,8 @@ impl StateMachine for TestMachine {
             chunks: Box::new(Chunks {
                 content: content.freeze(),
                 chunk: self.chunk,
+                skipped: 0,
+                header: self.is_large().then_some(0),
             }),
         })
     }
@@ -165,20 +175,60 @@ impl StateMachine for TestMachine {
             live: self.live.clone(),
             disk: self.disk.clone(),
             installed: self.snapshots_installed.clone(),
-            content: BytesMut::new(),
+            content: self.disk.1.clone().unwrap_or_default(),
+            awaits_header: self.is_large(),
         }))
+    }
+
+    fn is_large(&self) -> bool {
+        self.disk.1.is_some()
+    }
+
+    fn staged(&self) -> io::Result<StagedSnapshot> {
+        let bytes = self
+            .disk
+            .1
+            .as_ref()
+            .map_or(0, |staging| staging.lock().len() as u64);
+        Ok(StagedSnapshot {
+            disk_bytes: bytes,
+            description: bytes.to_le_bytes().to_vec(),
+        })
     }
 }
 
 struct Chunks {
     content: Bytes,
     chunk: usize,
+    skipped: u64,
+    /// The first chunk of a large snapshot: the offset at which its content begins.
+    header: Option<u64>,
 }
 
 impl SnapshotReader for Chunks {
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
+        if let Some(offset) = self.header.take() {
+            self.skipped = offset;
+            return Ok(Some(Bytes::copy_from_slice(&offset.to_le_bytes())));
+        }
         let len = self.chunk.min(self.content.len());
         Ok((len > 0).then(|| self.content.split_to(len)))
+    }
+
+    fn disk_bytes(&self) -> io::Result<u64> {
+        Ok(self.content.len() as u64)
+    }
+
+    /// Commands are only appended, so what is staged is the beginning of each later snapshot.
+    fn resume(&mut self, description: &[u8]) -> bool {
+        let staged = u64::from_le_bytes(description.try_into().unwrap());
+        self.content = self.content.slice(staged as usize..);
+        self.header = Some(staged);
+        true
+    }
+
+    fn skipped_bytes(&self) -> u64 {
+        self.skipped
     }
 }
 
@@ -186,17 +236,23 @@ struct Staged {
     live: Arc<Mutex<Applied>>,
     disk: MachineDisk,
     installed: Arc<AtomicU64>,
-    content: BytesMut,
+    content: Staging,
+    awaits_header: bool,
 }
 
 impl SnapshotWriter for Staged {
     fn write(&mut self, chunk: Bytes) -> io::Result<()> {
-        self.content.put_slice(&chunk);
+        match chunk.first_chunk() {
+            Some(offset) if std::mem::take(&mut self.awaits_header) => {
+                self.content.lock().truncate(u64::from_le_bytes(*offset) as usize);
+            }
+            _ => self.content.lock().put_slice(&chunk),
+        }
         Ok(())
     }
 
     fn finish(self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()> {
-        let mut content = self.content.freeze();
+        let mut content = self.content.lock().split().freeze();
         let mut commands = Vec::new();
         while let Some((len, _)) = content.split_first_chunk::<4>() {
             let len = u32::from_le_bytes(*len) as usize;

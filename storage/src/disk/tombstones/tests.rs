@@ -54,9 +54,9 @@ fn renumbered_bounds_hide_the_same_generations() {
     let old = [generation(3, 0, 9), generation(8, 0, 9), generation(9, 0, 9)];
     let mut all = Tombstones::default();
     all.add(tombstone(&[1], 0, 9, 9));
-    all.renumber(&old, 100);
+    all.renumber(&old, &[100, 110, 120].map(|number| generation(number, 0, 9)), 200);
     let mask = all.over(1);
-    assert!(mask.hides(100, 5) && mask.hides(101, 5) && !mask.hides(102, 5));
+    assert!(mask.hides(100, 5) && mask.hides(110, 5) && !mask.hides(120, 5));
 }
 
 #[test]

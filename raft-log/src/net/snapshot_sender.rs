@@ -1,0 +1,282 @@
+//! Sends a snapshot: offers it, leaves out what the receiver has staged, keeps to the node's rate, and gives up when
+//! neither end makes progress.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::{self, BoxFuture};
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use openraft::async_runtime::Select3;
+use openraft::{AsyncRuntime, Instant};
+use parking_lot::Mutex;
+
+use super::frame::{self, Control, FrameError};
+use super::snapshot_frame::{Offer, OfferAnswer, Total, encode_chunk, encode_end};
+use super::transfers::{Refusal, Transfers, WARNING_INTERVAL};
+use super::{Network, NetworkError, Target};
+use crate::config::GroupConfig;
+use crate::machine::SnapshotReader;
+use crate::offload::run_blocking;
+
+/// How versions without offers refuse one.
+const UNKNOWN_KIND: &str = "unknown kind";
+
+/// Why an attempt ended without the receiver's answer. openraft makes another.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SendError {
+    #[error(transparent)]
+    Refused(Refusal),
+    #[error("the local snapshot can't be read: {0}")]
+    Read(#[from] io::Error),
+    #[error("the transfer has held the log for {0:?}, and goes on with a newer snapshot")]
+    HeldTooLong(Duration),
+    #[error(transparent)]
+    Network(#[from] NetworkError),
+    #[error(transparent)]
+    Frame(#[from] FrameError),
+}
+
+/// Sends snapshots to one replica, one attempt after another.
+pub(super) struct SnapshotSender<R: AsyncRuntime> {
+    network: Arc<dyn Network>,
+    target: Target,
+    config: GroupConfig,
+    /// `None` in a group with small snapshots, which wait for nothing.
+    transfers: Option<Arc<Transfers<R>>>,
+    /// How long an attempt that can be resumed may hold the log. It doubles each time that it is reached, so that a
+    /// transfer ends even if what can't be staged takes longer than this.
+    max_hold: Duration,
+    warned: Option<R::Instant>,
+}
+
+impl<R: AsyncRuntime> SnapshotSender<R> {
+    pub(super) fn new(
+        network: Arc<dyn Network>,
+        target: Target,
+        config: GroupConfig,
+        transfers: Option<Arc<Transfers<R>>>,
+    ) -> Self {
+        Self {
+            network,
+            target,
+            max_hold: Duration::from_millis(config.snapshot_max_hold_ms),
+            config,
+            transfers,
+            warned: None,
+        }
+    }
+
+    /// Makes one attempt, and returns the receiver's answer. `is_voter` says whether the receiver is one.
+    pub(super) async fn send(
+        &mut self,
+        header: Bytes,
+        reader: Box<dyn SnapshotReader>,
+        is_voter: bool,
+    ) -> Result<Bytes, SendError> {
+        let sent = self.attempt(header, reader, is_voter).await;
+        let Target { group, replica } = self.target;
+        match &sent {
+            Ok(_) => {}
+            Err(error @ SendError::HeldTooLong(_)) => {
+                tracing::info!(group, replica, reason = %error, "a snapshot is resumed");
+                self.max_hold = self.max_hold.saturating_mul(2);
+            }
+            // A node that is down is reported elsewhere, and waiting for one's turn is normal.
+            Err(SendError::Network(NetworkError::Unreachable(_)) | SendError::Refused(Refusal::Busy)) => {}
+            Err(error) => {
+                if self.warned.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+                    self.warned = Some(R::Instant::now());
+                    tracing::warn!(group, replica, %error, "a snapshot was not sent; it is tried again");
+                }
+            }
+        }
+        if matches!(sent, Err(SendError::Read(_))) {
+            // The next attempt would read everything up to the same damage again.
+            R::sleep(self.idle_timeout()).await;
+        }
+        sent
+    }
+
+    fn idle_timeout(&self) -> Duration {
+        Duration::from_millis(self.config.snapshot_idle_timeout_ms)
+    }
+
+    async fn attempt(
+        &self,
+        header: Bytes,
+        reader: Box<dyn SnapshotReader>,
+        is_voter: bool,
+    ) -> Result<Bytes, SendError> {
+        let (reader, is_resumable) = match self.transfers {
+            Some(_) => self.offer(reader, is_voter).await?,
+            None => (reader, false),
+        };
+        let progress = Arc::new(Progress::default());
+        let frames = Frames {
+            reader: Some(reader),
+            total: Total::default(),
+            unpaid: None,
+            keep_alive: self.idle_timeout() / 4,
+            transfers: self.transfers.clone(),
+            progress: progress.clone(),
+        };
+        let frames = stream::unfold(frames, |mut frames| async move {
+            let frame = frames.next().await?;
+            Some((frame, frames))
+        });
+        let transfer = self.network.snapshot(self.target, header, frames.boxed());
+        let held_too_long = async {
+            R::sleep(self.max_hold).await;
+            if !is_resumable || progress.is_sent.load(Relaxed) {
+                future::pending::<()>().await;
+            }
+        };
+        let error = match R::select3(transfer, self.stalled(&progress), held_too_long).await {
+            Select3::First(Ok(answer)) => return Ok(answer),
+            Select3::First(Err(error)) => error.into(),
+            Select3::Second(limit) => NetworkError::Timeout(limit).into(),
+            Select3::Third(()) => SendError::HeldTooLong(self.max_hold),
+        };
+        let failed = progress.failed.lock().take();
+        Err(failed.map_or(error, SendError::Read))
+    }
+
+    /// Asks the receiver whether it takes the snapshot, and tells the reader what it has staged. Returns the reader, and
+    /// whether a later attempt can resume this one.
+    async fn offer(
+        &self,
+        reader: Box<dyn SnapshotReader>,
+        is_voter: bool,
+    ) -> Result<(Box<dyn SnapshotReader>, bool), SendError> {
+        let (disk_bytes, mut reader) = run_blocking(move || (reader.disk_bytes(), reader)).await?;
+        let offer = frame::encode(&Offer {
+            disk_bytes: disk_bytes?,
+            is_voter,
+        })?;
+        let answer = match self.ask(Control::SnapshotOffer, offer).await {
+            Err(NetworkError::Refused(why)) if why.contains(UNKNOWN_KIND) => return Ok((reader, false)),
+            answer => answer?,
+        };
+        let staged = frame::decode::<OfferAnswer>(&answer)?.map_err(SendError::Refused)?;
+        let (is_resumable, reader) = run_blocking(move || (reader.resume(&staged), reader)).await?;
+        Ok((reader, is_resumable))
+    }
+
+    async fn ask(&self, kind: Control, payload: Bytes) -> Result<Bytes, NetworkError> {
+        let timeout = Duration::from_millis(self.config.append_ack_timeout_ms);
+        let call = self.network.control(self.target, kind as u32, payload, timeout);
+        R::timeout(timeout, call)
+            .await
+            .unwrap_or(Err(NetworkError::Timeout(timeout)))
+    }
+
+    /// Ends when neither end has made progress for too long, and returns for how long.
+    ///
+    /// A receiver that takes no frames may wait for its own rate, compare staged rows, or install. It gives up by itself
+    /// when it waits for frames in vain, so as long as it says that it is receiving, it is at work.
+    async fn stalled(&self, progress: &Progress) -> Duration {
+        let idle = self.idle_timeout();
+        let mut quiet = Duration::ZERO;
+        loop {
+            let before = progress.frames.load(Relaxed);
+            R::sleep(idle).await;
+            if progress.frames.load(Relaxed) != before || self.is_receiving().await {
+                quiet = Duration::ZERO;
+                continue;
+            }
+            quiet += idle;
+            let install = Duration::from_millis(self.config.snapshot_install_timeout_ms);
+            if !progress.is_sent.load(Relaxed) || quiet >= install {
+                return quiet;
+            }
+        }
+    }
+
+    async fn is_receiving(&self) -> bool {
+        let answer = self.ask(Control::SnapshotProgress, Bytes::new()).await;
+        answer.is_ok_and(|answer| frame::decode(&answer) == Ok(true))
+    }
+}
+
+/// How far a transfer is.
+#[derive(Default)]
+struct Progress {
+    /// Frames that the transport has taken.
+    frames: AtomicU64,
+    /// Whether the end frame is among them.
+    is_sent: AtomicBool,
+    /// Why the local snapshot could not be read.
+    failed: Mutex<Option<io::Error>>,
+}
+
+/// The frames of a snapshot, read as the transport asks for them. An error while reading ends them without an end frame,
+/// which the receiver refuses.
+struct Frames<R: AsyncRuntime> {
+    /// `None` after the last frame.
+    reader: Option<Box<dyn SnapshotReader>>,
+    total: Total,
+    /// A chunk that waits for the token bucket.
+    unpaid: Option<BoxFuture<'static, Bytes>>,
+    /// While it waits, an empty chunk is sent this often, so that the receiver doesn't give up.
+    keep_alive: Duration,
+    transfers: Option<Arc<Transfers<R>>>,
+    progress: Arc<Progress>,
+}
+
+impl<R: AsyncRuntime> Frames<R> {
+    async fn next(&mut self) -> Option<Bytes> {
+        let frame = match self.next_chunk().await {
+            Ok(Some(chunk)) => {
+                self.total.add(&chunk);
+                encode_chunk(&chunk)
+            }
+            Ok(None) if self.progress.is_sent.swap(true, Relaxed) => return None,
+            Ok(None) => encode_end(self.total),
+            Err(error) => {
+                *self.progress.failed.lock() = Some(error);
+                return None;
+            }
+        };
+        self.progress.frames.fetch_add(1, Relaxed);
+        Some(frame)
+    }
+
+    async fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
+        let mut unpaid = match self.unpaid.take() {
+            Some(unpaid) => unpaid,
+            None => match (self.read().await?, self.transfers.clone()) {
+                (Some(chunk), Some(transfers)) if !chunk.is_empty() => pay(transfers, chunk).boxed(),
+                (chunk, _) => return Ok(chunk),
+            },
+        };
+        let paid = R::timeout(self.keep_alive, &mut unpaid).await.ok();
+        self.unpaid = paid.is_none().then_some(unpaid);
+        Ok(Some(paid.unwrap_or_default()))
+    }
+
+    async fn read(&mut self) -> io::Result<Option<Bytes>> {
+        let Some(mut reader) = self.reader.take() else {
+            return Ok(None);
+        };
+        let skipped_before = reader.skipped_bytes();
+        let (chunk, reader) = run_blocking(move || (reader.next_chunk(), reader)).await?;
+        if let Some(transfers) = &self.transfers {
+            transfers
+                .skipped_bytes
+                .fetch_add(reader.skipped_bytes() - skipped_before, Relaxed);
+        }
+        let chunk = chunk?;
+        self.reader = chunk.is_some().then_some(reader);
+        Ok(chunk)
+    }
+}
+
+/// Returns the chunk when the node's rate allows it to be sent.
+async fn pay<R: AsyncRuntime>(transfers: Arc<Transfers<R>>, chunk: Bytes) -> Bytes {
+    transfers.bucket.take(chunk.len() as u64).await;
+    transfers.sent_bytes.fetch_add(chunk.len() as u64, Relaxed);
+    chunk
+}

@@ -1,0 +1,257 @@
+//! The staging row of a replica: which rows of samples it has kept of a snapshot that was interrupted.
+//!
+//! `"QSS" version fields crc32c`. Staged generations have numbers from a reserved range that no meta row lists. The row
+//! is only a claim: the rows that it describes are read and compared again before an install uses them.
+
+use std::collections::BTreeMap;
+
+use quorate_series::varint::{Reader, put_bytes, put_u64};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+
+use crate::disk::flushed::{RowRange, cf};
+use crate::disk::generation::Generation;
+use crate::disk::rows::{CF_CHUNKS, CF_SHARD_META, Db, ReplicaKey, synced};
+use crate::error::StorageError;
+use crate::frame::{seal, unseal};
+
+const MAGIC: [u8; 3] = *b"QSS";
+const VERSION: u8 = 1;
+/// How many generation numbers are reserved for the attempts to receive a snapshot.
+pub(crate) const RESERVED_NUMBERS: u64 = 1 << 24;
+
+/// Identifies the first rows of a generation, whatever number and replica they are stored under.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Digest {
+    pub(crate) rows: u64,
+    /// The length of their keys within the generation, and of their values.
+    pub(crate) bytes: u64,
+    hash: u128,
+}
+
+impl Digest {
+    /// Adds the next row. `tail` is its key within the generation. The hashes are chained, so that a stored digest can be
+    /// continued.
+    pub(crate) fn add(&mut self, tail: &[u8], value: &[u8]) {
+        let hashes = [self.hash, xxh3_128(tail), xxh3_128(value)].map(u128::to_le_bytes);
+        self.hash = xxh3_128(hashes.as_flattened());
+        self.rows += 1;
+        self.bytes += (tail.len() + value.len()) as u64;
+    }
+
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        put_u64(out, self.rows);
+        put_u64(out, self.bytes);
+        out.extend_from_slice(&self.hash.to_le_bytes());
+    }
+
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
+        Some(Self {
+            rows: reader.varint()?,
+            bytes: reader.varint()?,
+            hash: u128::from_le_bytes(reader.array()?),
+        })
+    }
+}
+
+/// A hash of a generation's times and counts. It says which generations are worth comparing, without reading their rows.
+pub(crate) fn fingerprint(generation: &Generation) -> u64 {
+    let fields = [
+        generation.min_ms as u64,
+        generation.max_ms as u64,
+        generation.slabs,
+        generation.histogram_slabs,
+        generation.time_rows,
+        generation.columns,
+        generation.samples,
+        generation.histograms,
+        generation.bytes,
+    ];
+    xxh3_64(fields.map(u64::to_le_bytes).as_flattened())
+}
+
+/// The first rows of a generation, or all of them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StagedGeneration {
+    /// The [`fingerprint`] of the whole generation.
+    pub(crate) fingerprint: u64,
+    pub(crate) digest: Digest,
+    /// The key of the last row, within the generation.
+    pub(crate) last: Vec<u8>,
+}
+
+/// The content of the staging row.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Staged {
+    /// The first of the reserved generation numbers.
+    pub(crate) first: u64,
+    /// The log index of the snapshot that was received last.
+    pub(crate) index: u64,
+    /// By the offset of their numbers from `first`.
+    pub(crate) generations: BTreeMap<u64, StagedGeneration>,
+}
+
+impl Staged {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut out = MAGIC.to_vec();
+        out.push(VERSION);
+        for number in [self.first, self.index, self.generations.len() as u64] {
+            put_u64(&mut out, number);
+        }
+        for (offset, generation) in &self.generations {
+            put_u64(&mut out, *offset);
+            out.extend_from_slice(&generation.fingerprint.to_le_bytes());
+            generation.digest.encode(&mut out);
+            put_bytes(&mut out, &generation.last);
+        }
+        seal(&mut out);
+        out
+    }
+
+    /// `None` if the bytes are damaged or of another version.
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut reader = Reader::new(unseal(bytes).ok()?);
+        if (reader.array(), reader.u8()) != (Some(MAGIC), Some(VERSION)) {
+            return None;
+        }
+        let first = reader.varint().filter(|first| *first < u64::MAX / 2)?;
+        let index = reader.varint()?;
+        let mut generations = BTreeMap::new();
+        for _ in 0..reader.varint()? {
+            let offset = reader.varint().filter(|offset| *offset < RESERVED_NUMBERS)?;
+            let generation = StagedGeneration {
+                fingerprint: u64::from_le_bytes(reader.array()?),
+                digest: Digest::decode(&mut reader)?,
+                last: reader.bytes()?.to_vec(),
+            };
+            generations.insert(offset, generation);
+        }
+        reader.is_empty().then_some(Self {
+            first,
+            index,
+            generations,
+        })
+    }
+
+    /// Reads the row of a replica. A damaged one counts as missing, because the rows can be sent again.
+    pub(crate) fn load(db: &Db, key: ReplicaKey) -> Result<Option<Self>, StorageError> {
+        let row = db
+            .get_cf(&cf(db, key.shard, CF_SHARD_META)?, key.staging())
+            .map_err(StorageError::rocks(key.shard, "reading the staging row"))?;
+        let staged = row.as_deref().and_then(Self::decode);
+        if row.is_some() && staged.is_none() {
+            let ReplicaKey { shard, replica } = key;
+            tracing::warn!(
+                shard,
+                replica,
+                "the staging row is damaged; a snapshot starts from its beginning"
+            );
+        }
+        Ok(staged)
+    }
+
+    /// Durable on return.
+    pub(crate) fn store(&self, db: &Db, key: ReplicaKey) -> Result<(), StorageError> {
+        let family = cf(db, key.shard, CF_SHARD_META)?;
+        db.put_cf_opt(&family, key.staging(), self.encode(), &synced())
+            .map_err(StorageError::rocks(key.shard, "writing the staging row"))
+    }
+
+    /// The first generation number after the reserved ones.
+    pub(crate) fn end(&self) -> u64 {
+        self.first + RESERVED_NUMBERS
+    }
+
+    /// The rows of all reserved numbers.
+    pub(crate) fn reserved(&self, key: ReplicaKey) -> RowRange {
+        RowRange {
+            cf: CF_CHUNKS,
+            from: key.generation(self.first),
+            to: key.generation(self.end()),
+        }
+    }
+
+    /// The rows that it describes, ascending. A crash can leave more rows of a generation.
+    pub(crate) fn ranges(&self, key: ReplicaKey) -> impl Iterator<Item = RowRange> {
+        self.generations.iter().map(move |(offset, staged)| {
+            let from = key.generation(self.first + offset);
+            RowRange {
+                cf: CF_CHUNKS,
+                to: [from.as_slice(), &staged.last, &[0]].concat(),
+                from,
+            }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::disk::generation::Level;
+
+    fn digest(rows: &[(&str, &str)]) -> Digest {
+        let mut digest = Digest::default();
+        for (tail, value) in rows {
+            digest.add(tail.as_bytes(), value.as_bytes());
+        }
+        digest
+    }
+
+    fn staged() -> Staged {
+        let generation = Generation {
+            min_ms: 1_700_000_000_000,
+            max_ms: 1_700_000_900_000,
+            slabs: 2,
+            histogram_slabs: 1,
+            time_rows: 3,
+            columns: 10,
+            samples: 600,
+            histograms: 60,
+            bytes: 1234,
+            ..Generation::empty(7, Level::Hours)
+        };
+        let generation = StagedGeneration {
+            fingerprint: fingerprint(&generation),
+            digest: digest(&[("S1", "one"), ("S2", "two")]),
+            last: b"S2".to_vec(),
+        };
+        Staged {
+            first: 9,
+            index: 300,
+            generations: [(15, generation.clone()), (31, generation)].into(),
+        }
+    }
+
+    #[test]
+    fn the_row_and_its_hashes_are_stable() {
+        crate::golden::check("staging_row_v1", &staged().encode());
+        assert_eq!(Staged::decode(&staged().encode()), Some(staged()));
+    }
+
+    #[test]
+    fn a_digest_depends_on_keys_values_and_order() {
+        let original = digest(&[("a", "bc"), ("d", "e")]);
+        for other in [
+            [("d", "e"), ("a", "bc")],
+            [("ab", "c"), ("d", "e")],
+            [("x", "bc"), ("d", "e")],
+            [("a", "bx"), ("d", "e")],
+        ] {
+            assert_ne!(digest(&other), original, "{other:?}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn damage_is_noticed_and_never_panics(at: prop::sample::Index, flipped in 1u8..) {
+            let mut bytes = staged().encode();
+            *at.get_mut(&mut bytes) ^= flipped;
+            prop_assert_eq!(Staged::decode(&bytes), None);
+            // The same damage behind a valid checksum.
+            bytes.truncate(bytes.len() - 4);
+            seal(&mut bytes);
+            let _ = Staged::decode(&bytes);
+        }
+    }
+}

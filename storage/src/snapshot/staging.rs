@@ -1,0 +1,257 @@
+//! Keeps the generations of a snapshot as they arrive, so that another attempt can go on where this one stops.
+//!
+//! Rows are ingested in pieces, and after each piece the staging row describes them. They are deleted when another
+//! snapshot doesn't list them, when the replica has got as far without them, and with the replica.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+
+use hashbrown::HashMap;
+
+use crate::disk::flushed::{cf, chunk_range};
+use crate::disk::meta_row::ShardMeta;
+use crate::disk::recover::{approximate_bytes, delete_range, scan};
+use crate::disk::rows::{CF_SHARD_META, GENERATION_PREFIX_BYTES, synced};
+use crate::disk::sst::SstFile;
+use crate::disk::staged::{Digest, RESERVED_NUMBERS, Staged, StagedGeneration, fingerprint};
+use crate::error::StorageError;
+use crate::shard::Shard;
+
+/// The largest piece, which is the most that an interruption loses. Each piece is a file of the database.
+const PIECE_BYTES_MAX: u64 = 64 << 20;
+/// A small snapshot has about this many pieces, so that it loses as small a share.
+const PIECES_MIN: u64 = 32;
+
+/// What a replica has kept of snapshots that were interrupted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StagedRows {
+    /// About how much disk space they take. The next snapshot reuses or frees it.
+    pub disk_bytes: u64,
+    /// For [`ShardSnapshot::resume`](crate::ShardSnapshot::resume) on the sender.
+    pub description: Vec<u8>,
+}
+
+impl Shard {
+    /// What it has kept of snapshots that were interrupted.
+    pub fn staged_rows(&self) -> Result<StagedRows, StorageError> {
+        let Some(staged) = Staged::load(&self.db, self.key)? else {
+            return Ok(StagedRows::default());
+        };
+        Ok(StagedRows {
+            disk_bytes: approximate_bytes(&self.db, self.key.shard, &staged.reserved(self.key))?,
+            description: staged.encode(),
+        })
+    }
+
+    /// Deletes the staged rows if the shard is durable up to their snapshot, so that it has no use for them.
+    pub(crate) fn discard_overtaken(&self, durable_index: u64) -> Result<(), StorageError> {
+        if self.is_staging.swap(true, SeqCst) {
+            return Ok(());
+        }
+        let discarded = Staged::load(&self.db, self.key).and_then(|staged| {
+            let Some(staged) = staged.filter(|staged| staged.index <= durable_index) else {
+                return Ok(());
+            };
+            let family = cf(&self.db, self.key.shard, CF_SHARD_META)?;
+            self.db
+                .delete_cf_opt(&family, self.key.staging(), &synced())
+                .map_err(StorageError::rocks(self.key.shard, "deleting the staging row"))?;
+            delete_range(&self.db, self.key.shard, &staged.reserved(self.key))
+        });
+        self.is_staging.store(false, SeqCst);
+        discarded
+    }
+}
+
+/// The staged generations, for one attempt to receive a snapshot. A shard has one at a time.
+pub(super) struct Staging {
+    shard: Arc<Shard>,
+    /// Includes the rows of the current piece.
+    staged: Staged,
+    /// The fingerprints of the snapshot's generations, by offset.
+    fingerprints: HashMap<u64, u64>,
+    /// The offset of the generation whose rows are arriving.
+    current: Option<u64>,
+    piece_bytes: u64,
+    /// The bytes of the current piece.
+    unsaved_bytes: u64,
+}
+
+impl Staging {
+    /// Begins an attempt, in which the generations of `source` get these offsets. Deletes what is staged of others.
+    pub(super) fn begin(
+        shard: &Arc<Shard>,
+        source: &ShardMeta,
+        offsets: &[u64],
+    ) -> Result<Self, StorageError> {
+        if !offsets.is_sorted_by(|a, b| a < b) || offsets.last() >= Some(&RESERVED_NUMBERS) {
+            return Err(StorageError::snapshot(
+                shard.key.shard,
+                "its generations are numbered wrongly",
+            ));
+        }
+        if shard.is_staging.swap(true, SeqCst) {
+            return Err(StorageError::misuse(
+                shard.key.shard,
+                "another snapshot is still being staged",
+            ));
+        }
+        let generations = source.generations.iter();
+        let bytes = generations
+            .clone()
+            .fold(0, |sum: u64, g| sum.saturating_add(g.bytes));
+        let mut staging = Self {
+            shard: shard.clone(),
+            staged: Staged::default(),
+            fingerprints: offsets
+                .iter()
+                .copied()
+                .zip(generations.map(fingerprint))
+                .collect(),
+            current: None,
+            piece_bytes: (bytes / PIECES_MIN).min(PIECE_BYTES_MAX),
+            unsaved_bytes: 0,
+        };
+        match Staged::load(&shard.db, shard.key)? {
+            Some(staged) => staging.staged = staged,
+            None => {
+                let mut state = shard.state.write();
+                staging.staged.first = state.next_generation;
+                state.next_generation = staging.staged.end();
+            }
+        }
+        staging.staged.index = source.position.index;
+        let staged = staging.staged.generations.iter();
+        let unlisted: Vec<u64> = staged
+            .filter(|(offset, staged)| staging.fingerprints.get(*offset) != Some(&staged.fingerprint))
+            .map(|(offset, _)| *offset)
+            .collect();
+        staging.discard(&unlisted)?;
+        staging.store()?;
+        Ok(staging)
+    }
+
+    /// The generation number that offset 0 stands for.
+    pub(super) fn first(&self) -> u64 {
+        self.staged.first
+    }
+
+    /// Takes the staged rows of a generation for its first rows, which the sender has skipped. They are read once more,
+    /// because they may have been damaged or lost since they were stored.
+    pub(super) fn reuse(
+        &mut self,
+        number: u64,
+        skipped: Digest,
+        file: &mut SstFile,
+    ) -> Result<(), StorageError> {
+        let (shard, offset) = (self.shard.clone(), number - self.staged.first);
+        self.turn_to(offset, file)?;
+        let staged = self.staged.generations.get(&offset);
+        if staged.is_none_or(|staged| staged.digest != skipped) {
+            return Err(StorageError::snapshot(
+                shard.key.shard,
+                "it skips rows that are not staged",
+            ));
+        }
+        let mut found = Digest::default();
+        let read = scan(
+            &shard.db,
+            shard.key.shard,
+            &chunk_range(shard.key, number),
+            |key, value| {
+                found.add(key.get(GENERATION_PREFIX_BYTES..).unwrap_or_default(), value);
+                Ok(())
+            },
+        );
+        if read.is_ok() && found == skipped {
+            return Ok(());
+        }
+        self.discard(&[offset])?;
+        read.and(Err(StorageError::snapshot(
+            shard.key.shard,
+            "staged rows have changed on this disk",
+        )))
+    }
+
+    /// Notes a row before it is put into `file`. `tail` is its key within the generation.
+    pub(super) fn note_row(
+        &mut self,
+        number: u64,
+        (tail, value): (&[u8], &[u8]),
+        file: &mut SstFile,
+    ) -> Result<(), StorageError> {
+        let offset = number - self.staged.first;
+        if self.current != Some(offset) {
+            self.turn_to(offset, file)?;
+            // The sender skips nothing of it, so it has other rows than any that are staged.
+            self.discard(&[offset])?;
+        }
+        let staged = self
+            .staged
+            .generations
+            .entry(offset)
+            .or_insert_with(|| StagedGeneration {
+                fingerprint: self.fingerprints.get(&offset).copied().unwrap_or_default(),
+                ..StagedGeneration::default()
+            });
+        staged.digest.add(tail, value);
+        tail.clone_into(&mut staged.last);
+        self.unsaved_bytes += (tail.len() + value.len()) as u64;
+        Ok(())
+    }
+
+    /// Makes the rows in `file` durable if they fill a piece.
+    pub(super) fn save_if_due(&mut self, file: &mut SstFile) -> Result<(), StorageError> {
+        match self.unsaved_bytes >= self.piece_bytes {
+            true => self.save(file),
+            false => Ok(()),
+        }
+    }
+
+    /// A generation begins a new file, so that it can be deleted whole.
+    fn turn_to(&mut self, offset: u64, file: &mut SstFile) -> Result<(), StorageError> {
+        if self.current.replace(offset) >= Some(offset) {
+            return Err(StorageError::snapshot(
+                self.shard.key.shard,
+                "its generations are out of order",
+            ));
+        }
+        self.save(file)
+    }
+
+    fn save(&mut self, file: &mut SstFile) -> Result<(), StorageError> {
+        if std::mem::take(&mut self.unsaved_bytes) == 0 {
+            return Ok(());
+        }
+        self.shard.check_poison()?;
+        file.ingest()?;
+        self.store()
+    }
+
+    fn store(&self) -> Result<(), StorageError> {
+        // A replica that was dropped must get no row again.
+        self.shard.check_poison()?;
+        self.staged.store(&self.shard.db, self.shard.key)
+    }
+
+    /// Deletes all rows of these generations, also those that a failed attempt ingested and didn't describe.
+    fn discard(&mut self, offsets: &[u64]) -> Result<(), StorageError> {
+        let described = offsets
+            .iter()
+            .filter_map(|offset| self.staged.generations.remove(offset));
+        if described.count() > 0 {
+            self.store()?;
+        }
+        let Shard { db, key, .. } = &*self.shard;
+        let mut ranges = offsets
+            .iter()
+            .map(|offset| chunk_range(*key, self.staged.first + offset));
+        ranges.try_for_each(|range| delete_range(db, key.shard, &range))
+    }
+}
+
+impl Drop for Staging {
+    fn drop(&mut self) {
+        self.shard.is_staging.store(false, SeqCst);
+    }
+}
