@@ -125,7 +125,10 @@ impl Grown {
     fn write(&self, id: u64, name: &str) -> Output {
         fs::write(self.path("sample"), format!("{name} 4711\n")).unwrap();
         let sample = File::open(self.path("sample")).unwrap();
-        self.command(id, &["write"]).stdin(sample).output().unwrap()
+        self.command(id, &["write", "--timeout=3s"])
+            .stdin(sample)
+            .output()
+            .unwrap()
     }
 
     fn await_write(&self, id: u64, name: &str) {

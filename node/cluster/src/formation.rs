@@ -39,6 +39,8 @@ const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 const JOIN_AFTER_POLLS: u32 = 15;
 /// How long an empty node without peers listens for members that look for it. Every first start takes that much longer.
 const LISTEN_BEFORE_FOUNDING: Duration = Duration::from_millis(400);
+/// The same with certificates. The first handshake of a process can take most of a second on a busy machine.
+const LISTEN_WITH_CERTIFICATES: Duration = Duration::from_millis(1_500);
 
 /// The data directory and what it is bound to, shared with the gRPC service that peers call.
 #[derive(Debug)]
@@ -270,7 +272,11 @@ async fn is_claimed(peers: &Peers) -> bool {
     if !peers.is_alone() {
         return false;
     }
-    tokio::time::sleep(LISTEN_BEFORE_FOUNDING).await;
+    let listening = match peers.has_certificates() {
+        true => LISTEN_WITH_CERTIFICATES,
+        false => LISTEN_BEFORE_FOUNDING,
+    };
+    tokio::time::sleep(listening).await;
     let Some(claim) = peers.claim() else {
         return false;
     };

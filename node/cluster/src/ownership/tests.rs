@@ -102,7 +102,7 @@ async fn a_leader_whose_majority_comes_back_owns_its_keys_again() {
     group.read_index(TIMEOUT).await.unwrap();
     network.cut_off([follower]);
     leader.released().await;
-    assert_eq!(leader_term(&group.status()), Some(term));
+    assert_eq!(leader_term(&group.watch_leadership().borrow()), Some(term));
     network.cut_off([]);
     assert_eq!(owner(&nodes, 1..=2).await, (id, term));
 }

@@ -82,6 +82,11 @@ impl Peers {
         let _ = self.planned_cluster_id.set(id.to_owned());
     }
 
+    /// Whether this node has certificates. Only they plan a cluster's id.
+    pub(crate) fn has_certificates(&self) -> bool {
+        self.planned_cluster_id.get().is_some()
+    }
+
     /// The id that a new cluster gets.
     pub(crate) fn new_cluster_id(&self) -> String {
         let planned = self.planned_cluster_id.get().cloned();
