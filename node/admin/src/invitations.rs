@@ -1,5 +1,6 @@
 //! Invites nodes, admits those that ask to join, and renews the certificates that they get.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,6 +39,10 @@ pub struct Invitations {
 
 fn refused(why: impl ToString) -> ApiError {
     ApiError::new(ErrorCode::BadData, why.to_string())
+}
+
+fn with_causes(error: impl Display) -> String {
+    format!("{error:#}")
 }
 
 fn is_loopback(address: &str) -> bool {
@@ -227,7 +232,7 @@ impl Invitations {
     pub async fn renew(&self, node: u64, certificate: &[u8]) -> Result<RenewResponse, ApiError> {
         self.authority_dir()?;
         let renewable = self.tls.renewable(node, certificate, SystemClock.now_ms());
-        let renewable = renewable.map_err(|error| refused(format!("{error:#}")))?;
+        let renewable = renewable.map_err(|error| refused(with_causes(error)))?;
         // This node may not have heard of a removal yet.
         self.catch_up().await?;
         let member = self
@@ -367,27 +372,30 @@ impl Invitations {
     }
 
     /// Makes a certificate with `sign`, and records it.
-    async fn sign(
+    async fn sign<E: Display>(
         &self,
-        sign: impl FnOnce(&mut Authority) -> anyhow::Result<String> + Send + 'static,
+        sign: impl FnOnce(&mut Authority) -> Result<String, E> + Send + 'static,
     ) -> Result<String, ApiError> {
         let signed = self.with_authority(move |authority, folder| {
-            let certificate = sign(authority)?;
-            authority.save_signed(folder).map(|()| certificate)
+            let certificate = sign(authority).map_err(with_causes)?;
+            authority.save_signed(folder).map_err(with_causes)?;
+            Ok(certificate)
         });
         signed.await
     }
 
     async fn with_authority<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&mut Authority, &Path) -> anyhow::Result<T> + Send + 'static,
+        work: impl FnOnce(&mut Authority, &Path) -> Result<T, String> + Send + 'static,
     ) -> Result<T, ApiError> {
         let folder = self.authority_dir()?.clone().lock_owned().await;
         // It is read each time, because `quorate cert` may have changed it.
-        let done = tokio::task::spawn_blocking(move || work(&mut Authority::open(&folder)?, &folder));
+        let done = tokio::task::spawn_blocking(move || {
+            work(&mut Authority::open(&folder).map_err(with_causes)?, &folder)
+        });
         let why = match done.await {
             Ok(Ok(result)) => return Ok(result),
-            Ok(Err(error)) => format!("{error:#}"),
+            Ok(Err(why)) => why,
             Err(error) => error.to_string(),
         };
         let what = format!(
