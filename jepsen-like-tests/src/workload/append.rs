@@ -14,6 +14,8 @@ use crate::history::Recorder;
 
 /// The writers of [`Load::start_many`]. Their numbers are above those of other loads.
 const MANY_WRITERS: Range<u32> = 100..340;
+/// A low rate means fewer requests, not tiny ones.
+const MIN_BATCH_SERIES: u32 = 100;
 /// They share this many clients: two of each protocol.
 const SHARED_CLIENTS: u32 = 6;
 
@@ -56,20 +58,23 @@ impl Load {
         Ok(Load { stop, writers })
     }
 
-    /// Starts so many writers that all shards get about the same share. Each writes about once a second.
+    /// Starts so many writers that all shards get about the same share. Each writes at most once a second.
     pub fn start_many(nodes: &[Node], samples_per_second: u64, recorder: &Recorder) -> Result<Load> {
         let (stop, stopped) = watch::channel(false);
         let targets = (0..SHARED_CLIENTS).map(|client| Target::new(nodes, client));
         let targets = targets.collect::<Result<Vec<_>>>()?;
         let count = MANY_WRITERS.end - MANY_WRITERS.start;
-        let series = u32::try_from(samples_per_second.div_ceil(count.into()))?;
+        let series = u32::try_from(samples_per_second.div_ceil(count.into()))?.max(MIN_BATCH_SERIES);
         let interval = Duration::from_secs_f64(f64::from(series * count) / samples_per_second as f64);
         let mut writers = JoinSet::new();
         for (writer, target) in MANY_WRITERS.zip(targets.into_iter().cycle()) {
-            let (recorder, stopped) = (recorder.clone(), stopped.clone());
+            let (recorder, mut stopped) = (recorder.clone(), stopped.clone());
             writers.spawn(async move {
                 // Otherwise they would all send at the same moment.
-                tokio::time::sleep(interval * (writer - MANY_WRITERS.start) / count).await;
+                tokio::select! {
+                    () = tokio::time::sleep(interval * (writer - MANY_WRITERS.start) / count) => {}
+                    _ = stopped.changed() => return,
+                }
                 write_paced(
                     Batches::new(writer, series, 0),
                     interval,
