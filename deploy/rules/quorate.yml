@@ -35,6 +35,17 @@ groups:
           description: Its shards have one copy fewer until you act. `quorate cluster status` gives the reason.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateHealingBlocked.md
 
+      - alert: QuorateReplicaDamaged
+        # A repair that can proceed needs no operator, unless it doesn't end.
+        expr: quorate_damaged_replicas_blocked > 0 or (quorate_damaged_replicas > 0 and quorate_damaged_replicas offset 6h > 0)
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Node {{ $labels.instance }} has damaged data that isn't being repaired
+          description: Don't wipe any node yet. `quorate cluster status` names the shard, and what the repair waits for.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateReplicaDamaged.md
+
       - alert: QuorateMajorityLost
         expr: max by (group) (quorate_group_quorum_lost) == 1
         for: 1m

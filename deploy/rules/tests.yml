@@ -74,6 +74,33 @@ tests:
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateHealingBlocked.md
       - {eval_time: 9m, alertname: QuorateHealingBlocked}
 
+  - name: one repair is blocked for a while, and another doesn't end
+    interval: 1m
+    input_series:
+      - series: quorate_damaged_replicas_blocked{instance="a:7400"}
+        values: 1x10 0x10
+      - series: quorate_damaged_replicas{instance="b:7400"}
+        values: 1x370
+    alert_rule_test:
+      - {eval_time: 4m, alertname: QuorateReplicaDamaged}
+      - eval_time: 6m
+        alertname: QuorateReplicaDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "a:7400"}
+            exp_annotations:
+              summary: Node a:7400 has damaged data that isn't being repaired
+              description: Don't wipe any node yet. `quorate cluster status` names the shard, and what the repair waits for.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateReplicaDamaged.md
+      - {eval_time: 20m, alertname: QuorateReplicaDamaged}
+      - eval_time: 366m
+        alertname: QuorateReplicaDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "b:7400"}
+            exp_annotations:
+              summary: Node b:7400 has damaged data that isn't being repaired
+              description: Don't wipe any node yet. `quorate cluster status` names the shard, and what the repair waits for.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateReplicaDamaged.md
+
   - name: a group loses its majority for a while
     interval: 15s
     input_series:

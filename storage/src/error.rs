@@ -72,6 +72,19 @@ pub enum StorageError {
 }
 
 impl StorageError {
+    /// Whether stored bytes are wrong, or the disk can't read them. Trying again won't help then.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Corrupt { .. } => true,
+            // RocksDB passes on only the text of `EIO`, which glibc and musl word differently.
+            Self::Io { action, detail, .. } => {
+                action.starts_with("reading")
+                    && (detail.ends_with("Input/output error") || detail.ends_with("I/O error"))
+            }
+            _ => false,
+        }
+    }
+
     pub(crate) fn rocks(shard: u32, action: &'static str) -> impl FnOnce(rocksdb::Error) -> Self {
         move |error| match error.kind() {
             rocksdb::ErrorKind::Corruption => {

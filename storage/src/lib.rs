@@ -5,6 +5,7 @@
 //! The crate knows nothing of Raft, networks or async runtimes.
 
 pub mod codec;
+mod damage;
 mod disk;
 pub mod entry;
 mod error;
@@ -58,4 +59,5 @@ pub use stats::checksum::LogicalChecksum;
 pub use stats::chunk_stats::{ChunkStats, CodecStats, Sizes};
 pub use stats::churn::{Churn, SpanChurn};
 pub use stats::inspect;
+pub use stats::scrub::Scrub;
 pub use store::{Store, StoreOptions};

@@ -138,7 +138,11 @@ impl Store {
         loop {
             let mut rows = range_iterator(&self.db, key.shard, &rest)?;
             rows.seek(&rest.from);
-            rows.status().map_err(failed())?;
+            match rows.status().map_err(failed()) {
+                // The generations behind a damaged block can't be listed, so their files go together.
+                Err(error) if error.is_damage() => return Ok(ControlFlow::Continue(())),
+                status => status?,
+            }
             let Some(generation) = rows.key().and_then(rows::generation_of) else {
                 return Ok(ControlFlow::Continue(()));
             };

@@ -17,6 +17,7 @@ mod model;
 mod resuming;
 mod retirement;
 mod rewriting;
+mod scrub;
 mod start_timestamps;
 mod support;
 mod tenant_retention;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_api::EnumName as _;
 use quorate_client::replica_move::Step;
-use quorate_client::{BlockedMove, Member, MembershipStatus, ReplicaMove};
+use quorate_client::{BlockedMove, Member, MembershipStatus, ReplicaMove, ReplicaScrub};
 use quorate_config::duration;
 
 use crate::print;
@@ -104,8 +104,40 @@ pub(super) fn status(status: &MembershipStatus) -> String {
             .iter()
             .map(|warning| format!("Warning: {}", print::one_line(warning))),
     );
+    lines.extend(scrubs(status));
     lines.extend(moves(&status.moves, MAX_STATUS_MOVES));
     lines.join("\n") + "\n"
+}
+
+/// A summary of the scrubs, and a line for each damaged replica.
+pub(super) fn scrubs(status: &MembershipStatus) -> Vec<String> {
+    let all = &status.scrubs;
+    let finished = all.iter().filter_map(|scrub| scrub.finished_ms);
+    let mut summary = match finished.clone().min() {
+        Some(oldest_ms) => format!(
+            "Scrubbed since {}: {} of {}, {}.",
+            show_second(oldest_ms),
+            finished.count(),
+            counted(all.len() as u64, "replica"),
+            show_bytes(all.iter().map(|scrub| scrub.bytes).sum())
+        ),
+        None => "No replica has been scrubbed yet.".to_owned(),
+    };
+    if let pending @ 1.. = all.iter().filter(|scrub| scrub.pending).count() {
+        summary = format!(
+            "{summary} A scrub is under way, with {} left.",
+            counted(pending as u64, "replica")
+        );
+    }
+    let damaged = all.iter().filter(|scrub| scrub.damage.is_some());
+    std::iter::once(summary).chain(damaged.map(damage)).collect()
+}
+
+/// What is damaged in a replica, and how far its repair is.
+pub(super) fn damage(scrub: &ReplicaScrub) -> String {
+    let repair = print::one_line(scrub.repair.as_ref().map_or("", |repair| &repair.message));
+    let (shard, node, what) = (scrub.group, scrub.node, print::one_line(scrub.damage()));
+    format!("The replica of shard {shard} on node {node} is damaged, and {repair}. The error: {what}")
 }
 
 fn remarks(member: &Member) -> String {

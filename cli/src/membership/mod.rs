@@ -3,6 +3,7 @@
 mod describe;
 mod progress;
 mod resize;
+mod scrub;
 mod settings;
 mod wait;
 
@@ -98,6 +99,10 @@ pub(crate) enum MembershipCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
+    /// Read all replicas through their checksums now, and repair damaged ones from intact ones.
+    ///
+    /// The command fails if damage remains, or if a node is down. If you interrupt it, the cluster continues.
+    Scrub(WaitArgs),
 }
 
 #[derive(Debug, Args)]
@@ -215,6 +220,14 @@ pub(crate) async fn run(command: MembershipCommand) -> anyhow::Result<()> {
         } => {
             let changes = Changes::new(values, node)?;
             set(&Session::open(&wait).await?, changes, yes).await
+        }
+        MembershipCommand::Scrub(wait) => {
+            let session = Session::open(&wait).await?;
+            let meta_index = session.client.start_scrub().await?;
+            match session.waits {
+                true => scrub::follow(&session.client, meta_index).await,
+                false => print::line("The scrub has started. `quorate cluster status` shows its result."),
+            }
         }
         MembershipCommand::Rebalance { dry_run, wait } => {
             rebalance(&Session::open(&wait).await?, dry_run).await

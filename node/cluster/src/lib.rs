@@ -32,6 +32,7 @@ pub mod planner;
 mod reconcile;
 mod roster;
 mod roster_keeper;
+pub mod scrub;
 mod shard_kind;
 mod starts;
 mod supervisor;

@@ -55,13 +55,15 @@ impl GroupKind for ShardKind {
     }
 
     fn open(&self, LogKey { group, replica }: LogKey) -> io::Result<Loaded> {
-        let shard = self
-            .store
-            .open_shard(group, replica)
-            .map_err(|error| match error {
-                StorageError::Corrupt { .. } => io::Error::other(format!("{error}. {REJOIN}")),
-                _ => io::Error::other(error),
-            })?;
+        let opened = self.store.open_shard(group, replica);
+        let damage = opened.as_ref().err().filter(|error| error.is_damage());
+        self.shards.set_unopened(group, replica, damage.cloned());
+        let shard = opened.map_err(|error| match error {
+            StorageError::Corrupt { .. } => io::Error::other(format!(
+                "{error}. `quorate cluster status` shows whether the cluster repairs this replica. If not: {REJOIN}"
+            )),
+            _ => io::Error::other(error),
+        })?;
         let unflushed = Arc::new(Unflushed::default());
         let machine = Arc::new(ShardMachine::new(shard.clone(), unflushed.clone()));
         let kind = self.clone();
@@ -87,6 +89,7 @@ impl GroupKind for ShardKind {
                 ControlFlow::Continue(())
             }
         };
+        self.shards.set_unopened(replica.group, replica.replica, None);
         let store = self.store.clone();
         let dropping = move || store.drop_shard(replica.group, replica.replica, &mut pause);
         async move { run_blocking(dropping).await?.map_err(io::Error::other) }.boxed()

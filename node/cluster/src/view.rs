@@ -89,6 +89,12 @@ impl View {
         self.groups.keys().copied().filter(|group| is_shard(*group))
     }
 
+    /// Whether `node` has a voter of a shard that is known to be damaged.
+    pub fn is_damaged(&self, shard: GroupId, node: u64) -> bool {
+        let voter = self.groups.get(&shard).and_then(|info| info.on(node));
+        voter.is_some_and(|voter| self.members.scrubs.is_damaged(shard, voter))
+    }
+
     /// The node of a replica.
     pub fn node_of(&self, group: GroupId, replica: ReplicaId) -> Option<u64> {
         self.groups.get(&group)?.node_of(replica)

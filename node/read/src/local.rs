@@ -113,7 +113,9 @@ pub(super) fn reported<T>(
         }
     };
     let applied_before = applied();
-    let found = read(shard).map_err(|e| storage_error(&e))?;
+    let found = read(shard)
+        .inspect_err(|e| shard.note_damage(e))
+        .map_err(|e| storage_error(&e))?;
     replica.count_read();
     let read = ShardRead {
         shard: replica.id(),

@@ -148,7 +148,9 @@ impl Reader {
     /// decides alike from its start to its end, also while the shard moves.
     pub(super) fn reads_here(&self, view: &View, shard: u32) -> bool {
         let is_preferred = |group| routing::is_preferred(group, &view.members, self.peers.own());
-        self.options.policy == ReplicaPolicy::LocalFirst && view.groups.get(&shard).is_some_and(is_preferred)
+        self.options.policy == ReplicaPolicy::LocalFirst
+            && view.groups.get(&shard).is_some_and(is_preferred)
+            && !view.is_damaged(shard, self.peers.own())
     }
 
     /// Whether parts of a query over these shards are better evaluated where the shards are: not if all are here.

@@ -122,7 +122,7 @@ impl<O: Observer> StateMachine for ShardMachine<O> {
         Ok(SnapshotOut {
             position: to_raft(snapshot.position),
             membership: snapshot.membership.clone().unwrap_or_default(),
-            chunks: Box::new(Chunks(snapshot)),
+            chunks: Box::new(Chunks(snapshot, self.shard.clone())),
         })
     }
 
@@ -148,7 +148,7 @@ impl<O: Observer> StateMachine for ShardMachine<O> {
     }
 }
 
-struct Chunks(ShardSnapshot);
+struct Chunks(ShardSnapshot, Arc<Shard>);
 
 impl SnapshotReader for Chunks {
     fn disk_bytes(&self) -> io::Result<u64> {
@@ -164,7 +164,12 @@ impl SnapshotReader for Chunks {
     }
 
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
-        self.0.next_chunk().map_err(io)
+        // SCB-1. Refusing the snapshot itself would stop the Raft group, which also takes one to purge its log.
+        if let Some(damage) = self.1.damage() {
+            return Err(io(damage));
+        }
+        let chunk = self.0.next_chunk();
+        chunk.inspect_err(|error| self.1.note_damage(error)).map_err(io)
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 use quorate_raft_log::{GroupStatus, ReplicaId};
-use quorate_storage::Shard;
+use quorate_storage::{Shard, StorageError};
 use tokio::sync::watch;
 
 use super::cleanings::{CleaningError, Cleanings};
@@ -95,6 +95,8 @@ impl ShardReplica {
 #[derive(Default)]
 pub struct Shards {
     open: RwLock<BTreeMap<(u32, ReplicaId), Arc<ShardReplica>>>,
+    /// The replicas whose damage keeps them from being opened.
+    unopened: RwLock<BTreeMap<(u32, ReplicaId), StorageError>>,
     pub(crate) cleanings: Cleanings,
 }
 
@@ -108,6 +110,22 @@ impl Shards {
     /// Takes a replica out.
     pub fn remove(&self, shard: u32, replica: ReplicaId) {
         self.open.write().remove(&(shard, replica));
+    }
+
+    /// Notes the damage that keeps a replica from being opened, or that there is none any more.
+    pub fn set_unopened(&self, shard: u32, replica: ReplicaId, damage: Option<StorageError>) {
+        match damage {
+            Some(damage) => self.unopened.write().insert((shard, replica), damage),
+            None => self.unopened.write().remove(&(shard, replica)),
+        };
+    }
+
+    /// The damage that this process has met in a replica, open or not.
+    pub fn damage(&self, shard: u32, replica: ReplicaId) -> Option<StorageError> {
+        match self.replica(shard, replica) {
+            Some(open) => open.storage().damage(),
+            None => self.unopened.read().get(&(shard, replica)).cloned(),
+        }
     }
 
     /// The local replica of a shard.

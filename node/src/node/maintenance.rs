@@ -10,6 +10,7 @@ use quorate_cluster::groups::FLUSH_INTERVAL;
 use quorate_cluster::memory::monitor_memory;
 use quorate_cluster::meta::MetaState;
 use quorate_cluster::planner::{Planner, PlannerParts};
+use quorate_cluster::scrub::{Scrubber, ScrubberParts};
 use quorate_cluster::{Identity, LevelKeeper, Reconciler, Supervisor, SupervisorParts};
 use quorate_config::Config;
 use quorate_replica::{CompactionStats, FlushPolicy, run_flushes};
@@ -25,6 +26,7 @@ pub(super) struct Maintenance {
     pub reconciler: Arc<Reconciler>,
     pub level: Arc<LevelKeeper>,
     pub planner: Arc<Planner>,
+    pub scrubber: Arc<Scrubber>,
     pub compaction: Arc<CompactionStats>,
 }
 
@@ -87,6 +89,7 @@ impl Maintenance {
             reconciler,
             level,
             planner: start_planner(groups, cells, tasks),
+            scrubber: start_scrubber(groups, cells, tasks),
             compaction: start_flushes(config, groups, tasks),
         })
     }
@@ -104,6 +107,19 @@ fn start_planner(groups: &Groups, cells: &grpc::Cells, tasks: &Tasks) -> Arc<Pla
     }));
     tasks.essential("planner", planner.clone().run());
     planner
+}
+
+fn start_scrubber(groups: &Groups, cells: &grpc::Cells, tasks: &Tasks) -> Arc<Scrubber> {
+    let scrubber = Arc::new(Scrubber::new(ScrubberParts {
+        view: groups.view.clone(),
+        peers: groups.peers.clone(),
+        meta: groups.meta.clone(),
+        shards: groups.shards.clone(),
+        bucket: groups.log.bucket().clone(),
+        clock: cells.clock.clone(),
+    }));
+    tasks.essential("scrub", cluster::scrub::run(scrubber.clone()));
+    scrubber
 }
 
 fn start_flushes(config: &Config, groups: &Groups, tasks: &Tasks) -> Arc<CompactionStats> {

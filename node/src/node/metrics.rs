@@ -84,6 +84,7 @@ impl MetricSource for NodeMetrics {
                 .into_iter()
                 .chain(extras.gauges())
                 .chain(node.maintenance.planner.gauges())
+                .chain(node.maintenance.scrubber.gauges())
                 .chain(rewrite_gauges(tombstones, rewrite_bytes))
                 .collect(),
             counters: log_counters(&log)
@@ -112,6 +113,7 @@ impl MetricSource for NodeMetrics {
                     ),
                 ])
                 .chain(node.maintenance.compaction.counters())
+                .chain(node.maintenance.scrubber.counters())
                 .chain(extras.counters())
                 .collect(),
             by_reason: extras.dropped(node.paths.write.invalid_extras()).into(),

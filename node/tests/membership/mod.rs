@@ -3,6 +3,7 @@
 mod continuity;
 mod load;
 mod nodes;
+mod scrub;
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::Stdio;

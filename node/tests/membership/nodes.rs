@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Instant;
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -28,6 +29,8 @@ pub(super) struct Nodes {
     /// Also of the nodes that have yet to join.
     addresses: BTreeMap<u64, Addresses>,
     running: BTreeMap<u64, Child>,
+    /// The flags with which each node was last started.
+    flags: BTreeMap<u64, Vec<String>>,
 }
 
 /// How a command has ended.
@@ -48,6 +51,7 @@ impl Nodes {
             dir: tempfile::tempdir().unwrap(),
             addresses: (1..=MAX_NODES).map(|id| (id, addresses())).collect(),
             running: BTreeMap::new(),
+            flags: BTreeMap::new(),
         };
         let peers: Vec<String> = (1..=count).map(|id| format!("{id}={}", nodes.grpc(id))).collect();
         for id in 1..=count {
@@ -86,10 +90,7 @@ impl Nodes {
             .args(["server", "--disk-reserve-bytes=1MiB"])
             .arg(format!("--http-listen={}", self.http(id)))
             .arg(format!("--grpc-listen={}", self.grpc(id)))
-            .arg(format!(
-                "--data-dir={}",
-                self.dir.path().join(format!("data-{id}")).display()
-            ))
+            .arg(format!("--data-dir={}", self.data_dir(id).display()))
             .args(flags)
             // Checksums can be compared only when nothing is written.
             .env("QUORATE_OWN_METRICS_INTERVAL", "0")
@@ -98,6 +99,7 @@ impl Nodes {
             .spawn()
             .unwrap();
         self.running.insert(id, child);
+        self.flags.insert(id, flags.to_vec());
     }
 
     fn await_ready(&mut self, id: u64) {
@@ -108,6 +110,24 @@ impl Nodes {
             let response = agent().get(&url).call().ok()?;
             response.status().is_success().then_some(())
         });
+    }
+
+    /// Has a node flush and end.
+    pub(super) fn stop(&mut self, id: u64) {
+        kill_process(Pid::from_child(&self.running[&id]), Signal::TERM).unwrap();
+        let (status, log) = self.await_exit(id);
+        assert!(status.success(), "{log}");
+    }
+
+    /// Starts a node that has ended, and returns when it is ready.
+    pub(super) fn restart(&mut self, id: u64) {
+        let flags = self.flags[&id].clone();
+        self.start(id, &flags);
+        self.await_ready(id);
+    }
+
+    pub(super) fn data_dir(&self, id: u64) -> PathBuf {
+        self.dir.path().join(format!("data-{id}"))
     }
 
     /// Ends a node at once, as a crash would.

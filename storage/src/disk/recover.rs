@@ -198,11 +198,12 @@ pub(crate) fn delete_range(db: &Db, shard: u32, range: &RowRange) -> Result<(), 
         .map_err(failed())?;
     let mut rows = range_iterator(db, shard, range)?;
     rows.seek(&range.from);
-    rows.status().map_err(failed())?;
-    if !rows.valid() {
-        return Ok(());
+    match rows.status().map_err(failed()) {
+        Ok(()) if !rows.valid() => Ok(()),
+        // A damaged block may hold rows of the range, and must not keep them from being deleted.
+        Err(error) if !error.is_damage() => Err(error),
+        _ => delete_rows(db, shard, range),
     }
-    delete_rows(db, shard, range)
 }
 
 /// The same by a deletion row alone: here a row may have the key where the range ends.

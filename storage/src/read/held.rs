@@ -7,6 +7,7 @@ use quorate_series::SampleColumns;
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
+use crate::damage::DamageNote;
 use crate::disk::flushed::Flushed;
 use crate::disk::generation::Generation;
 use crate::disk::index::EndedSeries;
@@ -65,6 +66,7 @@ pub(super) struct View {
     end_ms: i64,
     /// A pool of idle readers, one for each thread that reads concurrently.
     readers: Mutex<Vec<SlabReader>>,
+    damage: Arc<DamageNote>,
 }
 
 impl View {
@@ -81,6 +83,7 @@ impl View {
             start_ms,
             end_ms,
             readers: Mutex::default(),
+            damage: shard.damage.clone(),
         })
     }
 
@@ -97,7 +100,7 @@ impl View {
         let mut reader = idle.unwrap_or_else(|| SlabReader::new(self.key, READER_BYTES_MAX, true));
         let found = read(&mut reader);
         self.readers.lock().push(reader);
-        found
+        found.inspect_err(|error| self.damage.note(error))
     }
 }
 

@@ -21,6 +21,7 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use quorate_series::Labels;
 use roaring::RoaringBitmap;
 
+use crate::damage::DamageNote;
 use crate::disk::flushed::{Flushed, RowRange};
 use crate::disk::index::DiskIndex;
 use crate::disk::lookups::LookupCache;
@@ -235,6 +236,7 @@ pub struct Shard {
     pub(crate) is_staging: AtomicBool,
     /// See [`Shard::received_bytes`].
     pub(crate) received_bytes: AtomicU64,
+    pub(crate) damage: Arc<DamageNote>,
     poison: OnceLock<String>,
 }
 
@@ -252,6 +254,7 @@ impl Shard {
             expiries: Mutex::default(),
             is_staging: AtomicBool::new(false),
             received_bytes: AtomicU64::new(0),
+            damage: Arc::default(),
             poison: OnceLock::new(),
         }
     }

@@ -58,6 +58,10 @@ impl Shard {
     /// Reads every sample within the retention, from RocksDB and from memory, and digests it.
     /// The lock is held while unflushed chunks are copied.
     pub fn checksum(&self) -> Result<LogicalChecksum, StorageError> {
+        self.digest().inspect_err(|error| self.damage.note(error))
+    }
+
+    fn digest(&self) -> Result<LogicalChecksum, StorageError> {
         self.check_poison()?;
         let state = self.state.read();
         let rows = state.table.ids().filter_map(|id| {

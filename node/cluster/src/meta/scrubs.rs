@@ -60,6 +60,9 @@ pub enum RepairState {
     /// Its successor is being filled.
     #[error("it is being copied from an intact replica")]
     Copying,
+    /// Older nodes couldn't read the commands of a repair.
+    #[error("it can't be repaired while an upgrade isn't finished; run `quorate cluster finalize`")]
+    Unfinalized,
     /// There is no other voter.
     #[error("it can't be repaired, because the shard has no other voting replica")]
     OnlyCopy,
@@ -74,7 +77,10 @@ pub enum RepairState {
 impl RepairState {
     /// Whether the repair needs an operator.
     pub fn is_blocked(self) -> bool {
-        matches!(self, Self::OnlyCopy | Self::AllDamaged | Self::PeersDown)
+        matches!(
+            self,
+            Self::Unfinalized | Self::OnlyCopy | Self::AllDamaged | Self::PeersDown
+        )
     }
 }
 

@@ -107,6 +107,9 @@ pub(super) fn replaced(info: &GroupInfo) -> Vec<u64> {
 
 /// The nodes that have a voter once the move under way has ended.
 pub(super) fn future_voters(info: &GroupInfo) -> Vec<u64> {
+    if info.is_repairing() {
+        return info.replicas.iter().map(|replica| replica.node).collect();
+    }
     let replaced = replaced(info);
     let nodes = info
         .replicas

@@ -80,6 +80,7 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
         .stalls()
         .any(|stall| stall.move_id == moving.id && is_given_up(stall));
     let is_needless = matches!(moving.reason, MoveReason::Repair | MoveReason::Drain)
+        && !info.is_repairing()
         && replaced.iter().all(|&node| is_active(node) && survey.is_up(node));
     // The plan starts from the end of this move, so it has a repair only if this move leaves a lost voter in place.
     let mut repairs = assessment

@@ -171,8 +171,14 @@ impl Reconciler {
         replica: &Replica,
         steady: &impl Fn(u64) -> bool,
     ) -> Option<ReplicaId> {
-        if replica.group().status().role != Role::Leader {
+        let status = replica.group().status();
+        if status.role != Role::Leader {
             return None;
+        }
+        // A leader is the source of snapshots, so a damaged one hands over even during a move.
+        let is_damaged = |voter| view.members.scrubs.is_damaged(replica.id(), voter);
+        if is_damaged(replica.replica()) {
+            return self.any_other(&status).filter(|other| !is_damaged(*other));
         }
         // A new leader would send the snapshot of a move again from its beginning.
         let wanted = view
@@ -181,10 +187,12 @@ impl Reconciler {
             .filter(|info| info.moving.is_none())?;
         let preferred = wanted.preferred_leader;
         let elsewhere = preferred != self.peers.own() && steady(preferred);
-        elsewhere.then(|| wanted.on(preferred)).flatten()
+        wanted
+            .on(preferred)
+            .filter(|voter| elsewhere && !is_damaged(*voter))
     }
 
-    /// The voter with the longest log among those whose nodes can lead. One that is leaving is the last choice.
+    /// The voter with the longest log among those whose nodes can lead. One that is damaged or leaving is the last choice.
     fn any_other(&self, status: &GroupStatus) -> Option<ReplicaId> {
         let view = self.view.get()?;
         let info = view.groups.get(&status.group)?;
@@ -194,7 +202,8 @@ impl Reconciler {
         };
         let stays = |replica: ReplicaId| info.leaving().iter().all(|r| r.replica != replica);
         let voters = status.voters.iter().flatten().copied().filter(able);
-        voters.max_by_key(|r| (stays(*r), status.matched.get(r).copied().flatten()))
+        let is_intact = |replica| !view.members.scrubs.is_damaged(status.group, replica);
+        voters.max_by_key(|r| (is_intact(*r), stays(*r), status.matched.get(r).copied().flatten()))
     }
 
     /// Hands every group that this node leads to another voter: because it stops, or may take no writes.

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::departures::Departures;
 use crate::groups::host::{GroupHost, OpenReplicaError};
-use crate::meta::{Cluster, FIRST_ALLOTTED_REPLICA, META_GROUP, MetaMachine, MetaState};
+use crate::meta::{Cluster, FIRST_ALLOTTED_REPLICA, META_GROUP, MetaMachine, MetaState, ReplicaInfo};
 use crate::meta_replica::MetaReplica;
 use crate::peers::Peers;
 use crate::view::View;
@@ -116,9 +116,9 @@ impl Supervisor {
     /// Opens the replicas that the view gives to this node, in any role. Returns `false` if one could not be opened.
     async fn open_missing(&mut self, view: &Arc<View>) -> bool {
         let parts = &self.parts;
-        let held = view.groups.iter().filter_map(|(&group, info)| {
-            let (replica, _) = info.held_by(parts.peers.own())?;
-            Some(LogKey { group, replica })
+        let held = view.groups.iter().flat_map(|(&group, info)| {
+            let own = info.members().filter(|(held, _)| held.node == parts.peers.own());
+            own.map(move |(ReplicaInfo { replica, .. }, _)| LogKey { group, replica })
         });
         let missing: Vec<LogKey> = held
             // The meta replica was opened first: it has provided the view.
@@ -126,7 +126,7 @@ impl Supervisor {
             .filter(|replica| !self.departures.is_open(*replica))
             .collect();
         // Only voters count for readiness: a node takes requests while replicas move to it.
-        let votes = |key: &LogKey| view.groups[&key.group].on(parts.peers.own()).is_some();
+        let votes = |key: &LogKey| view.groups[&key.group].on(parts.peers.own()) == Some(key.replica);
         let voters = missing.iter().filter(|key| votes(key)).count();
         if voters > 0 {
             parts

@@ -8,9 +8,9 @@ use quorate_proto::ErrorCode;
 /// The nodes that may be asked for a shard.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Holders {
-    /// The active nodes with a voter.
+    /// The active nodes with a voter that isn't known to be damaged.
     pub(super) preferred: Vec<u64>,
-    /// The draining nodes with a voter, and those whose voter is leaving. They are asked if no other answers.
+    /// The draining nodes with a voter, and those whose voter is leaving or damaged. They are asked if no other answers.
     pub(super) fallback: Vec<u64>,
     /// All members of the cluster, with their weights.
     pub(super) weights: Vec<(u64, f64)>,
@@ -21,7 +21,12 @@ impl Holders {
         let unplaced = || ApiError::new(ErrorCode::Internal, format!("shard {shard} is not placed"));
         let group = view.groups.get(&shard).ok_or_else(unplaced)?;
         let weights = view.nodes.values().map(|node| (node.id, node.weight));
-        Ok(Holders::new(group, &view.members, weights.collect()))
+        let mut holders = Holders::new(group, &view.members, weights.collect());
+        let damaged = holders
+            .preferred
+            .extract_if(.., |node| view.is_damaged(shard, *node));
+        holders.fallback.extend(damaged);
+        Ok(holders)
     }
 
     pub(super) fn new(group: &GroupInfo, members: &Members, weights: Vec<(u64, f64)>) -> Holders {

@@ -138,6 +138,15 @@ impl Shard {
         compaction: Compaction,
         pace: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Option<CompactedGeneration>, StorageError> {
+        let compacted = self.plan_and_compact(compaction, pace);
+        compacted.inspect_err(|error| self.damage.note(error))
+    }
+
+    fn plan_and_compact(
+        self: &Arc<Self>,
+        compaction: Compaction,
+        pace: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Option<CompactedGeneration>, StorageError> {
         self.check_poison()?;
         let Some(begun) = self.begin_compaction() else {
             return Ok(None);

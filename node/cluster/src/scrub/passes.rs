@@ -1,0 +1,215 @@
+//! Scrubs the replicas of this node, one at a time, and reports the results to the meta group.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use quorate_raft_log::{GroupId, ReplicaId, run_blocking};
+use quorate_runtime::next_round;
+use quorate_storage::{Scrub, Shard, StorageError};
+
+use super::schedule::{Now, due};
+use super::scrubber::{Own, Scrubber};
+use crate::level;
+use crate::meta::{ScrubCommand, ScrubPass};
+use crate::view::View;
+
+const ROUND: Duration = Duration::from_secs(1);
+/// After this time, a pass lets a more urgent one go first.
+const TURN: Duration = Duration::from_secs(1);
+/// The pause after a failure that isn't damage.
+const RETRY_AFTER: Duration = Duration::from_secs(60);
+/// How long a report may take to show in this node's view. Until then, its replica still looks due.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
+
+type Key = (GroupId, ReplicaId);
+
+/// Why a pass didn't reach the end of its replica.
+#[derive(Debug, thiserror::Error)]
+enum PassError {
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error(transparent)]
+    Thread(#[from] io::Error),
+}
+
+/// A scrub that has begun. It holds nothing of its replica, which may leave meanwhile.
+struct Pass {
+    epoch: u64,
+    scrub: Scrub,
+}
+
+/// The passes of a node.
+struct Passes<'a> {
+    scrubber: &'a Scrubber,
+    started: Instant,
+    begun: BTreeMap<Key, Pass>,
+    failed: BTreeMap<Key, Instant>,
+}
+
+/// Scrubs each replica when it is due. It never returns.
+pub(super) async fn keep_scrubbing(scrubber: &Scrubber) {
+    let mut passes = Passes {
+        scrubber,
+        started: Instant::now(),
+        begun: BTreeMap::new(),
+        failed: BTreeMap::new(),
+    };
+    loop {
+        // Older nodes couldn't read the reports.
+        let view = scrubber
+            .parts
+            .view
+            .get()
+            .filter(|view| view.level >= level::MEMBERS);
+        match view.and_then(|view| Some((passes.next(&view)?, view.members.scrubs.epoch))) {
+            Some((key, epoch)) => passes.take_turn(key, epoch).await,
+            None => next_round(ROUND).await,
+        }
+    }
+}
+
+impl Passes<'_> {
+    /// The most urgent of the replicas that are due.
+    fn next(&mut self, view: &View) -> Option<Key> {
+        let parts = &self.scrubber.parts;
+        let now = Now {
+            wall_ms: parts.clock.now_ms(),
+            uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
+        };
+        self.failed.retain(|_, at| at.elapsed() < RETRY_AFTER);
+        let mut all = BTreeMap::new();
+        for Own { group, info, held } in self.scrubber.own(view) {
+            let key = (group, held.replica);
+            if let Some(why) = due(&view.members, (group, info), held, now)
+                && !self.failed.contains_key(&key)
+                && (parts.shards.replica(group, held.replica).is_some()
+                    || parts.shards.damage(group, held.replica).is_some())
+            {
+                // Among equally urgent ones the oldest scrub goes first, so a short interval starves none.
+                let last = view.members.scrubs.pass(group, held.replica);
+                all.insert(
+                    key,
+                    (
+                        why,
+                        !self.begun.contains_key(&key),
+                        last.map(|last| last.finished_ms),
+                    ),
+                );
+            }
+        }
+        self.begun.retain(|key, _| all.contains_key(key));
+        all.into_iter().min_by_key(|(_, rank)| *rank).map(|(key, _)| key)
+    }
+
+    /// Goes on with the pass of a replica, or begins one in `epoch`.
+    async fn take_turn(&mut self, key: Key, epoch: u64) {
+        let ((group, replica), shards) = (key, &self.scrubber.parts.shards);
+        let Some(shard) = shards.replica(group, replica).map(|open| open.storage().clone()) else {
+            // Its damage keeps it from being opened.
+            if let Some(damage) = shards.damage(group, replica) {
+                self.report(key, (epoch, 0), Some(damage)).await;
+            }
+            return;
+        };
+        let begun = self.begun.remove(&key);
+        let epoch = begun.as_ref().map_or(epoch, |pass| pass.epoch);
+        let mut bytes = 0;
+        match self.read(shard, begun.map(|pass| pass.scrub), &mut bytes).await {
+            Ok(Some(scrub)) => {
+                self.begun.insert(key, Pass { epoch, scrub });
+            }
+            Ok(None) => self.report(key, (epoch, bytes), None).await,
+            Err(PassError::Storage(damage)) if damage.is_damage() => {
+                self.report(key, (epoch, bytes), Some(damage)).await;
+            }
+            Err(error) => {
+                tracing::warn!(group, replica, %error, "a scrub failed; it begins again in a minute");
+                self.scrubber.counts.failures.fetch_add(1, Ordering::Relaxed);
+                self.failed.insert(key, Instant::now());
+            }
+        }
+    }
+
+    /// Reads for one turn, and returns the scrub unless it has ended. `bytes` follows what it has read in all.
+    async fn read(
+        &self,
+        shard: Arc<Shard>,
+        begun: Option<Scrub>,
+        bytes: &mut u64,
+    ) -> Result<Option<Scrub>, PassError> {
+        let mut scrub = match begun {
+            Some(scrub) => scrub,
+            None => {
+                let shard = shard.clone();
+                run_blocking(move || begin(&shard)).await??
+            }
+        };
+        let turn = Instant::now();
+        while turn.elapsed() < TURN {
+            let shard = shard.clone();
+            let (step, advanced) = run_blocking(move || (shard.scrub_step(&mut scrub), scrub)).await?;
+            scrub = advanced;
+            *bytes = scrub.bytes();
+            let Some(read) = step? else { return Ok(None) };
+            self.scrubber.counts.bytes.fetch_add(read, Ordering::Relaxed);
+            self.scrubber.parts.bucket.take(read).await;
+        }
+        Ok(Some(scrub))
+    }
+
+    /// Waits until the meta group has the result of a pass, because it may have taken hours.
+    async fn report(&self, (group, replica): Key, (epoch, bytes): (u64, u64), damage: Option<StorageError>) {
+        let parts = &self.scrubber.parts;
+        self.scrubber.counts.passes.fetch_add(1, Ordering::Relaxed);
+        tracing::info!(
+            group,
+            replica,
+            bytes,
+            is_damaged = damage.is_some(),
+            "scrubbed a replica"
+        );
+        let pass = Some(ScrubPass {
+            epoch,
+            finished_ms: parts.clock.now_ms(),
+            bytes,
+        });
+        let command = ScrubCommand::Report {
+            group,
+            replica,
+            pass,
+            damage: damage.map(|damage| damage.to_string()),
+        };
+        while let Err(error) = self.scrubber.propose(command.clone()).await {
+            tracing::debug!(group, replica, %error, "the result of a scrub isn't stored yet");
+            next_round(ROUND).await;
+        }
+        // The meta group refuses the report of a replica that has left meanwhile.
+        let is_known = |view: &View| {
+            let is_this = |own: &Own<'_>| (own.group, own.held.replica) == (group, replica);
+            view.members.scrubs.pass(group, replica) == pass || !self.scrubber.own(view).iter().any(is_this)
+        };
+        parts.view.learn(APPLY_TIMEOUT, is_known).await;
+    }
+}
+
+/// Begins a scrub that reads from the disk, not from the kernel's page cache.
+fn begin(shard: &Shard) -> Result<Scrub, StorageError> {
+    for file in shard.files()? {
+        // A compaction may have removed the file since.
+        if let Err(error) = evict(&file)
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            tracing::warn!(file = %file.display(), %error, "the scrub may read this file from the page cache");
+        }
+    }
+    Ok(shard.begin_scrub())
+}
+
+fn evict(path: &Path) -> io::Result<()> {
+    let file = std::fs::File::open(path)?;
+    Ok(rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?)
+}

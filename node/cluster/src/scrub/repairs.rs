@@ -1,0 +1,103 @@
+//! Reports the damage that any reader has met on this node, and begins the repairs of the shards that it leads.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use quorate_raft_log::{GroupId, ReplicaId};
+use quorate_runtime::next_round;
+
+use super::scrubber::{Own, Scrubber};
+use crate::level;
+use crate::meta::{NodeState, RepairState, ReplicaInfo, Reply, ScrubCommand};
+use crate::view::View;
+
+const ROUND: Duration = Duration::from_secs(1);
+
+/// What was last logged of each damaged replica.
+type Logged = BTreeMap<(GroupId, ReplicaId), RepairState>;
+
+/// Looks at this node's replicas in each round. What fails is tried again in the next. It never returns.
+pub(super) async fn keep_repairing(scrubber: &Scrubber) {
+    let mut logged = Logged::new();
+    loop {
+        next_round(ROUND).await;
+        let Some(view) = scrubber.parts.view.get() else {
+            continue;
+        };
+        logged = log_damage(scrubber, &view, &logged);
+        if view.level < level::MEMBERS {
+            continue;
+        }
+        for own in scrubber.own(&view) {
+            let Some(command) = report(scrubber, &view, own).or_else(|| repair(scrubber, &view, own)) else {
+                continue;
+            };
+            match scrubber.propose(command.clone()).await {
+                Ok(Reply::Done) => tracing::info!(?command, "a repair has advanced"),
+                Ok(reply) => tracing::info!(?command, ?reply, "a step of a repair was refused"),
+                Err(error) => {
+                    tracing::warn!(?command, %error, "a step of a repair isn't committed yet");
+                    break;
+                }
+            }
+        }
+    }
+}
+
+/// Logs new damage, and each new obstacle to its repair.
+fn log_damage(scrubber: &Scrubber, view: &View, earlier: &Logged) -> Logged {
+    let mut logged = Logged::new();
+    for own in scrubber.own(view) {
+        let Some(damage) = scrubber.damage(view, own) else {
+            continue;
+        };
+        let (group, replica, repair) = (own.group, own.held.replica, scrubber.repair_state(view, own));
+        let before = earlier.get(&(group, replica));
+        if before.is_none() {
+            scrubber.counts.findings.fetch_add(1, Ordering::Relaxed);
+            tracing::error!(
+                group,
+                replica,
+                damage,
+                "a replica is damaged; check this node's disk"
+            );
+        }
+        if repair.is_blocked() && before != Some(&repair) {
+            tracing::error!(group, replica, reason = %repair, "the repair of a damaged replica is blocked");
+        }
+        logged.insert((group, replica), repair);
+    }
+    logged
+}
+
+/// The report of damage that the meta group doesn't know yet.
+fn report(scrubber: &Scrubber, view: &View, Own { group, held, .. }: Own<'_>) -> Option<ScrubCommand> {
+    let damage = scrubber.parts.shards.damage(group, held.replica)?;
+    let is_new = !view.members.scrubs.is_damaged(group, held.replica);
+    is_new.then(|| ScrubCommand::Report {
+        group,
+        replica: held.replica,
+        pass: None,
+        damage: Some(damage.to_string()),
+    })
+}
+
+/// The next repair of a shard, if this node leads it and may be its source.
+fn repair(scrubber: &Scrubber, view: &View, Own { group, info, held }: Own<'_>) -> Option<ScrubCommand> {
+    let (parts, scrubs) = (&scrubber.parts, &view.members.scrubs);
+    // The planner would cancel a move to any other node.
+    let can_receive = |damaged: &ReplicaInfo| {
+        parts.peers.may_lead(damaged.node) && view.members.state(damaged.node) == NodeState::Active
+    };
+    let damaged = scrubs.damaged(group, info).find(can_receive)?;
+    let is_ready = parts.shards.replica(group, held.replica)?.leads()
+        && info.moving.is_none()
+        && scrubs.is_source(group, info, held.replica);
+    is_ready.then(|| ScrubCommand::Repair {
+        group,
+        replica: damaged.replica,
+        source: held.replica,
+        now_ms: parts.clock.now_ms(),
+    })
+}

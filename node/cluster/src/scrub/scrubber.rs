@@ -1,0 +1,159 @@
+//! What the scrubs and the repairs of a node share, and their metrics.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use quorate_api::ApiError;
+use quorate_raft_log::{GroupId, TokenBucket};
+use quorate_replica::Shards;
+use quorate_runtime::Clock;
+
+use crate::level;
+use crate::meta::{
+    Command, GroupInfo, MemberCommand, RepairState, ReplicaInfo, Reply, ScrubCommand, is_shard, scrubbed,
+};
+use crate::meta_replica::MetaReplica;
+use crate::peers::Peers;
+use crate::view::{CurrentView, View};
+
+/// What a [`Scrubber`] works with.
+pub struct ScrubberParts {
+    /// The placement, the interval, and the results of earlier scrubs.
+    pub view: Arc<CurrentView>,
+    /// The other nodes.
+    pub peers: Arc<Peers>,
+    /// This node's replica of the meta group.
+    pub meta: MetaReplica,
+    /// The replicas of shards on this node.
+    pub shards: Arc<Shards>,
+    /// Limits what scrubs and snapshots read together.
+    pub bucket: Arc<TokenBucket>,
+    /// The time for the schedule.
+    pub clock: Arc<dyn Clock>,
+}
+
+/// The scrubs and repairs of one node.
+pub struct Scrubber {
+    pub(super) parts: ScrubberParts,
+    pub(super) counts: Counts,
+}
+
+/// What has happened since the node started.
+#[derive(Default)]
+pub(super) struct Counts {
+    pub bytes: AtomicU64,
+    pub passes: AtomicU64,
+    pub failures: AtomicU64,
+    pub findings: AtomicU64,
+}
+
+/// A replica of a shard on this node.
+#[derive(Clone, Copy)]
+pub(super) struct Own<'a> {
+    pub group: GroupId,
+    pub info: &'a GroupInfo,
+    pub held: ReplicaInfo,
+}
+
+impl Scrubber {
+    /// A scrubber that does nothing until it is run.
+    pub fn new(parts: ScrubberParts) -> Scrubber {
+        Scrubber {
+            parts,
+            counts: Counts::default(),
+        }
+    }
+
+    /// The voters and learners of shards that `view` gives to this node.
+    pub(super) fn own<'a>(&self, view: &'a View) -> Vec<Own<'a>> {
+        let shards = view.groups.iter().filter(|(group, _)| is_shard(**group));
+        let own = shards.filter_map(|(&group, info)| {
+            let held = scrubbed(info).find(|held| held.node == self.parts.peers.own())?;
+            Some(Own { group, info, held })
+        });
+        own.collect()
+    }
+
+    /// What is damaged in a replica. The meta group still knows it after a restart.
+    pub(super) fn damage(&self, view: &View, Own { group, held, .. }: Own<'_>) -> Option<String> {
+        let reported = view.members.scrubs.damage(group, held.replica);
+        let met = || Some(self.parts.shards.damage(group, held.replica)?.to_string());
+        reported.map(|damage| damage.what.clone()).or_else(met)
+    }
+
+    /// How far the repair of a damaged replica is.
+    pub(super) fn repair_state(&self, view: &View, Own { group, info, held }: Own<'_>) -> RepairState {
+        if view.level < level::MEMBERS {
+            return RepairState::Unfinalized;
+        }
+        let is_up = |node| self.parts.peers.reachable(node);
+        view.members.scrubs.repair_state((group, info), held, is_up)
+    }
+
+    pub(super) async fn propose(&self, command: ScrubCommand) -> Result<Reply, ApiError> {
+        let command = Command::Members(MemberCommand::Scrub(command));
+        self.parts.meta.command(&self.parts.peers, &command).await
+    }
+
+    /// Name, help and value of each gauge.
+    pub fn gauges(&self) -> [(&'static str, &'static str, f64); 3] {
+        let (mut damaged, mut blocked, mut age_ms) = (0_u32, 0_u32, 0);
+        if let Some(view) = self.parts.view.get() {
+            for own in self.own(&view) {
+                if self.damage(&view, own).is_some() {
+                    damaged += 1;
+                    blocked += u32::from(self.repair_state(&view, own).is_blocked());
+                }
+                if let Some(pass) = view.members.scrubs.pass(own.group, own.held.replica) {
+                    age_ms = age_ms.max(self.parts.clock.now_ms().saturating_sub(pass.finished_ms));
+                }
+            }
+        }
+        [
+            (
+                "quorate_damaged_replicas",
+                "Replicas on this node that are damaged and not replaced yet",
+                damaged.into(),
+            ),
+            (
+                "quorate_damaged_replicas_blocked",
+                "Damaged replicas on this node that can't be repaired without an operator",
+                blocked.into(),
+            ),
+            (
+                "quorate_scrub_age_seconds",
+                "The longest time since the last scrub of a replica on this node, among those that have had one",
+                age_ms as f64 / 1e3,
+            ),
+        ]
+    }
+
+    /// Name, help and value of each counter.
+    pub fn counters(&self) -> [(&'static str, &'static str, u64); 4] {
+        let (counts, of) = (&self.counts, |counter: &AtomicU64| {
+            counter.load(Ordering::Relaxed)
+        });
+        [
+            (
+                "quorate_scrub_read_bytes",
+                "Bytes of rows that scrubs read on this node",
+                of(&counts.bytes),
+            ),
+            (
+                "quorate_scrub_passes",
+                "Scrubs of a replica on this node that reached its end or its first damage",
+                of(&counts.passes),
+            ),
+            (
+                "quorate_scrub_failures",
+                "Scrubs that failed for another reason than damage, and are tried again",
+                of(&counts.failures),
+            ),
+            (
+                "quorate_damaged_replicas_found",
+                "Replicas on this node in which a scrub or another reader found damage",
+                of(&counts.findings),
+            ),
+        ]
+    }
+}

@@ -1,0 +1,199 @@
+//! Scrubbing: reading the durable rows of an open replica through their checksums, in small steps.
+//!
+//! RocksDB checks each block that it reads, keys included, and each row has a checksum of its own. No rows are pinned
+//! between two steps. Rows that are replaced meanwhile are skipped, because their successors have just been written.
+
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+
+use rocksdb::ReadOptions;
+
+use crate::disk::flushed::{RowRange, cf};
+use crate::disk::meta_row::ShardMeta;
+use crate::disk::recover::scan_while;
+use crate::disk::rows::{CF_CHUNKS, CF_SERIES, CF_SHARD_META};
+use crate::error::StorageError;
+use crate::frame::unseal;
+use crate::shard::Shard;
+
+/// A step ends when it has read this many bytes.
+const STEP_BYTES: u64 = 1 << 20;
+
+/// How far the scrub of one replica is.
+#[derive(Debug)]
+pub struct Scrub {
+    /// The ranges that are left. The last one is being read.
+    parts: Vec<Part>,
+    bytes: u64,
+}
+
+#[derive(Debug)]
+struct Part {
+    /// What messages call it.
+    name: String,
+    range: RowRange,
+    /// The key to go on from.
+    next: Vec<u8>,
+    rows: u64,
+    /// How many rows it has, if the meta row says so.
+    expected_rows: Option<u64>,
+}
+
+impl Part {
+    fn new(name: impl Into<String>, range: &RowRange, expected_rows: Option<u64>) -> Self {
+        Self {
+            name: name.into(),
+            range: RowRange {
+                cf: range.cf,
+                from: range.from.clone(),
+                to: range.to.clone(),
+            },
+            next: range.from.clone(),
+            rows: 0,
+            expected_rows,
+        }
+    }
+}
+
+impl Scrub {
+    /// The bytes of rows that it has read so far.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+}
+
+impl Shard {
+    /// The first damage that a reader has met since the replica was opened, or since a scrub last found it intact.
+    pub fn damage(&self) -> Option<StorageError> {
+        self.damage.get()
+    }
+
+    /// Remembers the error of a read if it [is damage](StorageError::is_damage).
+    pub fn note_damage(&self, error: &StorageError) {
+        self.damage.note(error);
+    }
+
+    /// Lists what is durable now, for [`Self::scrub_step`].
+    pub fn begin_scrub(&self) -> Scrub {
+        let flushed = self.state.read().flushed.clone();
+        let mut parts = Vec::new();
+        if let Some(meta) = &flushed.meta {
+            for (generation, range) in meta.generations.iter().zip(&flushed.chunks) {
+                let rows = generation.slabs + generation.histogram_slabs + generation.time_rows;
+                parts.push(Part::new(
+                    format!("generation {}", generation.number),
+                    range,
+                    Some(rows),
+                ));
+            }
+            let index = flushed.index.iter();
+            parts.extend(index.map(|range| Part::new("an index block", range, None)));
+            for (name, range, rows) in [
+                ("the table of labels", &flushed.labels, None),
+                ("the state of series", &flushed.state, None),
+                (
+                    "the activity of series",
+                    &flushed.activity,
+                    Some(meta.activity_rows),
+                ),
+                (
+                    "the table of metadata and exemplars",
+                    &flushed.extras,
+                    Some(meta.extra_rows),
+                ),
+            ] {
+                // The search for a row of an empty range would read a block of the next replica.
+                let range = range.as_ref().filter(|_| rows != Some(0));
+                parts.extend(range.map(|range| Part::new(name, range, rows)));
+            }
+        }
+        Scrub { parts, bytes: 0 }
+    }
+
+    /// Reads about a megabyte more, and returns how many bytes that were. It blocks on the disk. `None` means that the
+    /// scrub has ended, and that the replica is intact. Damage is returned and [noted](Self::damage).
+    pub fn scrub_step(&self, scrub: &mut Scrub) -> Result<Option<u64>, StorageError> {
+        self.check_poison()?;
+        let noted = |error: &StorageError| self.note_damage(error);
+        let Some(mut part) = scrub.parts.pop() else {
+            self.check_meta_row().inspect_err(noted)?;
+            self.damage.clear();
+            return Ok(None);
+        };
+        let pin = self.state.read().flushed.clone();
+        if !pin.ranges().any(|range| **range == part.range) {
+            return Ok(Some(0));
+        }
+        let (bytes, has_ended) = self.read_part(&mut part).inspect_err(noted)?;
+        if !has_ended {
+            scrub.parts.push(part);
+        }
+        scrub.bytes += bytes;
+        Ok(Some(bytes))
+    }
+
+    /// The files that hold the replica's samples and series, and maybe those of others too.
+    pub fn files(&self) -> Result<Vec<PathBuf>, StorageError> {
+        let files = self.db.live_files();
+        let mut files = files.map_err(StorageError::rocks(self.key.shard, "listing files"))?;
+        let (from, to) = (self.key.prefix(), self.key.end());
+        files.retain(|file| {
+            [CF_CHUNKS, CF_SERIES].contains(&file.column_family_name.as_str())
+                && file.start_key.as_ref().is_none_or(|first| *first < to)
+                && file.end_key.as_ref().is_none_or(|last| *last >= from)
+        });
+        let paths = files
+            .iter()
+            .map(|file| self.db.path().join(file.name.trim_start_matches('/')));
+        Ok(paths.collect())
+    }
+
+    /// Returns the bytes that it has read, and whether the part has ended.
+    fn read_part(&self, part: &mut Part) -> Result<(u64, bool), StorageError> {
+        let shard = self.key.shard;
+        let rest = RowRange {
+            cf: part.range.cf,
+            from: part.next.clone(),
+            to: part.range.to.clone(),
+        };
+        let (mut bytes, mut has_ended) = (0, true);
+        scan_while(&self.db, shard, &rest, |key, value| {
+            if bytes >= STEP_BYTES {
+                (part.next, has_ended) = (key.to_vec(), false);
+                return Ok(ControlFlow::Break(()));
+            }
+            unseal(value).map_err(|damage| {
+                StorageError::corrupt(
+                    shard,
+                    format!("row {} of {}", part.rows, part.name),
+                    damage.into(),
+                )
+            })?;
+            part.rows += 1;
+            bytes += (key.len() + value.len()) as u64;
+            Ok(ControlFlow::Continue(()))
+        })?;
+        if let Some(expected) = part.expected_rows.filter(|rows| has_ended && *rows != part.rows) {
+            let detail = format!("{expected} rows were written, {} are there", part.rows);
+            return Err(StorageError::corrupt(shard, part.name.as_str(), &detail));
+        }
+        Ok((bytes, has_ended))
+    }
+
+    fn check_meta_row(&self) -> Result<(), StorageError> {
+        let shard = self.key.shard;
+        // This is looked at first, because the row is written before the state that it describes is shown.
+        let is_expected = self.durable().position.is_some();
+        let mut options = ReadOptions::default();
+        options.fill_cache(false);
+        let row = self
+            .db
+            .get_cf_opt(&cf(&self.db, shard, CF_SHARD_META)?, self.key.prefix(), &options);
+        let checked = match row.map_err(StorageError::rocks(shard, "reading the meta row"))? {
+            Some(row) => ShardMeta::decode(&row).map(drop),
+            None if is_expected => Err("it is missing"),
+            None => Ok(()),
+        };
+        checked.map_err(|detail| StorageError::corrupt(shard, "the meta row", detail))
+    }
+}
