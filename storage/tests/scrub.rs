@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
 
 use quorate_series::{Histogram, Labels, MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
@@ -145,8 +144,8 @@ fn a_scrub_keeps_no_compacted_rows_on_the_disk() {
     finish(&node.shard, begun).unwrap();
 }
 
-/// Flips a bit in the middle of the largest file while the database is closed. Returns that file too.
-fn with_a_rotten_file() -> (Replica, PathBuf) {
+/// Flips a bit in the middle of the largest file while the database is closed.
+fn with_a_rotten_file() -> Replica {
     let mut replica = filled(2_000);
     let files = replica.node.shard.files().unwrap().into_iter();
     let file = files.max_by_key(|file| file.metadata().unwrap().len()).unwrap();
@@ -158,7 +157,7 @@ fn with_a_rotten_file() -> (Replica, PathBuf) {
     std::fs::write(&file, bytes).unwrap();
     replica.node = replica.disk.open();
     assert!(replica.node.shard.damage().is_none());
-    (replica, file)
+    replica
 }
 
 #[test]
@@ -180,7 +179,7 @@ fn a_scrub_a_query_and_a_compaction_each_note_a_rotten_block() {
         },
     ];
     for (number, fails) in readers.into_iter().enumerate() {
-        let (replica, _) = with_a_rotten_file();
+        let replica = with_a_rotten_file();
         assert!(fails(&replica.node), "reader {number}");
         let damage = replica.node.shard.damage().unwrap().to_string();
         assert!(damage.contains("checksum"), "reader {number}: {damage}");
@@ -188,16 +187,22 @@ fn a_scrub_a_query_and_a_compaction_each_note_a_rotten_block() {
 }
 
 #[test]
-fn a_replica_whose_first_block_is_rotten_can_be_erased() {
-    let (replica, file) = with_a_rotten_file();
-    let mut bytes = std::fs::read(&file).unwrap();
-    bytes[10] ^= 1;
-    std::fs::write(&file, bytes).unwrap();
-    let node = &replica.node;
+fn a_replica_whose_first_blocks_are_rotten_is_listed_and_erased_and_keeps_no_other_from_opening() {
+    let replica = filled(5);
+    let (node, files) = (&replica.node, replica.node.shard.files().unwrap());
+    for file in &files {
+        let mut bytes = std::fs::read(file).unwrap();
+        bytes[10] ^= 1;
+        std::fs::write(file, bytes).unwrap();
+    }
+    assert!(scrub(&node.shard).unwrap_err().is_damage());
+    // Its keys come just before the damage.
+    node.store.open_shard(1, 4).unwrap();
+    assert_eq!(node.store.stored_replicas().unwrap(), [(1, 5)]);
     assert!(
         node.store
             .drop_shard(1, 5, &mut || ControlFlow::Continue(()))
             .unwrap()
     );
-    assert!(replica.disk.is_empty(node, CF_CHUNKS) && !file.exists());
+    assert!(replica.disk.is_empty(node, CF_CHUNKS));
 }

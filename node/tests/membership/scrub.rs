@@ -134,7 +134,8 @@ fn rotten_leaders_and_followers_are_repaired_from_the_intact_replica() {
     assert_eq!(found, [4.0, 4.0, 0.0]);
     assert!(nodes.run("audit --json").contains("start a scrub"));
 
-    // No command is needed if a node meets the damage on its own. The first block of a file is read at the start.
+    // No command is needed if a node meets the damage on its own. Searches for rows of other replicas read a file's
+    // first block too.
     let rotten = rot(&mut nodes, 3, 0);
     wait_for("a reader that meets the damage", || {
         read(&nodes, 3, end_ms - 1_000);

@@ -71,7 +71,14 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("Raft groups", &["group_", "format_level", "erased_"]),
     (
         "Moves and healing",
-        &["replica_moves", "under_replicated_", "healing_", "node_", "scrub_", "damaged_"],
+        &[
+            "replica_moves",
+            "under_replicated_",
+            "healing_",
+            "node_",
+            "scrub_",
+            "damaged_",
+        ],
     ),
     ("Log and disk", &["log_", "disk_"]),
     (

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use rocksdb::{DBRawIteratorWithThreadMode, Range, ReadOptions};
+use rocksdb::{DBRawIteratorWithThreadMode, LiveFile, Range, ReadOptions};
 
 use crate::disk::flushed::{
     RowRange, activity_range, cf, chunk_range, extras_range, index_range, label_range, state_range,
@@ -81,7 +81,29 @@ pub(crate) fn scan_while(
         }
         rows.next();
     }
-    rows.status().map_err(StorageError::rocks(shard, "reading rows"))
+    let status = rows.status().map_err(StorageError::rocks(shard, "reading rows"));
+    within(db, range, status)
+}
+
+/// The files that may hold rows of a range.
+pub(crate) fn files_of(db: &Db, range: &RowRange) -> Result<Vec<LiveFile>, rocksdb::Error> {
+    let mut files = db.live_files()?;
+    files.retain(|file| {
+        file.column_family_name == range.cf
+            && file.start_key.as_ref().is_none_or(|first| *first < range.to)
+            && file.end_key.as_ref().is_none_or(|last| *last >= range.from)
+    });
+    Ok(files)
+}
+
+/// The status of a search in a range, without damage that lies outside of it. RocksDB reads the first block of the next
+/// file to find a range empty, so a damaged replica would keep its neighbor from being opened. Rows of samples and
+/// series are ingested, so a range without a file has none.
+fn within(db: &Db, range: &RowRange, status: Result<(), StorageError>) -> Result<(), StorageError> {
+    match status {
+        Err(error) if error.is_damage() && files_of(db, range).is_ok_and(|files| files.is_empty()) => Ok(()),
+        status => status,
+    }
 }
 
 /// An iterator that ends at the range's end and does not fill the block cache.
@@ -175,8 +197,8 @@ fn gaps(
     for gap in gaps.into_iter().filter(|gap| gap.from < gap.to) {
         let mut rows = range_iterator(db, key.shard, &gap)?;
         rows.seek(&gap.from);
-        rows.status()
-            .map_err(StorageError::rocks(key.shard, "looking for leftover rows"))?;
+        let failed = StorageError::rocks(key.shard, "looking for leftover rows");
+        within(db, &gap, rows.status().map_err(failed))?;
         let holds_rows = rows.valid();
         drop(rows);
         if holds_rows {
@@ -198,7 +220,7 @@ pub(crate) fn delete_range(db: &Db, shard: u32, range: &RowRange) -> Result<(), 
         .map_err(failed())?;
     let mut rows = range_iterator(db, shard, range)?;
     rows.seek(&range.from);
-    match rows.status().map_err(failed()) {
+    match within(db, range, rows.status().map_err(failed())) {
         Ok(()) if !rows.valid() => Ok(()),
         // A damaged block may hold rows of the range, and must not keep them from being deleted.
         Err(error) if !error.is_damage() => Err(error),

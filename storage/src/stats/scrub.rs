@@ -10,7 +10,7 @@ use rocksdb::ReadOptions;
 
 use crate::disk::flushed::{RowRange, cf};
 use crate::disk::meta_row::ShardMeta;
-use crate::disk::recover::scan_while;
+use crate::disk::recover::{files_of, scan_while};
 use crate::disk::rows::{CF_CHUNKS, CF_SERIES, CF_SHARD_META};
 use crate::error::StorageError;
 use crate::frame::unseal;
@@ -102,9 +102,7 @@ impl Shard {
                     Some(meta.extra_rows),
                 ),
             ] {
-                // The search for a row of an empty range would read a block of the next replica.
-                let range = range.as_ref().filter(|_| rows != Some(0));
-                parts.extend(range.map(|range| Part::new(name, range, rows)));
+                parts.extend(range.as_ref().map(|range| Part::new(name, range, rows)));
             }
         }
         Scrub { parts, bytes: 0 }
@@ -134,18 +132,18 @@ impl Shard {
 
     /// The files that hold the replica's samples and series, and maybe those of others too.
     pub fn files(&self) -> Result<Vec<PathBuf>, StorageError> {
-        let files = self.db.live_files();
-        let mut files = files.map_err(StorageError::rocks(self.key.shard, "listing files"))?;
-        let (from, to) = (self.key.prefix(), self.key.end());
-        files.retain(|file| {
-            [CF_CHUNKS, CF_SERIES].contains(&file.column_family_name.as_str())
-                && file.start_key.as_ref().is_none_or(|first| *first < to)
-                && file.end_key.as_ref().is_none_or(|last| *last >= from)
-        });
-        let paths = files
-            .iter()
-            .map(|file| self.db.path().join(file.name.trim_start_matches('/')));
-        Ok(paths.collect())
+        let mut paths = Vec::new();
+        for cf in [CF_CHUNKS, CF_SERIES] {
+            let (from, to) = (self.key.prefix(), self.key.end());
+            let files = files_of(&self.db, &RowRange { cf, from, to });
+            let files = files.map_err(StorageError::rocks(self.key.shard, "listing files"))?;
+            paths.extend(
+                files
+                    .iter()
+                    .map(|file| self.db.path().join(file.name.trim_start_matches('/'))),
+            );
+        }
+        Ok(paths)
     }
 
     /// Returns the bytes that it has read, and whether the part has ended.

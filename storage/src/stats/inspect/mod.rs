@@ -111,19 +111,32 @@ pub(crate) fn replica_keys(db: &Db) -> Result<Vec<ReplicaKey>, StorageError> {
         let handle = cf(db, 0, family)?;
         let mut rows = db.raw_iterator_cf(&handle);
         rows.seek_to_first();
-        while let Some(key) = rows.key() {
+        let replica_of = |key: &[u8]| {
             let malformed = || StorageError::corrupt(0, format!("a row of {family}"), "its key is malformed");
             let (shard, rest) = key.split_first_chunk::<4>().ok_or_else(malformed)?;
             let replica = rest.first_chunk::<8>().ok_or_else(malformed)?;
-            let key = ReplicaKey {
+            Ok::<_, StorageError>(ReplicaKey {
                 shard: u32::from_be_bytes(*shard),
                 replica: u64::from_be_bytes(*replica),
-            };
+            })
+        };
+        while let Some(key) = rows.key() {
+            let key = replica_of(key)?;
             found.push(key);
             rows.seek(key.end());
         }
-        rows.status()
-            .map_err(StorageError::rocks(0, "listing replicas"))?;
+        let failed = || StorageError::rocks(0, "listing replicas");
+        match rows.status().map_err(failed()) {
+            // A damaged replica has to be listed to be erased. The first keys of the files name those behind the damage.
+            Err(error) if error.is_damage() && family != CF_SHARD_META => {
+                let files = db.live_files().map_err(failed())?.into_iter();
+                let files = files.filter(|file| file.column_family_name == family);
+                for first in files.filter_map(|file| file.start_key) {
+                    found.push(replica_of(&first)?);
+                }
+            }
+            status => status?,
+        }
     }
     found.sort_unstable();
     found.dedup();
