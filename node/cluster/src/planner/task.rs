@@ -176,7 +176,6 @@ impl Planner {
                 .collect(),
             leading_ms: observed.leading.as_ref().map(|(_, since)| ms(since)),
             stalls: self.stalls.lock().report(),
-            ..UsageResponse::default()
         }
     }
 
