@@ -86,3 +86,52 @@ fn conclude(status: &MembershipStatus, found: usize) -> anyhow::Result<()> {
         )),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_client::{Healing, Member};
+
+    use super::*;
+
+    fn status(up: bool, pending: bool, repair: Option<healing::State>) -> MembershipStatus {
+        MembershipStatus {
+            members: vec![Member {
+                id: 2,
+                up,
+                ..Member::default()
+            }],
+            scrubs: vec![ReplicaScrub {
+                node: 2,
+                pending,
+                damage: repair.map(|_| "a slab is damaged".into()),
+                repair: repair.map(|state| Healing {
+                    state: state.into(),
+                    ..Healing::default()
+                }),
+                ..ReplicaScrub::default()
+            }],
+            ..MembershipStatus::default()
+        }
+    }
+
+    #[test]
+    fn the_command_waits_only_for_what_ends_and_fails_for_the_rest() {
+        for busy in [
+            status(true, true, None),
+            status(true, false, Some(healing::State::Rebuilding)),
+        ] {
+            assert!(!has_ended(&busy, &BTreeSet::new()));
+        }
+        for (ended, why) in [
+            (status(false, true, None), "on node 2 weren't scrubbed"),
+            (
+                status(true, false, Some(healing::State::Blocked)),
+                "damage remains in 1 replica",
+            ),
+        ] {
+            assert!(has_ended(&ended, &BTreeSet::new()));
+            let error = conclude(&ended, 0).unwrap_err().to_string();
+            assert!(error.contains(why), "{error}");
+        }
+    }
+}

@@ -59,3 +59,74 @@ fn period(group: GroupId, node: u64, interval_ms: u64, ms: i64) -> i128 {
     let offset_ms = (u128::from(fraction) * u128::from(interval_ms)) >> 64;
     (i128::from(ms) + offset_ms.cast_signed()).div_euclid(interval_ms.into())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::meta::{Damage, ScrubPass};
+
+    const HOUR_MS: i64 = 3_600_000;
+    const HELD: ReplicaInfo = ReplicaInfo { replica: 1, node: 1 };
+
+    fn due_at(members: &Members, group: GroupId, wall_ms: i64, uptime_ms: i64) -> Option<Due> {
+        let info = GroupInfo::founded(vec![HELD, ReplicaInfo { replica: 2, node: 2 }], 1);
+        let uptime_ms = uptime_ms.unsigned_abs();
+        due(members, (group, &info), HELD, Now { wall_ms, uptime_ms })
+    }
+
+    fn finish(members: &mut Members, group: GroupId, finished_ms: i64) {
+        let pass = ScrubPass {
+            epoch: members.scrubs.epoch,
+            finished_ms,
+            bytes: 0,
+        };
+        members.scrubs.replicas.entry((group, 1)).or_default().pass = Some(pass);
+    }
+
+    #[test]
+    fn a_node_that_restarts_daily_scrubs_each_shard_weekly_at_another_hour() {
+        let (mut members, mut scrubbed) = (Members::default(), Vec::new());
+        for hour in 0..5 * 168 {
+            for group in 1..=8 {
+                if due_at(&members, group, hour * HOUR_MS, hour % 24 * HOUR_MS).is_some() {
+                    finish(&mut members, group, hour * HOUR_MS);
+                    scrubbed.push((hour, group));
+                }
+            }
+        }
+        let (first, later) = scrubbed.split_at(8);
+        assert!(first.iter().all(|(hour, _)| *hour == 1), "{first:?}");
+        assert!(
+            later.len() >= 4 * 8 && later.windows(2).all(|two| two[1].0 - two[0].0 >= 10),
+            "{later:?}"
+        );
+        assert!(
+            later
+                .windows(9)
+                .all(|nine| nine[8] == (nine[0].0 + 168, nine[0].1)),
+            "{later:?}"
+        );
+    }
+
+    #[test]
+    fn requests_and_repairs_need_no_interval() {
+        let mut members = Members::default();
+        finish(&mut members, 1, 1_000 * HOUR_MS);
+        assert_eq!(
+            due_at(&members, 1, 0, 0),
+            Some(Due::Scheduled),
+            "the clock was ahead"
+        );
+        members.settings.scrub_interval_ms = 0;
+        assert_eq!(due_at(&members, 1, 0, HOUR_MS), None);
+        (members.scrubs.epoch, members.scrubs.requested) = (2, 1);
+        assert_eq!(due_at(&members, 1, 0, 0), Some(Due::Requested));
+        members.scrubs.replicas.entry((1, 2)).or_default().damage = Some(Damage {
+            epoch: 2,
+            what: String::new(),
+        });
+        assert_eq!(due_at(&members, 1, 0, 0), Some(Due::ForRepair));
+        finish(&mut members, 1, 0);
+        assert_eq!(due_at(&members, 1, 0, 0), None);
+    }
+}
