@@ -312,12 +312,12 @@ pub fn decode_all(bytes: &[u8], count: usize, out: &mut Vec<i64>) -> Result<(), 
 }
 
 /// Appends `count` values of the column at the front of `reader`.
-pub(crate) fn decode(reader: &mut Reader<'_>, count: usize, out: &mut Vec<i64>) -> Result<(), CodecError> {
+pub fn decode(reader: &mut Reader<'_>, count: usize, out: &mut Vec<i64>) -> Result<(), CodecError> {
     decode_column(reader, count, out, |value| value).ok_or(CodecError::Malformed)
 }
 
 /// The same with each value converted. `None` if the column is malformed.
-pub(super) fn decode_column<T: Copy + Default>(
+pub fn decode_column<T: Copy + Default>(
     reader: &mut Reader<'_>,
     count: usize,
     out: &mut Vec<T>,
