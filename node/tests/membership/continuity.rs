@@ -79,7 +79,7 @@ impl Work<'_> {
             let found = data(self.node(1), "/api/v1/query_range", &parameters);
             let counts = found["result"][0]["values"].as_array().unwrap();
             assert!(
-                counts.iter().all(|point| point[1] == self.rounds.to_string()),
+                counts.iter().all(|point| point[1] == *self.rounds.to_string()),
                 "round {}: {found}",
                 self.rounds
             );

@@ -99,7 +99,11 @@ pub(crate) fn files_of(db: &Db, range: &RowRange) -> Result<Vec<LiveFile>, rocks
 /// The status of a search in a range, without damage that lies outside of it. RocksDB reads the first block of the next
 /// file to find a range empty, so a damaged replica would keep its neighbor from being opened. Rows of samples and
 /// series are ingested, so a range without a file has none.
-fn within(db: &Db, range: &RowRange, status: Result<(), StorageError>) -> Result<(), StorageError> {
+pub(crate) fn within(
+    db: &Db,
+    range: &RowRange,
+    status: Result<(), StorageError>,
+) -> Result<(), StorageError> {
     match status {
         Err(error) if error.is_damage() && files_of(db, range).is_ok_and(|files| files.is_empty()) => Ok(()),
         status => status,

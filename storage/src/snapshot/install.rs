@@ -132,7 +132,7 @@ impl SnapshotInstall {
                     return Err(self.damaged("rows are missing"));
                 }
                 self.ended = true;
-                Ok(())
+                self.incoming.as_mut().map_or(Ok(()), Incoming::ingest_rest)
             }
             _ => Err(self.damaged("a frame has an unknown kind")),
         }
@@ -330,6 +330,16 @@ impl Incoming {
         self.series.put(&key, value)
     }
 
+    /// Ingests the last rows. An error here fails only this attempt, while one in [`SnapshotInstall::finish`] stops Raft.
+    fn ingest_rest(&mut self) -> Result<(), StorageError> {
+        self.series.ingest()?;
+        match &mut self.staging {
+            _ if mutant!("snapshot_not_atomic") => Ok(()),
+            Some(staging) => staging.save(&mut self.chunks),
+            None => self.chunks.ingest(),
+        }
+    }
+
     /// Each block gets a file of its own, as from a flush, so that it can be deleted whole.
     fn index_row(
         &mut self,
@@ -385,13 +395,9 @@ fn parse_meta_frame(payload: &[u8]) -> Option<(&[u8], Option<Vec<u64>>)> {
     }
 }
 
-/// Ingests the rows, makes the meta row durable and replaces the state in memory.
+/// Makes the meta row durable and replaces the state in memory.
 fn switch(shard: &Shard, incoming: &mut Incoming) -> Result<(), StorageError> {
     let number = shard.key.shard;
-    incoming.series.ingest()?;
-    if !mutant!("snapshot_not_atomic") {
-        incoming.chunks.ingest()?;
-    }
     crash_point!("install_before_switch");
     let mut meta = incoming.meta.clone();
     // Loading before the switch proves that the rows are complete.

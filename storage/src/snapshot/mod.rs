@@ -22,7 +22,7 @@ use quorate_series::varint::{put_bytes, put_u64};
 
 use crate::disk::flushed::{Flushed, RowRange};
 use crate::disk::meta_row::ShardMeta;
-use crate::disk::recover::{approximate_bytes, range_iterator};
+use crate::disk::recover::{approximate_bytes, range_iterator, within};
 use crate::disk::rows::{CF_SERIES, Db, GENERATION_PREFIX_BYTES, ReplicaKey, generation_of};
 use crate::disk::staged::{Digest, Staged, fingerprint};
 use crate::error::StorageError;
@@ -311,8 +311,8 @@ impl ShardSnapshot {
             }
             rows.next();
         }
-        rows.status()
-            .map_err(StorageError::rocks(shard, "reading a snapshot's rows"))?;
+        let failed = StorageError::rocks(shard, "reading a snapshot's rows");
+        within(&self.db, range, rows.status().map_err(failed))?;
         Ok(None)
     }
 }

@@ -219,7 +219,8 @@ impl Staging {
         self.save(file)
     }
 
-    fn save(&mut self, file: &mut SstFile) -> Result<(), StorageError> {
+    /// Makes the rows in `file` durable.
+    pub(super) fn save(&mut self, file: &mut SstFile) -> Result<(), StorageError> {
         if std::mem::take(&mut self.unsaved_bytes) == 0 {
             return Ok(());
         }

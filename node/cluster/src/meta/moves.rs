@@ -90,11 +90,14 @@ pub(super) enum MoveError {
     Promoted,
     #[error("every node holds a replica of the meta group")]
     MetaLearners,
+    #[error("only damaged replicas would stay")]
+    LastIntact,
 }
 
 /// Applies a command for `group`. After an error, nothing has changed.
 pub(super) fn apply(cluster: &mut Cluster, group: GroupId, command: MoveCommand) -> Result<(), MoveError> {
     let mut info = cluster.groups.get(&group).ok_or(MoveError::NoGroup)?.clone();
+    let scrubs = &cluster.members.scrubs;
     match command {
         MoveCommand::Begin {
             voters,
@@ -104,6 +107,9 @@ pub(super) fn apply(cluster: &mut Cluster, group: GroupId, command: MoveCommand)
             now_ms,
         } => {
             check_begin(cluster, &info, &voters, &add, &remove)?;
+            if add.is_empty() && scrubs.drops_last_intact(group, &info, &remove) {
+                return Err(MoveError::LastIntact);
+            }
             let joining = add.iter().map(|&node| take_learner(cluster, &mut info, node));
             let step = MoveStep::CatchingUp {
                 joining: joining.collect(),
@@ -118,7 +124,15 @@ pub(super) fn apply(cluster: &mut Cluster, group: GroupId, command: MoveCommand)
                 step,
             });
         }
-        MoveCommand::Promote { id, caught_up } => promote(&mut info, id, &caught_up)?,
+        MoveCommand::Promote { id, caught_up } => match step_of(&info, id) {
+            // The damage was found after the move began. The move ends, so that the repair can begin.
+            Some(MoveStep::CatchingUp { joining, replaced })
+                if joining.is_empty() && scrubs.drops_last_intact(group, &info, &replaced) =>
+            {
+                end(group, &mut info, joining);
+            }
+            _ => promote(&mut info, id, &caught_up)?,
+        },
         MoveCommand::Finish { id } => match step_of(&info, id) {
             Some(MoveStep::Switching { leaving }) => end(group, &mut info, leaving),
             Some(MoveStep::CatchingUp { .. }) => return Err(MoveError::Outdated),
@@ -272,7 +286,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::meta::{NodeInfo, test_cluster};
+    use crate::meta::{NodeInfo, ScrubCommand, repairs, test_cluster};
 
     const SHARD: GroupId = 1;
 
@@ -326,6 +340,25 @@ mod tests {
     fn renew(cluster: &mut Cluster, group: GroupId, node: u64) {
         let info = cluster.groups.get_mut(&group).unwrap();
         info.renew(group, node, &mut cluster.next_replica);
+    }
+
+    #[test]
+    fn the_last_intact_replica_is_not_dropped() {
+        let mut cluster = five_nodes();
+        change(&mut cluster, SHARD, |info| begin(info, &[], &[2, 3]));
+        let report = ScrubCommand::Report {
+            group: SHARD,
+            replica: cluster.groups[&SHARD].replicas[0].replica,
+            pass: None,
+            damage: Some("rotten".into()),
+        };
+        repairs::apply(&mut cluster, report).unwrap();
+        change(&mut cluster, SHARD, promotion);
+        let info = cluster.groups[&SHARD].clone();
+        assert_eq!((info.replicas.len(), &info.moving), (3, &None));
+        let again = apply(&mut cluster, SHARD, begin(&info, &[], &[2, 3]));
+        assert_eq!(again, Err(MoveError::LastIntact));
+        change(&mut cluster, SHARD, |info| begin(info, &[], &[3]));
     }
 
     #[test]

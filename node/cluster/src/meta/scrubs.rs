@@ -109,6 +109,15 @@ impl Scrubs {
         scrubbed(info).filter(move |held| self.is_damaged(group, held.replica))
     }
 
+    /// Whether only damaged voters stay if those on the nodes `removed` leave, although one of these may be intact.
+    pub fn drops_last_intact(&self, group: GroupId, info: &GroupInfo, removed: &[u64]) -> bool {
+        let voters = info.replicas.iter();
+        let mut intact = voters
+            .filter(|voter| !self.is_damaged(group, voter.replica))
+            .peekable();
+        intact.peek().is_some() && intact.all(|voter| removed.contains(&voter.node))
+    }
+
     /// Whether an operator has asked for a scrub since the last one of a replica began.
     pub fn is_requested(&self, group: GroupId, replica: ReplicaId) -> bool {
         self.pass(group, replica).map_or(0, |pass| pass.epoch) < self.requested

@@ -32,6 +32,12 @@ pub(super) fn commands(assessment: &Assessment, now_ms: i64) -> Vec<Command> {
     let idle = |group: GroupId| cluster.groups.get(&group).filter(|info| info.moving.is_none());
     for planned in &plan.moves {
         let Some(info) = idle(planned.group) else { continue };
+        // The move waits for the repair of the replicas that stay.
+        if planned.add.is_empty()
+            && (cluster.members.scrubs).drops_last_intact(planned.group, info, &planned.remove)
+        {
+            continue;
+        }
         // Every node has the meta group's data already.
         if planned.group == META_GROUP || copies.admit(info, &planned.add, planned.reason == Reason::Repair) {
             let begin = MoveCommand::Begin {
@@ -88,7 +94,8 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
         .moves
         .iter()
         .take_while(|planned| planned.reason == Reason::Repair);
-    let delays_repair = moving.reason != MoveReason::Repair && repairs.any(|planned| planned.group == group);
+    let restores_copies = moving.reason == MoveReason::Repair && !info.is_repairing();
+    let delays_repair = !restores_copies && repairs.any(|planned| planned.group == group);
     // The voters that would stay have lost their majority, while the present ones may still have one.
     let mut blocked = assessment.plan.blocked.iter();
     let is_stranded =

@@ -15,7 +15,8 @@ const SHOW_AFTER: Duration = Duration::from_secs(30);
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// After that, the group isn't copied to the same node for this long. It is enough to try two other nodes.
 const AVOID_FOR: Duration = Duration::from_secs(10 * 60);
-/// A snapshot begins again when its leader changes. One that does so more often than this fails at the same place each time.
+/// A snapshot begins again when its leader changes. One that does so more often than this without
+/// getting further fails at the same place each time.
 const MAX_RESTARTS: u32 = 3;
 
 /// Whether the planner has given up on a copy.
@@ -34,13 +35,19 @@ pub(super) struct Stalls {
 /// How far the snapshots for a replica have come.
 #[derive(Debug, Default)]
 struct Received {
+    /// The most bytes since the last restart that was counted, and in any attempt.
     most_bytes: u64,
+    record_bytes: u64,
+    /// Since the record was set.
     restarts: u32,
 }
 
 impl Received {
     /// Notes what the replica has now, and returns whether that is progress.
     fn advances_to(&mut self, bytes: u64) -> bool {
+        if bytes > self.record_bytes {
+            (self.record_bytes, self.restarts) = (bytes, 0);
+        }
         let advances = bytes > self.most_bytes;
         let restarts = bytes < self.most_bytes && self.restarts < MAX_RESTARTS;
         self.restarts += u32::from(restarts);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_raft_log::{GroupId, ReplicaId};
 use quorate_runtime::next_round;
@@ -13,6 +13,8 @@ use crate::meta::{NodeState, RepairState, ReplicaInfo, Reply, ScrubCommand};
 use crate::view::View;
 
 const ROUND: Duration = Duration::from_secs(1);
+/// The pause after a cancelled repair, in which the planner can begin another move of the shard.
+const RETRY_AFTER: Duration = Duration::from_secs(60);
 
 /// What was last logged of each damaged replica.
 type Logged = BTreeMap<(GroupId, ReplicaId), RepairState>;
@@ -20,6 +22,8 @@ type Logged = BTreeMap<(GroupId, ReplicaId), RepairState>;
 /// Looks at this node's replicas in each round. What fails is tried again in the next. It never returns.
 pub(super) async fn keep_repairing(scrubber: &Scrubber) {
     let mut logged = Logged::new();
+    // When each damaged replica was last seen being replaced.
+    let mut attempts: BTreeMap<ReplicaId, Instant> = BTreeMap::new();
     loop {
         next_round(ROUND).await;
         let Some(view) = scrubber.parts.view.get() else {
@@ -29,8 +33,12 @@ pub(super) async fn keep_repairing(scrubber: &Scrubber) {
         if view.level < level::MEMBERS {
             continue;
         }
+        attempts.retain(|_, seen| seen.elapsed() < RETRY_AFTER);
         for own in scrubber.own(&view) {
-            let Some(command) = report(scrubber, &view, own).or_else(|| repair(scrubber, &view, own)) else {
+            let replaced = own.info.joining().iter().filter_map(|new| own.info.on(new.node));
+            attempts.extend(replaced.map(|old| (old, Instant::now())));
+            let repair = || repair(scrubber, &view, own, &attempts);
+            let Some(command) = report(scrubber, &view, own).or_else(repair) else {
                 continue;
             };
             match scrubber.propose(command.clone()).await {
@@ -84,13 +92,19 @@ fn report(scrubber: &Scrubber, view: &View, Own { group, held, .. }: Own<'_>) ->
 }
 
 /// The next repair of a shard, if this node leads it and may be its source.
-fn repair(scrubber: &Scrubber, view: &View, Own { group, info, held }: Own<'_>) -> Option<ScrubCommand> {
+fn repair(
+    scrubber: &Scrubber,
+    view: &View,
+    Own { group, info, held }: Own<'_>,
+    attempts: &BTreeMap<ReplicaId, Instant>,
+) -> Option<ScrubCommand> {
     let (parts, scrubs) = (&scrubber.parts, &view.members.scrubs);
     // The planner would cancel a move to any other node.
     let can_receive = |damaged: &ReplicaInfo| {
         parts.peers.may_lead(damaged.node) && view.members.state(damaged.node) == NodeState::Active
     };
-    let damaged = scrubs.damaged(group, info).find(can_receive)?;
+    let mut damaged = scrubs.damaged(group, info).filter(can_receive);
+    let damaged = damaged.find(|damaged| !attempts.contains_key(&damaged.replica))?;
     let is_ready = parts.shards.replica(group, held.replica)?.leads()
         && info.moving.is_none()
         && scrubs.is_source(group, info, held.replica);
