@@ -247,6 +247,16 @@ fn the_founder_loses_its_disk(has_certificates: bool) {
     cluster.await_write(2, "meanwhile");
     cluster.wipe(1);
     cluster.run(1);
+    if !has_certificates {
+        // It might be an unrelated server, so it neither founds a cluster nor takes the member's place.
+        wait_for("the founder's advice", || {
+            cluster.log(1).contains("start it with --join").then_some(())
+        });
+        cluster.kill(1);
+        let join = format!("--join={}", cluster.grpc[&2]);
+        cluster.flags.get_mut(&1).unwrap().push(join);
+        cluster.run(1);
+    }
     cluster.await_sample(1, "before");
     cluster.await_sample(1, "meanwhile");
     cluster.await_addresses();

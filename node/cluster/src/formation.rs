@@ -7,7 +7,7 @@
 //! group for new ones. A directory with a database but no identity may join like this, and is never part of a founding.
 //!
 //! A node without peers listens for a moment before it founds. If a member of a cluster looks for it, it has founded that
-//! cluster before and has lost its disk, so it joins like any other empty node.
+//! cluster before and has lost its disk. With certificates it joins like any other empty node, and without it waits.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -215,7 +215,7 @@ pub async fn form(
     // All attempts share one nonce, so that a repeated request gets the same replica ids.
     let nonce = rand::random();
     peers.set_start_count(binding.starts.next_count());
-    let is_claimed = binding.identity().is_none() && is_claimed(peers).await;
+    let is_claimed = binding.identity().is_none() && is_claimed(peers, readiness).await;
     loop {
         if let Some(identity) = binding.identity() {
             peers.set_cluster(&identity.cluster_id, &identity.origin);
@@ -268,7 +268,7 @@ pub async fn form(
 }
 
 /// Whether a cluster looks for this node although it has no peers. The member that has called is then its peer.
-async fn is_claimed(peers: &Peers) -> bool {
+async fn is_claimed(peers: &Peers, readiness: &Readiness) -> bool {
     if !peers.is_alone() {
         return false;
     }
@@ -280,6 +280,20 @@ async fn is_claimed(peers: &Peers) -> bool {
     let Some(claim) = peers.claim() else {
         return false;
     };
+    // Without a certificate, this may be an unrelated server on the port of a stopped member, whose replicas it would replace.
+    if !peers.has_certificates() {
+        let (member, at) = (claim.by.node_id, claim.by.grpc);
+        let decision = format!(
+            "node {member} at {at} looks for this empty node as a member of its cluster. If this node has lost its disk, \
+             start it with --join {at}. To found a new cluster, give it another grpc_listen"
+        );
+        tracing::error!("{decision}");
+        readiness.wait_for("cluster", format!("a decision: {decision}"));
+        while peers.claim().is_some() {
+            tokio::time::sleep(POLL).await;
+        }
+        return false;
+    }
     tracing::warn!(
         member = claim.by.node_id,
         at = claim.by.grpc,

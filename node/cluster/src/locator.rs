@@ -96,36 +96,49 @@ impl Locator {
             Some(known) if known.grpc == address => self.peers.dial(node, Purpose::Read),
             _ => self.peers.connect_to(node, address),
         };
-        let request = FindMemberRequest {
-            cluster_id: identity.cluster_id,
-            origin: identity.origin,
-            caller: Some(self.peers.own_address()),
-            start_ids: self.binding.starts().last_ids(),
-            wanted: node,
+        let Ok(channel) = channel else { return false };
+        let ask = |caller: bool, start_ids| {
+            let request = FindMemberRequest {
+                cluster_id: identity.cluster_id.clone(),
+                origin: identity.origin.clone(),
+                caller: caller.then(|| self.peers.own_address()),
+                start_ids,
+                wanted: node,
+            };
+            let mut client = LocatorClient::new(channel.clone());
+            async move {
+                // The peer monitor logs which peers don't answer.
+                let answer = answer_within(CALL_TIMEOUT, client.find_member(request)).await;
+                answer.is_ok_and(|answer| answer.get_ref().is_wanted)
+            }
         };
-        let asked = async { LocatorClient::new(channel?).find_member(request).await };
-        // The peer monitor logs which peers don't answer.
-        let answer = answer_within(CALL_TIMEOUT, asked).await;
-        answer.is_ok_and(|answer| answer.get_ref().is_wanted)
+        // Any server may listen at an outdated address. It is claimed only for a missing member, and gets no start ids.
+        let is_missing = self.peers.missing().contains(&node);
+        ask(is_missing, Vec::new()).await && ask(true, self.binding.starts().last_ids()).await
     }
 
     /// Answers `FindMember`. With certificates, a caller that has shown none must not get here.
     pub fn answer(&self, request: FindMemberRequest, proof: CallerProof) -> FindMemberResponse {
         let own = self.peers.own();
-        let is_valid =
-            |node: u64| request.wanted == own && ![0, own].contains(&node) && !self.peers.is_removed(node);
-        let Some(caller) = request.caller.filter(|caller| is_valid(caller.node_id)) else {
+        let is_invalid = |node: u64| [0, own].contains(&node) || self.peers.is_removed(node);
+        if request.wanted != own || (request.caller.as_ref()).is_some_and(|caller| is_invalid(caller.node_id))
+        {
             return FindMemberResponse::default();
-        };
+        }
+        let identity = self.binding.identity();
         let is_of_cluster =
-            (self.binding.identity()).is_some_and(|own| own.is_of(&request.cluster_id, &request.origin));
-        if is_of_cluster {
-            let starts = self.binding.starts();
-            if proof == CallerProof::Certificate || starts.knows_any(caller.node_id, &request.start_ids) {
-                self.peers.note_address(caller);
+            (identity.as_ref()).is_some_and(|own| own.is_of(&request.cluster_id, &request.origin));
+        // A false claim only delays a node that has yet to found its cluster.
+        let may_claim = identity.is_none() || proof != (CallerProof::Unverified { is_open: false });
+        match request.caller {
+            Some(caller) if is_of_cluster => {
+                let starts = self.binding.starts();
+                if proof == CallerProof::Certificate || starts.knows_any(caller.node_id, &request.start_ids) {
+                    self.peers.note_address(caller);
+                }
             }
-        } else if self.peers.is_alone() && proof != (CallerProof::Unverified { is_open: false }) {
-            self.peers.note_claim(caller);
+            Some(caller) if may_claim && self.peers.is_alone() => self.peers.note_claim(caller),
+            _ => {}
         }
         FindMemberResponse {
             is_wanted: is_of_cluster,
@@ -203,6 +216,11 @@ mod tests {
             CallerProof::Unverified { is_open: false },
         );
         node.answer(from_node_2("other", 3), OPEN);
+        let probe = FindMemberRequest {
+            caller: None,
+            ..from_node_2("other", 1)
+        };
+        assert!(!node.answer(probe, OPEN).is_wanted);
         assert!(node.peers.claim().is_none());
         node.answer(from_node_2("other", 1), OPEN);
         assert_eq!(node.peers.claim().map(|claim| claim.by.node_id), Some(2));

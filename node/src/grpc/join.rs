@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_access::{Remote, Tls};
+use quorate_access::{Holder, Remote, Tls};
 use quorate_api::Grant;
 use quorate_cluster::CallerProof;
 use quorate_proto::internal::certificates_server::Certificates;
@@ -87,7 +87,12 @@ impl Locator for JoinService {
     ) -> Result<Response<FindMemberResponse>, Status> {
         let remote = request.extensions().get::<Arc<Remote>>();
         let holder = remote.and_then(|remote| remote.holder.as_ref());
-        let caller = request.get_ref().caller.as_ref().map(|caller| caller.node_id);
+        let caller = match (&request.get_ref().caller, holder) {
+            (Some(caller), _) => Some(caller.node_id),
+            // A request that only asks who listens here names no caller.
+            (None, Some(Holder::Node { node, .. })) => Some(*node),
+            (None, _) => None,
+        };
         let proof = match self.tls.is_node(holder, caller) {
             Some(true) => CallerProof::Certificate,
             Some(false) => {
