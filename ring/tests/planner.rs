@@ -216,6 +216,19 @@ fn the_meta_group_has_an_odd_number_of_voters_in_distinct_zones() {
 }
 
 #[test]
+fn the_meta_group_does_not_grow_so_that_one_zone_has_a_majority() {
+    for (zones, voters) in [("abccc", 3), ("abbcc", 5), ("aaaaa", 5)] {
+        let nodes = (1..)
+            .zip(zones.chars())
+            .map(|(id, zone)| node(id, 1.0, &zone.to_string()));
+        let mut cluster = founded(nodes.collect(), &[0], 1);
+        (cluster.resize_meta, cluster.rebalance) = (true, true);
+        settle(&mut cluster, 1);
+        assert_eq!(cluster.groups[META].voters.len(), voters, "{zones}");
+    }
+}
+
+#[test]
 fn a_blocked_drain_leaves_the_meta_group_its_voters() {
     let mut cluster = equal(3, &[GB], 3);
     cluster.nodes[2].is_draining = true;

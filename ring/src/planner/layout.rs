@@ -126,7 +126,7 @@ impl<'a> Layout<'a> {
         let wanted = match input.kind {
             // The shards can't leave their nodes, so a single voter would be a risk without a gain.
             GroupKind::Meta if nodes < cluster.replication_factor.min(3) => voters.len(),
-            GroupKind::Meta => self.meta_voters(&voters, nodes, cluster.resize_meta),
+            GroupKind::Meta => self.meta_voters(&voters, staying, cluster.resize_meta),
             GroupKind::Shard => cluster.replication_factor,
             // Version 0.5.0 gave the rules group three voters whatever the factor, and an upgrade takes no copies away.
             GroupKind::Other => cluster.replication_factor.max(voters.len().min(nodes).min(3)),
@@ -149,9 +149,12 @@ impl<'a> Layout<'a> {
         Ok(())
     }
 
-    /// How many voters the meta group should have if `nodes` nodes stay.
-    fn meta_voters(&self, voters: &[usize], nodes: usize, resize: bool) -> usize {
-        let odd = (nodes.clamp(1, MAX_META_VOTERS) - 1) | 1;
+    /// How many voters the meta group should have if the zones keep these numbers of nodes.
+    fn meta_voters(&self, voters: &[usize], staying: &[usize], resize: bool) -> usize {
+        let most = (staying.iter().sum::<usize>().clamp(1, MAX_META_VOTERS) - 1) | 1;
+        // More voters are worse than fewer if they give one zone a majority.
+        let survives_a_zone = |count: &usize| count % 2 == 1 && 2 * zone_limit(staying, *count) < *count;
+        let odd = (1..=most).rfind(survives_a_zone).unwrap_or(most);
         let all_stay = voters.iter().all(|&node| self.nodes[node].leaves.is_none());
         let one_is_lost = voters.iter().any(|&node| self.nodes[node].health == Health::Lost);
         // Two voters survive the loss of a disk, which one doesn't. So only a drain leads to a single voter.

@@ -163,7 +163,7 @@ pub struct Blocked {
 pub enum Obstacle {
     /// Every node that may hold a replica has one.
     #[error(
-        "{voters} replicas need as many nodes, and the cluster has {nodes} that can hold one; add a node, or lower \
+        "{voters} replicas need as many nodes, and the cluster has {nodes} that can hold one; add or undrain a node, or lower \
          replication_factor"
     )]
     TooFewNodes {
