@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use anyhow::anyhow;
 use quorate_access::Descriptors;
-use quorate_cluster::{Binding, Db, REJOIN, meta};
+use quorate_cluster::{Binding, BlockCache, Db, REJOIN, meta};
 use quorate_config::Config;
 use quorate_raft_log::{ENTRIES_CF, JournalDevice, LogDevice as _, STATE_CF};
 use quorate_replica::LogSpace;
 use quorate_storage::{CF_CHUNKS, CF_SERIES, Store, StoreOptions};
-use rocksdb::{Cache, ColumnFamilyDescriptor, Options};
+use rocksdb::{ColumnFamilyDescriptor, Options};
 
 /// Bytes of write-ahead log that RocksDB keeps for column families that are rarely flushed. A start reads all of it.
 const MAX_WAL_BYTES: u64 = 128 << 20;
@@ -25,7 +25,7 @@ pub(crate) async fn open(
     config: &Config,
     binding: &Arc<Binding>,
     memory_bytes: u64,
-) -> anyhow::Result<(Arc<Db>, Arc<JournalDevice>, Arc<Store>)> {
+) -> anyhow::Result<(Arc<Db>, Arc<JournalDevice>, Arc<Store>, BlockCache)> {
     let share = usize::try_from((memory_bytes / 8).clamp(LEAST_SHARE, MOST_SHARE))?;
     let dir = config.data_dir.join("db");
     let scratch = config.data_dir.join("scratch");
@@ -38,10 +38,10 @@ pub(crate) async fn open(
         options.set_max_total_wal_size(MAX_WAL_BYTES);
         options.set_max_open_files(tables);
         options.set_db_write_buffer_size(share);
-        let cache = Cache::new_lru_cache(share);
+        let cache = BlockCache::new(share);
         let mut families = vec![ColumnFamilyDescriptor::new("default", Options::default())];
         families.extend(quorate_raft_log::column_families());
-        families.extend(Store::column_families_with_cache(&cache));
+        families.extend(Store::column_families_with_cache(cache.cache()));
         families.push(meta::column_family());
         let db = quorate_raft_log::open_database(options, &dir, families)
             .map_err(|error| refused(&dir, &error, error.is_damage()))?;
@@ -51,7 +51,7 @@ pub(crate) async fn open(
         std::fs::create_dir_all(&scratch)?;
         let store = Store::open(db.clone(), &scratch, StoreOptions::default())?;
         let stored = journal.logs()?;
-        Ok(((db, Arc::new(journal), store), stored))
+        Ok(((db, Arc::new(journal), store, cache), stored))
     });
     let (opened, stored) = opened.await??;
     binding.database_created(&stored)?;

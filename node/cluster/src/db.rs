@@ -4,10 +4,37 @@ use std::io;
 use std::sync::Arc;
 
 use quorate_raft_log::ReplicaId;
-use rocksdb::BoundColumnFamily;
+use rocksdb::{BoundColumnFamily, Cache};
 
 /// The one database of a node.
 pub type Db = rocksdb::DBWithThreadMode<rocksdb::MultiThreaded>;
+
+/// RocksDB's cache of the shards' blocks.
+#[derive(Clone)]
+pub struct BlockCache {
+    cache: Cache,
+    bytes: usize,
+}
+
+impl BlockCache {
+    /// An empty cache of this capacity.
+    pub fn new(bytes: usize) -> BlockCache {
+        let cache = Cache::new_lru_cache(bytes);
+        BlockCache { cache, bytes }
+    }
+
+    /// The cache, for the options of column families.
+    pub fn cache(&self) -> &Cache {
+        &self.cache
+    }
+
+    /// Evicts all blocks that no reader holds. RocksDB can't read past its cache, or evict the blocks of one file.
+    pub(crate) fn clear(&self) {
+        let mut cache = self.cache.clone();
+        cache.set_capacity(0);
+        cache.set_capacity(self.bytes);
+    }
+}
 
 /// The column family of the meta group's row and of tables.
 pub const META_CF: &str = "cluster";
@@ -30,4 +57,29 @@ pub(crate) fn replicas_under(db: &Db, prefix: &[u8]) -> io::Result<Vec<ReplicaId
         next = replica.and_then(|replica| replica.checked_add(1));
     }
     Ok(replicas)
+}
+
+#[cfg(test)]
+mod tests {
+    use rocksdb::{BlockBasedOptions, Options};
+
+    use super::*;
+
+    #[test]
+    fn a_cleared_cache_has_no_block_and_takes_them_again() {
+        let (dir, cache) = (tempfile::tempdir().unwrap(), BlockCache::new(16 << 20));
+        let (mut options, mut tables) = (Options::default(), BlockBasedOptions::default());
+        tables.set_block_cache(cache.cache());
+        options.set_block_based_table_factory(&tables);
+        options.create_if_missing(true);
+        let (db, row) = (Db::open(&options, dir.path()).unwrap(), [7; 10_000]);
+        db.put(b"key", row).unwrap();
+        db.flush().unwrap();
+        for _ in 0..2 {
+            db.get(b"key").unwrap();
+            assert!(cache.cache().get_usage() >= row.len());
+            cache.clear();
+            assert!(cache.cache().get_usage() < row.len());
+        }
+    }
 }

@@ -46,7 +46,7 @@ pub use announce::announce;
 pub use audit::Audit;
 pub use callers::Callers;
 pub use catch_up::await_replicas;
-pub use db::Db;
+pub use db::{BlockCache, Db};
 pub use document_store::{DocumentStore, DocumentSubscription};
 pub use errors::propose_error;
 pub use exchange::{Exchange, Exchanges};

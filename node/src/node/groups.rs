@@ -8,8 +8,8 @@ use quorate_cluster::groups::{GroupHost, GroupKind, Replicas};
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::MetaState;
 use quorate_cluster::{
-    Audit, Binding, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaKind, MetaReplica,
-    Peers, ShardKind, Transport,
+    Audit, Binding, BlockCache, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaKind,
+    MetaReplica, Peers, ShardKind, Transport,
 };
 use quorate_config::Config;
 use quorate_raft_log::{Hooks, JournalDevice};
@@ -25,6 +25,7 @@ pub(super) struct Groups {
     pub memory: Arc<MemoryBudget>,
     pub db: Arc<Db>,
     pub journal: Arc<JournalDevice>,
+    pub block_cache: BlockCache,
     pub log: RaftLog,
     pub gate: Arc<Gate>,
     pub peers: Arc<Peers>,
@@ -57,7 +58,7 @@ impl Groups {
     ) -> anyhow::Result<(Groups, watch::Receiver<Arc<MetaState>>)> {
         let peers = cells.peers.clone();
         let memory = MemoryBudget::new(config.memory.budget_bytes.0);
-        let (db, journal, store) = database::open(config, binding, memory.bytes()).await?;
+        let (db, journal, store, block_cache) = database::open(config, binding, memory.bytes()).await?;
         let view = Arc::new(CurrentView::default());
         let network = Transport::new(peers.clone(), view.clone(), identity.meta_replicas.clone());
         let log = open_log(config, journal.clone(), network, cells, tasks)?;
@@ -107,6 +108,7 @@ impl Groups {
             memory,
             db,
             journal,
+            block_cache,
             log,
             gate,
             peers,

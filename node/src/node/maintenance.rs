@@ -115,6 +115,7 @@ fn start_scrubber(groups: &Groups, cells: &grpc::Cells, tasks: &Tasks) -> Arc<Sc
         peers: groups.peers.clone(),
         meta: groups.meta.clone(),
         shards: groups.shards.clone(),
+        block_cache: groups.block_cache.clone(),
         bucket: groups.log.bucket().clone(),
         clock: cells.clock.clone(),
     }));

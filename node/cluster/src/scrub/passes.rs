@@ -13,6 +13,7 @@ use quorate_storage::{Scrub, Shard, StorageError};
 
 use super::schedule::{Now, due};
 use super::scrubber::{Own, Scrubber};
+use crate::db::BlockCache;
 use crate::level;
 use crate::meta::{ScrubCommand, ScrubPass};
 use crate::view::View;
@@ -144,8 +145,8 @@ impl Passes<'_> {
         let mut scrub = match begun {
             Some(scrub) => scrub,
             None => {
-                let shard = shard.clone();
-                run_blocking(move || begin(&shard)).await??
+                let (shard, cache) = (shard.clone(), self.scrubber.parts.block_cache.clone());
+                run_blocking(move || begin(&shard, &cache)).await??
             }
         };
         let turn = Instant::now();
@@ -196,8 +197,8 @@ impl Passes<'_> {
     }
 }
 
-/// Begins a scrub that reads from the disk, not from the kernel's page cache.
-fn begin(shard: &Shard) -> Result<Scrub, StorageError> {
+/// Begins a scrub that reads from the disk, not from the kernel's page cache or RocksDB's block cache.
+fn begin(shard: &Shard, cache: &BlockCache) -> Result<Scrub, StorageError> {
     for file in shard.files()? {
         // A compaction may have removed the file since.
         if let Err(error) = evict(&file)
@@ -206,6 +207,7 @@ fn begin(shard: &Shard) -> Result<Scrub, StorageError> {
             tracing::warn!(file = %file.display(), %error, "the scrub may read this file from the page cache");
         }
     }
+    cache.clear();
     Ok(shard.begin_scrub())
 }
 

@@ -8,6 +8,7 @@ use quorate_raft_log::{GroupId, TokenBucket};
 use quorate_replica::Shards;
 use quorate_runtime::Clock;
 
+use crate::db::BlockCache;
 use crate::level;
 use crate::meta::{
     Command, GroupInfo, MemberCommand, RepairState, ReplicaInfo, Reply, ScrubCommand, is_shard, scrubbed,
@@ -26,6 +27,8 @@ pub struct ScrubberParts {
     pub meta: MetaReplica,
     /// The replicas of shards on this node.
     pub shards: Arc<Shards>,
+    /// Their cached blocks, which would hide damage on the disk.
+    pub block_cache: BlockCache,
     /// Limits what scrubs and snapshots read together.
     pub bucket: Arc<TokenBucket>,
     /// The time for the schedule.
