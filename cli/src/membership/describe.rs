@@ -64,15 +64,22 @@ pub(super) fn status(status: &MembershipStatus) -> String {
             settings.replication_factor,
             duration::format_ms(settings.replace_after_ms),
             settings.rebalance,
-            show_bytes(settings.transfer_bytes_per_second),
+            match settings.transfer_bytes_per_second {
+                0 => "0".to_owned(),
+                rate => show_bytes(rate),
+            },
             duration::format_ms(settings.scrub_interval_ms)
         ),
     ];
     if let Some(rules) = status.groups.iter().find(|group| group.group == RULES_GROUP) {
-        let leader = rules.leader_node.map(|node| format!("node {node} leads it"));
-        let leader = leader.unwrap_or_else(|| format!("node {} knows no leader of it", status.node));
+        let leader = match rules.leader_node {
+            Some(node) => format!(", and node {node} leads it"),
+            // Only a node with a replica hears of elections.
+            None if !rules.voters.contains(&status.node) => String::new(),
+            None => format!(", and node {} knows no leader of it", status.node),
+        };
         lines.push(format!(
-            "The rules group is on {}, and {leader}.",
+            "The rules group is on {}{leader}.",
             name_nodes(&rules.voters)
         ));
     }

@@ -56,7 +56,7 @@ fn come_back(machines: &Machines, node: u64, directory: &Path, data: &str) -> Re
     let log = directory.join(format!("comeback-with-{data}.log"));
     let mut process = Process::spawn(&format!("node {node}"), command, &log)?;
     let failure = match process.wait(LIMIT) {
-        Ok(status) if status.code() == Some(1) && process.log_tail().contains(REMOVED) => None,
+        Ok(status) if status.code() == Some(3) && process.log_tail().contains(REMOVED) => None,
         Ok(status) => Some(format!("it ended with {status}: {}", process.log_tail())),
         Err(running) => Some(format!("{running:#}")),
     };

@@ -80,7 +80,10 @@ pub enum AdmissionError {
     #[error("node {0} is not a member; `quorate cluster status` lists the members")]
     NotMember(u64),
     /// A member has the node's address.
-    #[error("node {0} has the gRPC address {1}; set another grpc_advertise, or remove that node first")]
+    #[error(
+        "node {0} has the gRPC address {1}; if this is that node with an empty disk, use a token from `quorate cluster invite \
+         --node {0}`. Otherwise set another grpc_advertise, or remove that node first"
+    )]
     AddressTaken(u64, String),
     /// The node can't read what the cluster writes.
     #[error(

@@ -20,6 +20,8 @@ pub(super) struct Addresses {
     pub(super) configured: Option<String>,
     /// From the meta state.
     pub(super) listed: Option<String>,
+    /// The HTTP address from the meta state. Only another one from the key `peers` is kept when it changes.
+    pub(super) listed_http: String,
     /// From the node itself, directly or through another member.
     told: Option<NodeAddress>,
 }

@@ -92,7 +92,8 @@ impl Peer {
         if !self.is_configured() && before.as_ref() != Some(&info.grpc) {
             self.move_to(info.grpc);
         }
-        if !self.is_configured() || self.info.http.is_empty() {
+        let listed_http = std::mem::replace(&mut self.addresses.listed_http, info.http.clone());
+        if !self.is_configured() || self.info.http.is_empty() || self.info.http == listed_http {
             self.info.http = info.http;
         }
         (self.info.zone, self.info.weight) = (info.zone, info.weight);

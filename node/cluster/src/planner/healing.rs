@@ -49,7 +49,9 @@ pub enum HealingBlocked {
         until_ms: i64,
     },
     /// No majority of the meta group's voters misses the node.
-    #[error("{needed} voters of the meta group must miss the node, and {witnesses} do; check the network")]
+    #[error(
+        "{needed} voters of the meta group must miss the node, and {witnesses} do; check the other voters, and the network"
+    )]
     NotConfirmed {
         /// The voters that miss it.
         witnesses: usize,

@@ -9,7 +9,7 @@ use super::assessment::{Assessment, future_voters, replaced};
 use super::healing::{Absence, Healing};
 use super::stalls::{STALL_TIMEOUT, is_given_up};
 use super::survey::Survey;
-use crate::meta::{GroupInfo, META_GROUP, MoveReason, MoveStep, ReplicaRole};
+use crate::meta::{GroupInfo, META_GROUP, MoveReason, MoveStep, ReplicaInfo, ReplicaRole, is_shard};
 
 /// Where the replicas of a cluster are going.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -111,7 +111,9 @@ pub enum StallCause {
     #[error("that node doesn't keep up with the writes; check its disk and its load")]
     FallsBehind,
     /// No data arrives.
-    #[error("no data arrives; check the network, and the logs of that node and of the group's leader")]
+    #[error(
+        "no data arrives; check transfer_bytes_per_second, the network, and the logs of that node and of the group's leader"
+    )]
     NoData,
 }
 
@@ -161,8 +163,9 @@ impl Status {
             leaders: plan.leaders.clone(),
             blocked: plan.blocked.clone(),
             nodes: nodes(assessment),
-            under_replicated: under_replicated(&cluster.groups, cluster.replication_factor, |node| {
-                survey.is_up(node)
+            under_replicated: under_replicated(&cluster.groups, cluster.replication_factor, |info, voter| {
+                // The voter of a node that lost its disk is empty at first.
+                survey.is_up(voter.node) && !survey.is_copying(info, voter)
             }),
         }
     }
@@ -176,8 +179,8 @@ impl Status {
     pub fn obstacle_for(&self, node: u64) -> Option<&Blocked> {
         let all = self.blocked.iter().filter(|blocked| blocked.node == Some(node));
         let all = all.filter(|blocked| blocked.obstacle != Obstacle::Stalled);
-        // The reason of a shard says more than that of the meta group.
-        all.min_by_key(|blocked| blocked.group == META_GROUP)
+        // A lost quorum is the worst news, and the reason of a shard says more than that of another group.
+        all.min_by_key(|blocked| (blocked.obstacle != Obstacle::NoQuorum, !is_shard(blocked.group)))
     }
 }
 
@@ -185,14 +188,18 @@ impl Status {
 pub(super) fn under_replicated(
     groups: &BTreeMap<GroupId, GroupInfo>,
     replication_factor: u32,
-    is_up: impl Fn(u64) -> bool,
+    is_usable: impl Fn(&GroupInfo, ReplicaInfo) -> bool,
 ) -> Vec<GroupId> {
     let lacking = groups.iter().filter(|&(&group, info)| {
         let wanted = match group {
             META_GROUP => info.replicas.len(),
             _ => info.replicas.len().max(replication_factor as usize),
         };
-        info.replicas.iter().filter(|voter| is_up(voter.node)).count() < wanted
+        info.replicas
+            .iter()
+            .filter(|voter| is_usable(info, **voter))
+            .count()
+            < wanted
     });
     lacking.map(|(&group, _)| group).collect()
 }

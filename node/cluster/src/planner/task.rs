@@ -23,7 +23,7 @@ use super::survey::Survey;
 use crate::groups::replicas::Replicas;
 use crate::health::Gate;
 use crate::level;
-use crate::meta::{Cluster, Command, MemberCommand, MetaState, Reply, UNFINISHED};
+use crate::meta::{Cluster, Command, GroupInfo, MemberCommand, MetaState, ReplicaInfo, Reply, UNFINISHED};
 use crate::meta_replica::MetaReplica;
 use crate::peers::{Peers, Purpose};
 use crate::view::{CurrentView, View};
@@ -184,7 +184,7 @@ impl Planner {
         let of_view =
             |count: &dyn Fn(&View) -> usize| self.parts.view.get().map_or(0, |view| count(&view)) as f64;
         let of_plan = |count: &dyn Fn(&Status) -> usize| self.led.lock().as_ref().map_or(0, count) as f64;
-        let is_up = |node| self.parts.peers.reachable(node);
+        let is_up = |_: &GroupInfo, voter: ReplicaInfo| self.parts.peers.reachable(voter.node);
         [
             (
                 "quorate_under_replicated_groups",
