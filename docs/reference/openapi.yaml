@@ -9340,6 +9340,10 @@ components:
           items:
             type: integer
           type: array
+        scrubs:
+          items:
+            $ref: "#/components/schemas/ReplicaScrub"
+          type: array
         settings:
           properties:
             rebalance:
@@ -9348,10 +9352,16 @@ components:
               type: integer
             replicationFactor:
               type: integer
+            scrubIntervalMs:
+              type: integer
+            transferBytesPerSecond:
+              type: integer
           required:
           - replicationFactor
           - replaceAfterMs
           - rebalance
+          - transferBytesPerSecond
+          - scrubIntervalMs
           type: object
         underReplicated:
           items:
@@ -9367,6 +9377,7 @@ components:
       - leaderMoves
       - blocked
       - underReplicated
+      - scrubs
       type: object
     Metadata:
       properties:
@@ -9657,6 +9668,49 @@ components:
       - bytes
       - copiedBytes
       - startedMs
+      type: object
+    ReplicaScrub:
+      properties:
+        bytes:
+          type: integer
+        damage:
+          anyOf:
+          - type: string
+          - type: "null"
+        finishedMs:
+          anyOf:
+          - type: integer
+          - type: "null"
+        group:
+          type: integer
+        node:
+          type: integer
+        pending:
+          type: boolean
+        repair:
+          anyOf:
+          - properties:
+              message:
+                type: string
+              state:
+                enum:
+                - waiting
+                - rebuilding
+                - blocked
+                type: string
+            required:
+            - state
+            - message
+            type: object
+          - type: "null"
+      required:
+      - group
+      - node
+      - finishedMs
+      - bytes
+      - pending
+      - damage
+      - repair
       type: object
     RoutedAlert:
       properties:

@@ -76,6 +76,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
             "under_replicated_",
             "healing_",
             "node_",
+            "snapshot",
             "scrub_",
             "damaged_",
         ],

@@ -294,6 +294,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
 const NESTED: &[(&str, &str)] = &[
     ("yaml", "lib/yaml"),
     ("fault", "lib/fault"),
+    ("packing", "lib/packing"),
     ("outgoing", "lib/outgoing"),
     ("relabel", "lib/relabel"),
     ("go-template", "lib/go-template"),
@@ -426,6 +427,7 @@ const ONLY: &[(&str, &[&str])] = &[
 const SYNCHRONOUS: &[&str] = &[
     "yaml",
     "series",
+    "packing",
     "ring",
     "storage",
     "ingest",
