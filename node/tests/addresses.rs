@@ -60,14 +60,15 @@ impl Grown {
     }
 
     fn join(&mut self, id: u64, invite: &[&str]) {
-        let mut command = self.command(1, &["cluster", "invite", "--host=127.0.0.1", "--json"]);
+        let member = if id == 1 { 2 } else { 1 };
+        let mut command = self.command(member, &["cluster", "invite", "--host=127.0.0.1", "--json"]);
         command.args(invite);
         // It is refused for as long as the node that it is for counts as reachable.
         let printed = wait_for("an invitation", || succeeded(&mut command));
         let invitation: Value = serde_json::from_str(&printed).unwrap();
         let token = invitation["token"].as_str().unwrap();
         let flags = vec![
-            format!("--join={}", self.grpc[&1]),
+            format!("--join={}", self.grpc[&member]),
             format!("--join-token={token}"),
         ];
         self.flags.insert(id, flags);
@@ -253,9 +254,7 @@ fn the_founder_loses_its_disk(has_certificates: bool) {
             cluster.log(1).contains("start it with --join").then_some(())
         });
         cluster.kill(1);
-        let join = format!("--join={}", cluster.grpc[&2]);
-        cluster.flags.get_mut(&1).unwrap().push(join);
-        cluster.run(1);
+        cluster.join(1, &["--node=1"]);
     }
     cluster.await_sample(1, "before");
     cluster.await_sample(1, "meanwhile");
