@@ -78,6 +78,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("{tenant}", "team"),
     ("{ids}", "4 5"),
     ("--node {0}", "--node 2"),
+    ("--node {node}", "--node 2"),
     ("old.om.gz", "samples.om.gz"),
 ];
 
@@ -145,6 +146,8 @@ fn shown_commands() -> Vec<String> {
     for (_, source) in sources.filter(|(path, _)| !path.to_string_lossy().contains("/tests/")) {
         // Comments and tests are shown to nobody.
         let shown = source.split("#[cfg(test)]").next().unwrap();
+        // A string may go on in the next line.
+        let shown: String = shown.split("\\\n").map(str::trim_start).collect();
         let lines = shown.lines().filter(|line| !line.trim().starts_with("//"));
         texts.extend(lines.map(str::to_owned));
     }

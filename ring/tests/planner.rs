@@ -203,7 +203,7 @@ fn the_meta_group_has_an_odd_number_of_voters_in_distinct_zones() {
     (cluster.resize_meta, cluster.rebalance) = (true, true);
     settle(&mut cluster, 1);
     assert_eq!(cluster.groups[META].voters, [1, 4, 5, 6, 7]);
-    for (drained, voters) in [(7, 5), (6, 5), (5, 3), (4, 3), (3, 1), (2, 1)] {
+    for (drained, voters) in [(7, 5), (6, 3), (5, 3), (4, 3), (3, 1), (2, 1)] {
         cluster.nodes[drained - 1].is_draining = true;
         settle(&mut cluster, 1);
         assert_eq!(

@@ -102,7 +102,7 @@ fn a_node_joins_one_leaves_and_one_that_dies_is_replaced() {
     await_blocked(&nodes, 2, "maintenance");
     nodes.run("cluster maintenance 2 --end");
     // Three replicas on three nodes leave no target.
-    await_blocked(&nodes, 2, "add a node");
+    await_blocked(&nodes, 2, "add or undrain a node");
     nodes.join(5);
     await_voters(&nodes, &[3, 4, 5]);
     nodes.run("cluster remove 2");
