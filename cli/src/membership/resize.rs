@@ -31,7 +31,7 @@ pub(super) fn change(members: &[Member], size: usize) -> anyhow::Result<PlanMove
     {
         bail!(
             "this would remove node {} and keep node {}, which is down; nothing was changed. Start that node, or choose the \
-             nodes yourself with `quorate cluster remove`",
+             nodes yourself, as in `quorate cluster remove 4 5`",
             active.id,
             down.id
         );
