@@ -59,7 +59,10 @@ fn scrub(shard: &Shard) -> Result<u64, StorageError> {
     finish(shard, shard.begin_scrub())
 }
 
-fn rows(node: &Node, family: &str) -> Vec<(Box<[u8]>, Box<[u8]>)> {
+/// A key and its value.
+type Row = (Box<[u8]>, Box<[u8]>);
+
+fn rows(node: &Node, family: &str) -> Vec<Row> {
     let cf = node.db.cf_handle(family).unwrap();
     let rows = node.db.iterator_cf(&cf, rocksdb::IteratorMode::Start);
     rows.map(Result::unwrap).collect()
