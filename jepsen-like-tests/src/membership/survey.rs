@@ -55,8 +55,10 @@ fn come_back(machines: &Machines, node: u64, directory: &Path, data: &str) -> Re
     command.arg(format!("--join={}", members.join(",")));
     let log = directory.join(format!("comeback-with-{data}.log"));
     let mut process = Process::spawn(&format!("node {node}"), command, &log)?;
+    // An empty node isn't a removed member yet. It fails like any node that can't join.
+    let expected = if data == "empty" { 1 } else { 3 };
     let failure = match process.wait(LIMIT) {
-        Ok(status) if status.code() == Some(3) && process.log_tail().contains(REMOVED) => None,
+        Ok(status) if status.code() == Some(expected) && process.log_tail().contains(REMOVED) => None,
         Ok(status) => Some(format!("it ended with {status}: {}", process.log_tail())),
         Err(running) => Some(format!("{running:#}")),
     };
