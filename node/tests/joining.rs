@@ -44,7 +44,8 @@ impl Machine {
 
     fn start(&self, token: &str) -> Running {
         let log = File::create(self.dir.join("log")).unwrap();
-        let mut command = quorate();
+        // `QUORATE_BIN` can name a program with planted bugs.
+        let mut command = std::env::var_os("QUORATE_BIN").map_or_else(quorate, Command::new);
         command
             .arg("server")
             .args(&self.flags)
