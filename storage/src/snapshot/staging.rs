@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 
 use hashbrown::HashMap;
+use quorate_fault::mutant;
 
 use crate::disk::flushed::{cf, chunk_range};
 use crate::disk::meta_row::ShardMeta;
@@ -221,7 +222,7 @@ impl Staging {
 
     /// Makes the rows in `file` durable.
     pub(super) fn save(&mut self, file: &mut SstFile) -> Result<(), StorageError> {
-        if std::mem::take(&mut self.unsaved_bytes) == 0 {
+        if std::mem::take(&mut self.unsaved_bytes) == 0 || mutant!("snapshot_not_atomic") {
             return Ok(());
         }
         self.shard.check_poison()?;
