@@ -17,19 +17,9 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
     let script = || Path::new(ROOT).join("scripts/cargo.sh").into();
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(script));
     cargo
-        // With these packages, dependencies have the features that they were built with for `quorate-mutant`.
-        .args([
-            "test",
-            "--locked",
-            "--package=quorate-node",
-            "--package=quorate-proto",
-        ])
-        // Tests of the assembled node build `quorate`, which refuses the feature. They start `node` instead.
-        .args(
-            ["--config=.cargo/mutants.toml", "--features=quorate-node/mutants"]
-                .iter()
-                .filter(|_| !file.starts_with("node/tests/")),
-        )
+        // With quorate-proto, RocksDB has the features that it was built with.
+        .args(["test", "--locked", "--package=quorate-proto"])
+        .args(features_for(file))
         .args(target_of(file).with_context(|| format!("{file} is in no test program"))?)
         .args(["--", "--include-ignored", test])
         .current_dir(ROOT)
@@ -55,6 +45,29 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
         took: began.elapsed(),
         detail,
     })
+}
+
+/// Cargo's arguments that plant the bugs for the test in a file.
+fn features_for(file: &str) -> &'static [&'static str] {
+    const CONFIG: &str = "--config=.cargo/mutants.toml";
+    if file.starts_with("node/tests/") {
+        // These build `quorate`, which refuses the feature. They start `quorate-mutant` instead.
+        &[]
+    } else if file.contains("/src/") {
+        // With quorate-node, all dependencies are those that were built for `quorate-mutant`.
+        &[
+            CONFIG,
+            "--package=quorate-node",
+            "--features=quorate-node/mutants",
+        ]
+    } else {
+        // `--test=main` would select the tests of quorate-node too, and so build `quorate`.
+        &[
+            CONFIG,
+            "--package=quorate-fault",
+            "--features=quorate-fault/mutants",
+        ]
+    }
 }
 
 /// Cargo's arguments for the test program that a file is part of. Crates are named after their folders.
