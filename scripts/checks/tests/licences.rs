@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::architecture::{IMPORTS, items, members, metadata, text};
+use crate::crates::{IMPORTS, items, members, metadata, text};
 use crate::repository::root;
 
 /// Licences that Apache-2.0 software may link, as SPDX ids. The same list stands in `deny.toml`.

@@ -3,11 +3,13 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod architecture;
+mod crates;
 mod cycles;
 mod documentation;
 mod licences;
 mod modules;
 mod repository;
 mod shared_target;
+mod sizes;
 mod test_layout;
 mod tokens;
