@@ -5,6 +5,7 @@
 //! gets a conflict. Then it stores the samples, `up` last. So the stored series hold all that a new owner has to know:
 //! `up` gives the last slot, and the samples at that time give the live series.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,6 +70,19 @@ impl Shared {
             reads: Semaphore::new(MAX_READS),
             parsers: Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)),
             same_labels: Mutex::default(),
+        }
+    }
+
+    async fn term_other_than(&self, key: &TargetKey, known: Option<u64>) -> Option<u64> {
+        let mut changes = self.backend.changes();
+        loop {
+            let term = self.backend.term(key);
+            if term != known {
+                return term;
+            }
+            if changes.changed().await.is_err() {
+                return std::future::pending().await;
+            }
         }
     }
 }
@@ -202,12 +216,25 @@ impl Slots {
             node: shared.options.node,
             ..LastScrape::default()
         };
-        match self.scrape_and_store(&mut outcome, term).await {
+        let (key, end_ms) = (self.key.clone(), slot_ms + self.target.interval_ms);
+        let taken_over = watch::Sender::new(false);
+        // The next owner fills only the slot that is open when it begins. One that is over by then has to be finished here.
+        let watching = async {
+            shared.term_other_than(&key, term).await;
+            taken_over.send_replace(shared.backend.now_ms() < end_ms);
+            std::future::pending().await
+        };
+        let stored = tokio::select! {
+            biased;
+            never = watching => never,
+            stored = self.scrape_and_store(&mut outcome, &taken_over) => stored,
+        };
+        match stored {
             Ok(true) => {
                 shared.metrics.scrapes.inc();
                 shared.metrics.failures.inc_by(u64::from(!outcome.up));
             }
-            Err(why) if self.term() == term => {
+            Err(why) if !*taken_over.borrow() => {
                 shared.metrics.missed.inc();
                 outcome.error = format!("the scrape was not stored: {why}");
             }
@@ -228,12 +255,13 @@ impl Slots {
         *last = Some(outcome);
     }
 
-    /// `false`: another node has stored the slot.
+    /// `false`: another node has stored the slot, or will. `taken_over` says whether the next owner fills it.
     async fn scrape_and_store(
         &mut self,
         outcome: &mut LastScrape,
-        term: Option<u64>,
+        taken_over: &watch::Sender<bool>,
     ) -> Result<bool, StoreError> {
+        let takeover = || async { taken_over.subscribe().wait_for(|is| *is).await.is_ok() };
         self.shared.backend.admit().map_err(StoreError::Backend)?;
         let (slot_ms, began) = (outcome.time_ms, Instant::now());
         let scrape = self.scrape(slot_ms).await;
@@ -245,13 +273,16 @@ impl Slots {
         let mut claim = Requests::default();
         claim.float(&self.key.claim, slot_ms, outcome.duration_seconds);
         let is_second = self
-            .store(&claim, term)
+            .store(&claim, takeover())
             .await?
             .is_some_and(|refusal| refusal.is_conflict);
-        if is_second && !mutant!("two_scrapers_of_one_slot") && !self.is_abandoned(slot_ms, term).await? {
+        if is_second
+            && !mutant!("two_scrapers_of_one_slot")
+            && !self.is_abandoned(slot_ms, taken_over).await?
+        {
             return Ok(false);
         }
-        let refusal = self.store(&scrape.samples, term).await?;
+        let refusal = self.store(&scrape.samples, takeover()).await?;
         (self.last_ms, self.live) = (Some(slot_ms), Some(Arc::new(scrape.live)));
         outcome.error = scrape
             .error
@@ -260,7 +291,7 @@ impl Slots {
             .or(scrape.warning)
             .unwrap_or_default();
         // Metadata goes to other shards, which must not hold this target up.
-        let stored = timeout(self.grace(), self.store(&scrape.metadata, term)).await;
+        let stored = timeout(self.grace(), self.store(&scrape.metadata, takeover())).await;
         if let (Err(_) | Ok(Err(_)), Some(sampler)) = (stored, &mut self.sampler) {
             sampler.resend_metadata();
         }
@@ -317,13 +348,26 @@ impl Slots {
     }
 
     /// Whether the node that claimed a slot has not stored it and never will, so that this one has to.
-    async fn is_abandoned(&mut self, slot_ms: i64, term: Option<u64>) -> Result<bool, StoreError> {
+    async fn is_abandoned(
+        &mut self,
+        slot_ms: i64,
+        taken_over: &watch::Sender<bool>,
+    ) -> Result<bool, StoreError> {
         let given_up = Instant::now() + self.grace();
         loop {
             sleep(RETRY).await;
             let is_over = Instant::now() >= given_up;
             self.load_last_slot(STORE_TIMEOUT).await?;
-            if self.last_ms >= Some(slot_ms) || self.term() != term {
+            // A later slot, of the next owner, says nothing about this one.
+            let is_stored = match self.last_ms.cmp(&Some(slot_ms)) {
+                Ordering::Greater => {
+                    let up = self.target.series(UP);
+                    let found = self.read(&up, (slot_ms, slot_ms), STORE_TIMEOUT).await?;
+                    found.iter().any(|stored| stored.labels == up)
+                }
+                ordering => ordering.is_eq(),
+            };
+            if is_stored || *taken_over.borrow() {
                 return Ok(false);
             }
             if is_over {
@@ -351,7 +395,7 @@ impl Slots {
         {
             markers.stale_marker(series, last_ms + self.target.interval_ms);
         }
-        if let Err(error) = self.store(&markers, term).await {
+        if let Err(error) = self.store(&markers, self.term_other_than(term)).await {
             tracing::warn!(
                 url = self.target.shown_url, %error, "the series of a removed target got no stale markers"
             );
@@ -417,8 +461,8 @@ impl Slots {
         retry(limit, read).await
     }
 
-    /// Stores requests in their order. Soon after the term has ended it gives up, as the next owner will finish.
-    async fn store(&self, requests: &Requests, term: Option<u64>) -> Result<Option<Refusal>, StoreError> {
+    /// Stores requests in their order. Soon after `takeover` it gives up, as the next owner will finish.
+    async fn store(&self, requests: &Requests, takeover: impl Future) -> Result<Option<Refusal>, StoreError> {
         let all = async {
             let mut first = None;
             for request in requests.all() {
@@ -428,7 +472,7 @@ impl Slots {
             Ok(first)
         };
         let replaced = async {
-            self.term_other_than(term).await;
+            takeover.await;
             sleep(self.grace() / 2).await;
         };
         tokio::select! {
@@ -443,16 +487,7 @@ impl Slots {
     }
 
     async fn term_other_than(&self, known: Option<u64>) -> Option<u64> {
-        let mut changes = self.shared.backend.changes();
-        loop {
-            let term = self.term();
-            if term != known {
-                return term;
-            }
-            if changes.changed().await.is_err() {
-                return std::future::pending().await;
-            }
-        }
+        self.shared.term_other_than(&self.key, known).await
     }
 
     async fn removed(&self) {

@@ -173,6 +173,22 @@ async fn a_claim_without_its_page_is_finished_by_the_next_owner() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_owner_that_is_replaced_finishes_a_slot_that_is_over() {
+    let world = World::new().await;
+    world.run("a", 1).await;
+    world.0.lock().stuck = Some('a');
+    world.run("a", 1).await;
+    // The second owner still waits for the first one's claim when the next slot begins, and the third takes over.
+    for (owners, seconds) in [("", 57), ("b", 3)] {
+        world.run(owners, 0).await;
+        sleep(Duration::from_secs(seconds)).await;
+    }
+    world.0.lock().stuck = None;
+    world.run("a", 1).await;
+    assert_eq!(world.history(), "a b a a");
+}
+
+#[tokio::test(start_paused = true)]
 async fn only_a_target_that_is_gone_gets_markers_also_from_a_new_owner() {
     let world = World::new().await;
     world.run("a", 1).await;
