@@ -58,12 +58,7 @@ pub(super) fn clean_up(data: &Path, what: CleanUp, rng: &mut StdRng) -> Result<S
 /// Takes between a half and three quarters of the records of the largest segment. A cut of only the last records
 /// would look like a power cut.
 fn cut_segment(data: &Path, rng: &mut StdRng) -> Result<String> {
-    let length = |path: &PathBuf| path.metadata().map_or(0, |file| file.len());
-    let path = segments(data)?
-        .into_iter()
-        .max_by_key(length)
-        .context("no segment")?;
-    let ends = record_ends(&std::fs::read(&path)?);
+    let (path, ends) = largest_segment(data)?;
     ensure!(
         ends.len() >= 4,
         "{} has only {} records",
@@ -71,16 +66,29 @@ fn cut_segment(data: &Path, rng: &mut StdRng) -> Result<String> {
         ends.len()
     );
     let kept = rng.random_range(ends.len() / 4..ends.len() / 2);
-    File::options()
-        .write(true)
-        .open(&path)?
-        .set_len(ends[kept] as u64)?;
+    cut(&path, ends[kept])?;
     Ok(format!(
         "{} keeps {} of {} records",
         path.display(),
         kept + 1,
         ends.len()
     ))
+}
+
+/// The largest segment of the journal, and the offsets at which its records end.
+pub(super) fn largest_segment(data: &Path) -> Result<(PathBuf, Vec<usize>)> {
+    let length = |path: &PathBuf| path.metadata().map_or(0, |file| file.len());
+    let largest = segments(data)?.into_iter().max_by_key(length);
+    let path = largest.context("no segment")?;
+    let ends = record_ends(&std::fs::read(&path)?);
+    Ok((path, ends))
+}
+
+/// Shortens a file to `length` bytes.
+pub(super) fn cut(path: &Path, length: usize) -> Result<()> {
+    let file = File::options().write(true).open(path);
+    file.and_then(|file| file.set_len(length as u64))
+        .with_context(|| path.display().to_string())
 }
 
 /// The segments of the journal, whatever their ending.

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use rand::RngExt as _;
 
 use super::files;
@@ -41,6 +41,7 @@ pub(super) fn make(stage: &mut Stage, scene: Scene) -> Result<Mistake> {
         Scene::YoungImages => young_images(stage),
         Scene::DisksInTurn => disks_in_turn(stage),
         Scene::CleanUp(what, Reach::One(newest)) => clean_up_one(stage, what, newest),
+        Scene::CleanUp(CleanUp::SegmentCut, Reach::All) => cut_all_to_one_moment(stage),
         Scene::CleanUp(what, Reach::All) => clean_up_all(stage, what),
         Scene::FoundedAgain(newest) => found_again(stage, newest),
     }
@@ -328,6 +329,30 @@ fn clean_up_all(stage: &mut Stage, what: CleanUp) -> Result<Mistake> {
     stage.start(&NODES)?;
     Ok(Mistake {
         allowance: allowance_of(what, 0),
+        may_stop: NODES.to_vec(),
+        ..Mistake::default()
+    })
+}
+
+/// The logs that are left fit together, so no node contradicts another. Only their synced lengths show the loss.
+fn cut_all_to_one_moment(stage: &mut Stage) -> Result<Mistake> {
+    stage.write_for_a_while()?;
+    NODES.into_iter().try_for_each(|id| stage.bed.pause(id))?;
+    let mut segments = Vec::new();
+    for id in NODES {
+        segments.push(files::largest_segment(&stage.data(id)?)?);
+    }
+    NODES.into_iter().try_for_each(|id| stage.bed.resume(id))?;
+    stage.let_age(Instant::now(), KNOWN_AFTER)?;
+    stage.take_down(&NODES)?;
+    for (path, ends) in segments {
+        files::cut(&path, *ends.last().context("a segment has no record")?)?;
+        stage.note(format_args!("{} keeps {} records", path.display(), ends.len()));
+    }
+    stage.observe()?;
+    stage.start(&NODES)?;
+    Ok(Mistake {
+        allowance: allowance_of(CleanUp::SegmentCut, 0),
         may_stop: NODES.to_vec(),
         ..Mistake::default()
     })
