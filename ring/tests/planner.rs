@@ -278,7 +278,14 @@ fn what_cannot_work_has_a_reason() {
     cluster.nodes[3].free_bytes = Some(10 * GB);
     assert_eq!(
         obstacles(&cluster),
-        [(1, Some(3), Obstacle::NoSpace { bytes: 10 * GB })]
+        [(
+            1,
+            Some(3),
+            Obstacle::NoSpace {
+                node: 4,
+                bytes: 10 * GB
+            }
+        )]
     );
     cluster.nodes[3].health = Health::Down;
     assert_eq!(obstacles(&cluster)[1], (1, Some(3), Obstacle::TargetsDown));
@@ -298,7 +305,10 @@ fn repairs_get_the_space_first_and_moves_under_way_count_against_it() {
     cluster.nodes[0].is_draining = true;
     cluster.nodes[1].health = Health::Lost;
     cluster.nodes[4].free_bytes = Some(15 * GB);
-    let full = Obstacle::NoSpace { bytes: 10 * GB };
+    let full = Obstacle::NoSpace {
+        node: 5,
+        bytes: 10 * GB,
+    };
     assert_eq!(obstacles(&cluster), [(1, Some(1), full)]);
     (cluster.groups[3].joining, cluster.groups[3].is_moving) = (vec![5], true);
     assert_eq!(obstacles(&cluster), [(2, Some(2), full), (1, Some(1), full)]);
@@ -325,7 +335,7 @@ fn only_a_repair_crowds_a_zone_and_that_is_undone_later() {
     cluster.nodes[2].is_draining = true;
     assert_eq!(
         obstacles(&cluster),
-        [(1, Some(3), Obstacle::NoSpace { bytes: GB })]
+        [(1, Some(3), Obstacle::NoSpace { node: 5, bytes: GB })]
     );
     cluster.nodes[2].health = Health::Lost;
     settle(&mut cluster, 1);

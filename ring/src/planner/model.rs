@@ -174,9 +174,12 @@ pub enum Obstacle {
     },
     /// The disks of all possible targets are too full.
     #[error(
-        "no node in a suitable zone has space for a replica of {bytes} bytes; free disk space, or add a node"
+        "no node in a suitable zone has space for the replica: node {node} has the most, and needs over {bytes} bytes beyond \
+         its disk_reserve_bytes; free disk space, or add a node"
     )]
     NoSpace {
+        /// The target that has the most free space.
+        node: u64,
         /// The size of the replica.
         bytes: u64,
     },

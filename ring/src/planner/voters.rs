@@ -179,15 +179,15 @@ fn target(layout: &Layout, group: usize, reason: Reason) -> Result<usize, Obstac
         return Err(Obstacle::TargetsDown);
     }
     nodes.retain(|&node| !placed.input.avoided.contains(&layout.nodes[node].id));
-    if nodes.is_empty() {
-        return Err(Obstacle::Stalled);
-    }
     // A tenth more leaves room for what is written during the copy.
     let bytes = placed.input.bytes;
     let needed = |node| match placed.has_data_on(node) {
         true => 0,
         false => i128::from(bytes) + i128::from(bytes / 10),
     };
+    let candidates = nodes.iter().map(|&node| &layout.nodes[node]);
+    let emptiest = candidates.max_by_key(|node| node.free_bytes);
+    let node = emptiest.ok_or(Obstacle::Stalled)?.id;
     nodes.retain(|&node| layout.nodes[node].free_bytes > needed(node));
     let rank = |&node: &usize| {
         let fill = layout.nodes[node].usage.fill_with(placed.size / 2);
@@ -200,5 +200,5 @@ fn target(layout: &Layout, group: usize, reason: Reason) -> Result<usize, Obstac
     nodes
         .into_iter()
         .min_by_key(rank)
-        .ok_or(Obstacle::NoSpace { bytes })
+        .ok_or(Obstacle::NoSpace { node, bytes })
 }
