@@ -9,7 +9,7 @@ use quorate_access::{Authority, JoinToken, NodeKey};
 use serde_json::Value;
 
 use crate::support::secured::{Node, certificates, free_address, output};
-use crate::support::{Cluster, now_ms, quorate, wait_for};
+use crate::support::{Cluster, now_ms, quorate, quorate_or_mutant, wait_for};
 
 /// The directories, ports and flags of a node that joins.
 struct Machine {
@@ -44,8 +44,7 @@ impl Machine {
 
     fn start(&self, token: &str) -> Running {
         let log = File::create(self.dir.join("log")).unwrap();
-        // `QUORATE_BIN` can name a program with planted bugs.
-        let mut command = std::env::var_os("QUORATE_BIN").map_or_else(quorate, Command::new);
+        let mut command = quorate_or_mutant();
         command
             .arg("server")
             .args(&self.flags)

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::script::{SMALL_REQUESTS, Script, pad_series, start_cluster};
 use super::value;
+use crate::support::secured::output;
 use crate::support::{Cluster, get, is_missing, now_ms, quorate, remote_write_body, series, wait_for};
 
 /// Of the topic `influx`, each with another compression.
@@ -142,6 +143,50 @@ fn every_message_is_stored_once_when_its_reader_is_killed() {
             .sum::<f64>()
             >= (rounds * 7) as f64
     );
+}
+
+/// KFK-1.
+#[test]
+#[ignore = "long: make test-long"]
+fn every_message_is_stored_once_while_all_shards_move() {
+    const ROUND: i64 = 10;
+    const MAX_ROUNDS: i64 = 5_000;
+    let dir = tempfile::tempdir().unwrap();
+    let Some((mut brokers, addresses)) = Script::start("brokers.py", &["", ""]) else {
+        return;
+    };
+    let settings = [
+        ("QUORATE_KAFKA_BROKERS", &*addresses),
+        (
+            "QUORATE_KAFKA_TOPICS",
+            "influx=influx,otlp=otlp_json,remote=remote_write",
+        ),
+    ];
+    let _cluster = start_cluster(dir.path(), 1, &settings);
+    let dev = |arguments: &[&str]| output(quorate().arg("dev").args(arguments).arg("--dir").arg(dir.path()));
+    let added = dev(&["add"]);
+    let address = added.split_once("HTTP ").unwrap().1.split(',').next().unwrap();
+    let (first_ms, mut sent) = (now_ms() - 60_000, 0);
+    std::thread::scope(|scope| {
+        let removal = scope.spawn(|| dev(&["remove", "1"]));
+        // The last round is read by the new node alone.
+        let mut is_last = false;
+        while !is_last {
+            assert!(sent < ROUND * MAX_ROUNDS, "the node is still not removed");
+            is_last = removal.is_finished();
+            send(&mut brokers, first_ms + sent..first_ms + sent + ROUND);
+            sent += ROUND;
+            value(address, "delta_total", sent as f64);
+        }
+    });
+    for query in [
+        "min(sum_over_time(line_value[1h]))",
+        "max(sum_over_time(line_value[1h]))",
+        "sum_over_time(remote[1h])",
+        "delta_total",
+    ] {
+        assert_eq!(value(address, query, sent as f64), sent as f64, "{query}");
+    }
 }
 
 #[test]

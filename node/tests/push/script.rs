@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use super::file;
-use crate::support::{Cluster, packages, quorate, wait_for};
+use crate::support::{Cluster, packages, quorate, quorate_or_mutant, wait_for};
 
 /// It ends with the test, or with its input if the test is killed.
 pub(crate) struct Script {
@@ -49,14 +49,8 @@ impl Drop for Script {
     }
 }
 
-/// `QUORATE_BIN` can name a program with planted bugs.
 pub(crate) fn start_cluster(dir: &Path, nodes: usize, settings: &[(&str, &str)]) -> Cluster {
-    Cluster::start_by(
-        std::env::var_os("QUORATE_BIN").map_or_else(quorate, Command::new),
-        dir,
-        nodes,
-        settings,
-    )
+    Cluster::start_by(quorate_or_mutant(), dir, nodes, settings)
 }
 
 /// With these, a write may have 256 KiB after relabelling.

@@ -26,6 +26,11 @@ pub(crate) fn quorate() -> Command {
     Command::new(env!("CARGO_BIN_EXE_quorate"))
 }
 
+/// The `quorate` program, or the one with planted bugs that `QUORATE_BIN` names.
+pub(crate) fn quorate_or_mutant() -> Command {
+    std::env::var_os("QUORATE_BIN").map_or_else(quorate, Command::new)
+}
+
 /// The `quorate` program with so many open files at most, which it can't raise.
 pub(crate) fn quorate_with_files(most: u64) -> Command {
     let mut command = Command::new("sh");
