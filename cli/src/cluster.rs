@@ -148,26 +148,7 @@ fn describe(status: &StatusResponse) -> String {
     ];
     let mut groups = table::table(header, &[2, 4, 5, 6, 7, 8]);
     for group in &status.groups {
-        groups.add_row([
-            if group.group == 0 {
-                "meta".to_owned()
-            } else {
-                group.group.to_string()
-            },
-            match group.leader_node {
-                None => "none".to_owned(),
-                Some(node) if is_reachable(status, node) => format!("node {node}"),
-                Some(node) => format!("node {node} (unreachable)"),
-            },
-            group.term.to_string(),
-            replicas(group),
-            group.last_log_index.to_string(),
-            group.committed_index.to_string(),
-            group.applied_index.to_string(),
-            group.flushed_index.to_string(),
-            group.series.to_string(),
-            group.state.clone(),
-        ]);
+        groups.add_row(group_row(status, group));
     }
     let StatusResponse {
         cluster_id,
@@ -198,6 +179,38 @@ fn describe(status: &StatusResponse) -> String {
         status.nodes.len(),
         status.groups.len()
     )
+}
+
+/// A node knows the indexes only of the groups that it has a replica of.
+fn group_row(status: &StatusResponse, group: &GroupStatus) -> [String; 10] {
+    let is_here = !group.state.is_empty();
+    let own = |figure: u64| {
+        if is_here {
+            figure.to_string()
+        } else {
+            "-".to_owned()
+        }
+    };
+    [
+        if group.group == 0 {
+            "meta".to_owned()
+        } else {
+            group.group.to_string()
+        },
+        match group.leader_node {
+            None => "none".to_owned(),
+            Some(node) if is_reachable(status, node) => format!("node {node}"),
+            Some(node) => format!("node {node} (unreachable)"),
+        },
+        own(group.term),
+        replicas(group),
+        own(group.last_log_index),
+        own(group.committed_index),
+        own(group.applied_index),
+        own(group.flushed_index),
+        own(group.series),
+        if is_here { &group.state } else { "on other nodes" }.to_owned(),
+    ]
 }
 
 fn is_reachable(status: &StatusResponse, node: u64) -> bool {
@@ -568,6 +581,7 @@ mod tests {
             "node 2 (unreachable)",
             "1 of 2 nodes unreachable, 2 of 3 groups",
             "takes no writes",
+            "on other nodes",
         ] {
             assert!(text.contains(part), "{part} is not in\n{text}");
         }

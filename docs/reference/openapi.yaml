@@ -9367,6 +9367,10 @@ components:
           items:
             type: integer
           type: array
+        warnings:
+          items:
+            type: string
+          type: array
       required:
       - node
       - settings
@@ -9377,6 +9381,7 @@ components:
       - leaderMoves
       - blocked
       - underReplicated
+      - warnings
       - scrubs
       type: object
     Metadata:

@@ -79,6 +79,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("{ids}", "4 5"),
     ("--node {0}", "--node 2"),
     ("--node {node}", "--node 2"),
+    ("--node {own}", "--node 2"),
     ("old.om.gz", "samples.om.gz"),
 ];
 

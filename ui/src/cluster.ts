@@ -127,7 +127,9 @@ export function hostOf(url: string): string {
 
 /** A node that listens on loopback was usually started by `quorate dev`. */
 const restartOf = ({ id, http }: Node) =>
-  http.startsWith('127.') ? `quorate dev restart ${id}` : 'systemctl restart quorate';
+  http.startsWith('127.')
+    ? { when: 'If it belongs to a development cluster:', command: `quorate dev restart ${id}` }
+    : { when: 'For example:', command: 'systemctl restart quorate' };
 
 function unreachableNodes(status: Status, lacksLeader: boolean): Issue[] {
   return status.nodes
@@ -135,9 +137,8 @@ function unreachableNodes(status: Status, lacksLeader: boolean): Issue[] {
     .map((node) => ({
       state: lacksLeader ? 'bad' : 'warn',
       what: `Node ${node.id} (${hostOf(node.http)}) is unreachable.`,
-      advice:
-        'If it is running, check its log and the network. Otherwise start it again; it catches up automatically. For example:',
-      command: restartOf(node),
+      advice: `If it is running, check its log and the network. Otherwise start it again; it catches up automatically. ${restartOf(node).when}`,
+      command: restartOf(node).command,
     }));
 }
 

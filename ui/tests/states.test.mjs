@@ -118,6 +118,20 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     await page.goBack();
   });
 
+  await t.test('a damaged replica and a warning of the cluster have their notices', async () => {
+    const repair = { state: 'blocked', message: 'it can’t be repaired <now>' };
+    await page.route('**/status/membership*', async (route) => {
+      const json = await (await route.fetch()).json();
+      assert.deepEqual([json.data.scrubs[0].repair, json.data.warnings], [null, []]);
+      Object.assign(json.data.scrubs[0], { group: 5, node: 2, repair });
+      await route.fulfill({ json: { ...json, data: { ...json.data, warnings: ['Nodes differ.'] } } });
+    });
+    const notices = page.getByRole('region', { name: 'Membership' });
+    await notices.getByText('The replica of shard 5 on node 2 is damaged.').waitFor();
+    assert.match(await notices.innerText(), /It can’t be repaired <now>\.[\s\S]*Nodes differ\./);
+    await page.unrouteAll({ behavior: 'wait' });
+  });
+
   await t.test('the last node says that it is alone, and its charts go on', async () => {
     kill(1);
     await says(/^No shard has a leader: only 1 of 3 nodes is up\./);

@@ -105,12 +105,7 @@ pub(super) fn status(status: &MembershipStatus) -> String {
     lines.extend(obstacles(
         status.blocked.iter().filter(|blocked| !is_told(blocked)),
     ));
-    lines.extend(
-        status
-            .warnings
-            .iter()
-            .map(|warning| format!("Warning: {}", print::one_line(warning))),
-    );
+    lines.extend(warnings(status));
     lines.extend(scrubs(status));
     lines.extend(moves(&status.moves, MAX_STATUS_MOVES));
     lines.join("\n") + "\n"
@@ -157,6 +152,12 @@ fn remarks(member: &Member) -> String {
     down.into_iter().chain(maintenance).collect::<Vec<_>>().join(", ")
 }
 
+/// A line for each warning of the cluster.
+pub(super) fn warnings(status: &MembershipStatus) -> impl Iterator<Item = String> {
+    let line = |warning: &String| format!("Warning: {}", print::one_line(warning));
+    status.warnings.iter().map(line)
+}
+
 /// The result of a dry run.
 pub(super) fn plan(status: &MembershipStatus) -> String {
     let mut lines = moves(&status.moves, usize::MAX);
@@ -177,6 +178,7 @@ pub(super) fn plan(status: &MembershipStatus) -> String {
         format!("The leadership of group {group} moves from node {from} to node {to}.")
     }));
     lines.extend(obstacles(&status.blocked));
+    lines.extend(warnings(status));
     lines.push("This was a dry run, and nothing was changed.".to_owned());
     lines.join("\n") + "\n"
 }

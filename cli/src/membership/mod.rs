@@ -158,6 +158,19 @@ impl Session {
         print::text(describe::plan(&self.client.plan_moves(&change).await?))
     }
 
+    /// Begins to remove nodes, prints the warnings that hold without them, and returns the index of the change.
+    async fn remove(&self, nodes: &[u64]) -> anyhow::Result<u64> {
+        let change = PlanMovesRequest {
+            drain: nodes.to_vec(),
+            ..PlanMovesRequest::default()
+        };
+        // If there is no plan, the removal says why. Nodes that are removed already have none, and that is no error.
+        if let Ok(plan) = self.client.plan_moves(&change).await {
+            describe::warnings(&plan).for_each(print::note);
+        }
+        Ok(self.client.remove_nodes(nodes).await?)
+    }
+
     /// For a change that takes effect only through balancing.
     fn note_if_unbalanced(&self) {
         if self.before.settings.is_some_and(|settings| !settings.rebalance) {
@@ -193,7 +206,7 @@ pub(crate) async fn run(command: MembershipCommand) -> anyhow::Result<()> {
         }
         MembershipCommand::Remove(DrainArgs { nodes, wait, .. }) => {
             let session = Session::open(&wait).await?;
-            let meta_index = session.client.remove_nodes(&nodes).await?;
+            let meta_index = session.remove(&nodes).await?;
             session.follow(Goal::Removed(nodes), meta_index).await
         }
         MembershipCommand::Undrain { nodes, wait } => {
@@ -258,7 +271,7 @@ async fn resize(session: &Session, size: usize, dry_run: bool) -> anyhow::Result
     if change.drain.is_empty() {
         return print::line(format_args!("The cluster has {}.", counted(size as u64, "node")));
     }
-    let meta_index = session.client.remove_nodes(&change.drain).await?;
+    let meta_index = session.remove(&change.drain).await?;
     print::note(format_args!("Removing {}.", name_nodes(&change.drain)));
     session.follow(Goal::Removed(change.drain), meta_index).await
 }

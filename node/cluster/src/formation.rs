@@ -282,10 +282,11 @@ async fn is_claimed(peers: &Peers, readiness: &Readiness) -> bool {
     };
     // Without a certificate, this may be an unrelated server on the port of a stopped member, whose replicas it would replace.
     if !peers.has_certificates() {
-        let (member, at) = (claim.by.node_id, claim.by.grpc);
+        let (own, member, at) = (peers.own(), claim.by.node_id, claim.by.grpc);
         let decision = format!(
             "node {member} at {at} looks for this empty node as a member of its cluster. If this node has lost its disk, \
-             start it with --join {at}. To found a new cluster, give it another grpc_listen"
+             start it with --join {at} and a token from `quorate cluster invite --node {own}`. To found a new cluster, give it \
+             another grpc_listen"
         );
         tracing::error!("{decision}");
         readiness.wait_for("cluster", format!("a decision: {decision}"));

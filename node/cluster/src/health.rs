@@ -133,7 +133,8 @@ impl Gate {
             format!(
                 "node {own} has founded a second cluster, probably after it lost its disk, and takes no writes: node \
                  {member} at {at} looks for it as a member of another one. To rejoin that cluster, stop node {own}, move \
-                 its data directory away, and start it with --join {at}. To keep the new cluster, stop the nodes of the old one"
+                 its data directory away, and start it with --join {at}. Without a certificate, it also needs a token from \
+                 `quorate cluster invite --node {own}`. To keep the new cluster, stop the nodes of the old one"
             )
         });
         match (self.second_cluster(), &why) {

@@ -59,9 +59,11 @@ impl Locator {
         let founder = async {
             loop {
                 let lowest = self.peers.nodes().into_iter().next();
-                if let Some(node) = lowest.filter(|node| self.peers.missing().contains(&node.id)) {
-                    self.is_at(node.id, &node.grpc).await;
-                }
+                let Some(node) = lowest.filter(|node| self.peers.missing().contains(&node.id)) else {
+                    self.peers.missed().await;
+                    continue;
+                };
+                self.is_at(node.id, &node.grpc).await;
                 tokio::time::sleep(FOUNDER_ROUND).await;
             }
         };

@@ -68,11 +68,14 @@ impl Membership {
     }
 
     fn describe(&self, meta_index: u64, cluster: &Cluster, plan: &Status) -> MembershipStatus {
+        let is_leaving = |node| cluster.members.state(node) != NodeState::Active;
+        let mut warnings = self.peers.setup_warnings();
+        warnings.extend(self.peers.authority_warning(is_leaving));
         MembershipStatus {
             node: self.peers.own(),
             meta_index,
             scrubs: scrubs::describe(cluster, plan),
-            warnings: self.peers.setup_warnings(),
+            warnings,
             ..status::describe(
                 cluster,
                 plan,

@@ -48,6 +48,7 @@ pub fn membership_json(status: &MembershipStatus) -> Value {
         "leaderMoves": status.leader_moves.iter().map(leader_json).collect::<Value>(),
         "blocked": status.blocked.iter().map(blocked_json).collect::<Value>(),
         "underReplicated": status.under_replicated,
+        "warnings": status.warnings,
         "scrubs": status.scrubs.iter().map(scrub_json).collect::<Value>(),
     })
 }

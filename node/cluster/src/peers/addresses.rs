@@ -93,6 +93,14 @@ impl Peers {
         if let Some(peer) = self.table.write().get_mut(&node) {
             peer.is_found = is_found;
         }
+        if !is_found {
+            self.missed.notify_one();
+        }
+    }
+
+    /// Returns when a peer hasn't answered a `Hello`.
+    pub(crate) async fn missed(&self) {
+        self.missed.notified().await;
     }
 
     /// The other members that aren't found at the address in use.

@@ -123,6 +123,8 @@ pub struct Peers {
     admits: AtomicBool,
     /// Notified when a peer calls that isn't admitted.
     unadmitted_call: Notify,
+    /// Notified when a peer doesn't answer a `Hello`.
+    missed: Notify,
     leaving: AtomicBool,
     unfit: AtomicBool,
     level: AtomicU32,
@@ -163,6 +165,7 @@ impl Peers {
             cluster: OnceLock::new(),
             admits: AtomicBool::new(false),
             unadmitted_call: Notify::new(),
+            missed: Notify::new(),
             leaving: AtomicBool::new(false),
             unfit: AtomicBool::new(false),
             level: AtomicU32::new(level::FIRST),

@@ -25,6 +25,21 @@ impl Peers {
             .unwrap_or_default()
     }
 
+    /// A warning if the members that can sign certificates are all among those that are `leaving`.
+    pub fn authority_warning(&self, is_leaving: impl Fn(u64) -> bool) -> Option<String> {
+        let table = self.table.read();
+        let signing = table
+            .iter()
+            .filter(|(_, peer)| peer.is_member && peer.has_authority);
+        let nodes: Vec<u64> = signing.map(|(node, _)| *node).collect();
+        (!nodes.is_empty() && nodes.iter().all(|node| is_leaving(*node))).then(|| {
+            format!(
+                "Only the leaving nodes {nodes:?} have authority_dir. Move that directory and the key to a node that stays, or \
+                 no node can join with a token, and no certificate is renewed."
+            )
+        })
+    }
+
     /// A sentence for each part of the setup in which members differ.
     pub fn setup_warnings(&self) -> Vec<String> {
         let table = self.table.read();

@@ -108,6 +108,17 @@ fn a_missing_peer_is_looked_for_at_all_its_addresses_and_a_configured_one_is_pre
 }
 
 #[test]
+fn the_last_nodes_that_sign_do_not_leave_without_a_warning() {
+    let peers = Peers::new(1, [1, 2, 3].map(|id| info(id, "a:1", 1.0)));
+    assert_eq!(peers.authority_warning(|_| true), None);
+    peers.note_authority(2, true);
+    peers.note_authority(3, true);
+    assert_eq!(peers.authority_warning(|node| node < 3), None);
+    let warning = peers.authority_warning(|node| node > 1).unwrap();
+    assert!(warning.contains("nodes [2, 3] have authority_dir"), "{warning}");
+}
+
+#[test]
 fn members_that_differ_in_their_setup_are_named() {
     let peers = Peers::new(1, [1, 2, 3, 4].map(|id| info(id, "a:1", 1.0)));
     for (node, hash) in [(1, 9), (2, 7), (3, 9)] {

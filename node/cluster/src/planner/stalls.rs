@@ -144,3 +144,23 @@ impl Watched {
         self.stall.idle_ms = u64::try_from((now - self.progressed).as_millis()).unwrap_or(u64::MAX);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snapshot_that_always_fails_at_one_place_stops_counting_as_progress() {
+        let mut received = Received::default();
+        let mut attempt = |bytes| {
+            assert!(!received.advances_to(0), "a restart is no progress");
+            received.advances_to(bytes)
+        };
+        assert!((0..=MAX_RESTARTS).all(|_| attempt(100)));
+        assert!(!attempt(100));
+        assert!(
+            attempt(101) && attempt(50),
+            "getting further allows more restarts"
+        );
+    }
+}

@@ -100,8 +100,9 @@ impl Known {
 pub enum Conflict {
     /// This directory went back.
     #[error(
-        "is older than what node {seen_by} has seen of it: it was restored from a backup or a disk image, or files \
-         were deleted. It has forgotten votes and acknowledged writes, so the node takes no part"
+        "is older than what node {seen_by} has seen of it: it was restored from a backup or a disk image, it is a copy \
+         of another node's directory, or files were deleted. It has forgotten votes and acknowledged writes, so the node \
+         takes no part"
     )]
     Behind {
         /// The node that knows of a later state.

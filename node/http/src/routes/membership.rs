@@ -90,6 +90,7 @@ pub(super) const MEMBERSHIP: Schema = Named(
         ("leaderMoves", Array(&LEADER_MOVE)),
         ("blocked", Array(&BLOCKED)),
         ("underReplicated", IDS),
+        ("warnings", Array(&Text)),
         ("scrubs", Array(&SCRUB)),
     ]),
 );

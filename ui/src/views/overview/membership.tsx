@@ -1,4 +1,4 @@
-// Nodes that are draining or down, the moves of replicas, and what blocks them.
+// Nodes that are draining or down, damaged replicas, the moves of replicas, and what blocks them.
 
 import { get } from '../../api';
 import { ErrorMessage, type State, StatusIcon } from '../../components';
@@ -11,12 +11,17 @@ const POLL_MS = 2_500;
 const TIMEOUT_MS = 10_000;
 const RULES_GROUP = 0x10000;
 
+interface Healing {
+  state: 'waiting' | 'rebuilding' | 'blocked';
+  message: string;
+}
+
 interface Member {
   id: number;
   state: 'active' | 'draining' | 'drained' | 'removing';
   maintenanceUntilMs: number | null;
   replicas: number;
-  healing: { state: 'waiting' | 'rebuilding' | 'blocked'; message: string } | null;
+  healing: Healing | null;
 }
 
 interface Move {
@@ -32,6 +37,8 @@ interface Status {
   members: Member[];
   moves: Move[];
   blocked: { node: number | null; message: string }[];
+  scrubs: { group: number; node: number; repair: Healing | null }[];
+  warnings: string[];
 }
 
 interface Notice {
@@ -80,6 +87,21 @@ function blockedNotices({ blocked, members }: Status): Notice[] {
   return [...new Map(notices.map((notice) => [notice.what + notice.detail, notice])).values()];
 }
 
+function damageNotices({ scrubs }: Status): Notice[] {
+  return scrubs.flatMap(({ group, node, repair }) =>
+    repair
+      ? {
+          state: repair.state === 'blocked' ? 'bad' : 'warn',
+          what: `The replica of shard ${group} on node ${node} is damaged. Check that node’s disk.`,
+          detail: sentence(repair.message),
+        }
+      : [],
+  );
+}
+
+const warningNotices = ({ warnings }: Status): Notice[] =>
+  warnings.map((detail) => ({ state: 'warn', what: 'The nodes’ setup needs a change.', detail }));
+
 const nameOf = (group: number) => (group === 0 ? 'meta' : group === RULES_GROUP ? 'rules' : `shard ${group}`);
 
 const COLUMNS: Column<Move>[] = [
@@ -98,7 +120,12 @@ export function Membership() {
   // Until an upgrade is finalized, nothing moves. The overview itself reports a node that doesn't answer.
   if (error) return error.status === 400 || error.status === 0 ? null : <ErrorMessage error={error} />;
   if (!data) return null;
-  const notices = [...data.members.flatMap(noticesOf), ...blockedNotices(data)];
+  const notices = [
+    ...data.members.flatMap(noticesOf),
+    ...blockedNotices(data),
+    ...damageNotices(data),
+    ...warningNotices(data),
+  ];
   return (
     <>
       {notices.length > 0 && (
