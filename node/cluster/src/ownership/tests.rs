@@ -70,6 +70,10 @@ async fn form(network: &Arc<TestNetwork>, count: u64) -> Vec<Node> {
         groups.push(node.open(SHARD, *id).await);
     }
     groups[0].initialize(&ids).await.unwrap();
+    // A leader needs only a majority, so a test could cut it off before the last replica has any entry.
+    for group in &groups {
+        group.wait_applied(1, TIMEOUT).await.unwrap();
+    }
     nodes
 }
 
