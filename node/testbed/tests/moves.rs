@@ -14,7 +14,8 @@ use quorate_cluster::groups::{CallError, GroupClient, GroupHandler, GroupRequest
 use quorate_cluster::meta::{Command, META_GROUP, MemberCommand, MoveCommand, Reply, Setting};
 use quorate_cluster::table::{Change, Row, Table, TableKind, TableSpec, decode_reply};
 use quorate_cluster::{
-    Audit, DocumentStore, Leaders, MembershipReconciler, StepOutcome, await_replicas, level, propose_error,
+    Audit, DocumentStore, Leaders, MembershipReconciler, NodeContext, StepOutcome, await_replicas, level,
+    propose_error,
 };
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, MembershipChange, MembershipChangeError, TransferError};
@@ -331,6 +332,16 @@ async fn a_cancelled_replica_is_erased_whether_or_not_it_was_a_member() {
     cluster.stop().await;
 }
 
+/// Steps a move that can't go forward until it is reverted.
+async fn time_to_revert(mut reconciler: MembershipReconciler<NodeContext>) -> Duration {
+    let began = Instant::now();
+    while !matches!(reconciler.step().await, Ok(StepOutcome::Advanced)) {
+        assert!(began.elapsed() < LIMIT, "the move isn't reverted");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    began.elapsed()
+}
+
 /// Kills the target just after its promotion, and expects the group to end up with the voters that it had.
 async fn lose_the_promoted_target(copies: u32) {
     let mut cluster = Cluster::start(u64::from(copies.max(2)) + 1, copies, true).await;
@@ -348,14 +359,8 @@ async fn lose_the_promoted_target(copies: u32) {
     cluster.kill(target).await;
     let node = cluster.bed.leader(GROUP).await;
     let replica = node.host.replicas.get(GROUP).unwrap();
-    let mut reconciler = MembershipReconciler::new(replica, node.meta.clone(), node.peers.clone());
-    let began = Instant::now();
-    while !matches!(reconciler.step().await, Ok(StepOutcome::Advanced)) {
-        assert!(began.elapsed() < LIMIT, "the move isn't reverted");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    assert!(began.elapsed() >= Duration::from_secs(1));
-    drop(reconciler);
+    let reconciler = MembershipReconciler::new(replica, node.meta.clone(), node.peers.clone());
+    assert!(time_to_revert(reconciler).await >= Duration::from_secs(1));
     cluster.check().await;
     let after = cluster.bed.node(leader).placement(GROUP).unwrap();
     assert_eq!(after.members().count(), before.replicas.len(), "{after:?}");
@@ -376,6 +381,35 @@ async fn the_only_copy_stays_if_its_target_is_lost_after_the_promotion() {
 async fn several_copies_stay_if_the_target_is_lost_after_the_promotion() {
     lose_the_promoted_target(2).await;
     lose_the_promoted_target(3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_time_that_a_voter_was_behind_before_a_move_does_not_count() {
+    let mut cluster = Cluster::start(3, 3, true).await;
+    let set = Command::Members(MemberCommand::Set(vec![Setting::ReplaceAfterMs(1_000)]));
+    assert_eq!(cluster.bed.command(&set).await, Reply::Done);
+    let leader = cluster.bed.leader(GROUP).await;
+    let (id, replica) = (leader.id(), leader.host.replicas.get(GROUP).unwrap());
+    let mut reconciler = MembershipReconciler::new(replica, leader.meta.clone(), leader.peers.clone());
+    let (staying, leaving) = (id % 3 + 1, (id + 1) % 3 + 1);
+    cluster.kill(staying).await;
+    let began = Instant::now();
+    while reconciler.step().await.is_err() {
+        assert!(began.elapsed() < LIMIT, "the group isn't probed");
+    }
+    cluster.restart(staying).await;
+    cluster.bed.begin_move(GROUP, &[], &[leaving]).await;
+    let placement = || cluster.bed.node(id).placement(GROUP).unwrap();
+    while placement().leaving().is_empty() {
+        cluster.bed.advance(GROUP).await;
+        // A command returns when all views are up to date.
+        assert_eq!(cluster.bed.command(&set).await, Reply::Done);
+    }
+    cluster.kill(staying).await;
+    assert!(time_to_revert(reconciler).await >= Duration::from_secs(1));
+    cluster.restart(staying).await;
+    cluster.check().await;
+    cluster.stop().await;
 }
 
 /// Checks MOV-1.

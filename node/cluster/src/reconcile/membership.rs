@@ -93,6 +93,8 @@ pub struct MembershipReconciler<C> {
     context: C,
     /// The term in which the times below were taken.
     term: u64,
+    /// The move during which `behind_since` was taken. A group at rest isn't probed, so older times say nothing.
+    probed_move: Option<u64>,
     /// Since when a replica hasn't been seen caught up.
     behind_since: BTreeMap<ReplicaId, Duration>,
     /// The move that only lacks its `Finish`, and since when.
@@ -105,6 +107,7 @@ impl<C: StepContext> MembershipReconciler<C> {
         MembershipReconciler {
             context,
             term: 0,
+            probed_move: None,
             behind_since: BTreeMap::new(),
             switched: None,
         }
@@ -165,6 +168,10 @@ impl<C: StepContext> MembershipReconciler<C> {
             self.context.now(),
             Duration::from_millis(members.settings.target_timeout_ms()),
         );
+        let moving = wanted.moving.as_ref().map(|moving| moving.id);
+        if std::mem::replace(&mut self.probed_move, moving) != moving {
+            self.behind_since.clear();
+        }
         let (mut followers, earlier) = (Followers::default(), std::mem::take(&mut self.behind_since));
         for (ReplicaInfo { replica, node }, progress) in asked.into_iter().zip(answers) {
             followers.progress.insert(replica, progress);
