@@ -6,6 +6,7 @@ use std::io::Write as _;
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use serde_json::Value;
@@ -26,12 +27,16 @@ impl Drop for Node {
     }
 }
 
+/// An address that is free now, and that this process hasn't been given before. Its port is below the kernel's range for
+/// outgoing connections, so that none of those takes it before a node does.
 pub(crate) fn free_address() -> String {
-    TcpListener::bind("127.0.0.1:0")
-        .unwrap()
-        .local_addr()
-        .unwrap()
-        .to_string()
+    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    let ports = (0..1_000).map(|_| rand::random_range(20_000..32_000));
+    let mut addresses = ports
+        .filter(|port| GIVEN.lock().unwrap().insert(*port))
+        .map(|port| format!("127.0.0.1:{port}"));
+    let free = addresses.find(|address| TcpListener::bind(address).is_ok());
+    free.expect("no port on loopback is free")
 }
 
 impl Node {
