@@ -34,6 +34,16 @@ impl Grown {
 
     /// Node 1 alone, then nodes 2 and 3 with `join`. All three vote in every group, and hold a sample.
     fn start(has_certificates: bool) -> Grown {
+        let mut cluster = Grown::found(has_certificates);
+        cluster.join(2, &[]);
+        cluster.join(3, &[]);
+        output(&mut cluster.command(1, &["cluster", "set", "replication_factor=3"]));
+        cluster.await_voters(1);
+        cluster
+    }
+
+    /// Only the founder.
+    fn found(has_certificates: bool) -> Grown {
         let mut cluster = Grown::new(has_certificates);
         let mut flags = ["--node-id=1", "--shards=1", "--replication-factor=1"]
             .map(String::from)
@@ -48,10 +58,6 @@ impl Grown {
         cluster.flags.insert(1, flags);
         cluster.run(1);
         cluster.await_write(1, "before");
-        cluster.join(2, &[]);
-        cluster.join(3, &[]);
-        output(&mut cluster.command(1, &["cluster", "set", "replication_factor=3"]));
-        cluster.await_voters(1);
         cluster
     }
 
@@ -348,4 +354,24 @@ fn the_status_warns_of_a_node_that_lacks_files_and_a_removed_node_ends_for_good(
         succeeded(&mut query).filter(|found| found.contains("node=\"2\""))
     });
     assert!(!output(&mut status).contains("Warning"));
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn a_removed_node_ends_although_no_member_is_where_it_was() {
+    for has_certificates in [true, false] {
+        let mut cluster = Grown::found(has_certificates);
+        cluster.join(2, &[]);
+        cluster.kill(2);
+        output(&mut cluster.command(1, &["cluster", "remove", "2"]));
+        cluster.kill(1);
+        cluster.grpc.insert(1, free_address());
+        cluster.run(1);
+        cluster
+            .flags
+            .insert(2, vec![format!("--join={}", cluster.grpc[&1])]);
+        cluster.run(2);
+        let child = cluster.running.get_mut(&2).unwrap();
+        assert_eq!(wait_for("the exit", || child.try_wait().unwrap()).code(), Some(3));
+    }
 }

@@ -12,6 +12,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_proto::internal::locator_client::LocatorClient;
 use quorate_proto::internal::{FindMemberRequest, FindMemberResponse};
+use tonic::Status;
 
 use crate::formation::Binding;
 use crate::peers::{Peers, Purpose, answer_within};
@@ -111,7 +112,9 @@ impl Locator {
             async move {
                 // The peer monitor logs which peers don't answer.
                 let answer = answer_within(CALL_TIMEOUT, client.find_member(request)).await;
-                answer.is_ok_and(|answer| answer.get_ref().is_wanted)
+                answer
+                    .inspect_err(|refusal| self.peers.note_refusal(refusal))
+                    .is_ok_and(|answer| answer.get_ref().is_wanted)
             }
         };
         // Any server may listen at an outdated address. It is claimed only for a missing member, and gets no start ids.
@@ -120,16 +123,23 @@ impl Locator {
     }
 
     /// Answers `FindMember`. With certificates, a caller that has shown none must not get here.
-    pub fn answer(&self, request: FindMemberRequest, proof: CallerProof) -> FindMemberResponse {
-        let own = self.peers.own();
+    pub fn answer(
+        &self,
+        request: FindMemberRequest,
+        proof: CallerProof,
+    ) -> Result<FindMemberResponse, Status> {
+        let (own, identity) = (self.peers.own(), self.binding.identity());
+        let is_of_cluster =
+            (identity.as_ref()).is_some_and(|own| own.is_of(&request.cluster_id, &request.origin));
+        // If all members that a removed node knew have left or moved, it makes no other call that could tell it.
+        if let Some(caller) = request.caller.as_ref().filter(|_| is_of_cluster) {
+            self.peers.check_not_removed(caller.node_id, None)?;
+        }
         let is_invalid = |node: u64| [0, own].contains(&node) || self.peers.is_removed(node);
         if request.wanted != own || (request.caller.as_ref()).is_some_and(|caller| is_invalid(caller.node_id))
         {
-            return FindMemberResponse::default();
+            return Ok(FindMemberResponse::default());
         }
-        let identity = self.binding.identity();
-        let is_of_cluster =
-            (identity.as_ref()).is_some_and(|own| own.is_of(&request.cluster_id, &request.origin));
         // A false claim only delays a node that has yet to found its cluster.
         let may_claim = identity.is_none() || proof != (CallerProof::Unverified { is_open: false });
         match request.caller {
@@ -142,9 +152,9 @@ impl Locator {
             Some(caller) if may_claim && self.peers.is_alone() => self.peers.note_claim(caller),
             _ => {}
         }
-        FindMemberResponse {
+        Ok(FindMemberResponse {
             is_wanted: is_of_cluster,
-        }
+        })
     }
 }
 
@@ -198,14 +208,14 @@ mod tests {
     fn an_address_is_believed_only_of_a_caller_that_proves_who_it_is() {
         let tmp = tempfile::tempdir().unwrap();
         let node = locator(tmp.path(), 2);
-        assert!(node.answer(from_node_2("", 1), OPEN).is_wanted);
+        assert!(node.answer(from_node_2("", 1), OPEN).unwrap().is_wanted);
         for (origin, wanted) in [("other", 1), ("", 3)] {
             let answer = node.answer(from_node_2(origin, wanted), CallerProof::Certificate);
-            assert!(!answer.is_wanted);
+            assert!(!answer.unwrap().is_wanted);
         }
         assert_eq!(node.peers.addresses_to_try(2), ["old:1"]);
         assert!(node.peers.claim().is_none(), "it isn't alone");
-        node.answer(from_node_2("", 1), CallerProof::Certificate);
+        node.answer(from_node_2("", 1), CallerProof::Certificate).unwrap();
         assert_eq!(node.peers.addresses_to_try(2), ["old:1", "new:1"]);
     }
 
@@ -216,15 +226,16 @@ mod tests {
         node.answer(
             from_node_2("other", 1),
             CallerProof::Unverified { is_open: false },
-        );
-        node.answer(from_node_2("other", 3), OPEN);
+        )
+        .unwrap();
+        node.answer(from_node_2("other", 3), OPEN).unwrap();
         let probe = FindMemberRequest {
             caller: None,
             ..from_node_2("other", 1)
         };
-        assert!(!node.answer(probe, OPEN).is_wanted);
+        assert!(!node.answer(probe, OPEN).unwrap().is_wanted);
         assert!(node.peers.claim().is_none());
-        node.answer(from_node_2("other", 1), OPEN);
+        node.answer(from_node_2("other", 1), OPEN).unwrap();
         assert_eq!(node.peers.claim().map(|claim| claim.by.node_id), Some(2));
     }
 }

@@ -109,7 +109,7 @@ impl Locator for JoinService {
             },
         };
         Ok(Response::new(
-            self.cells.locator().answer(request.into_inner(), proof),
+            self.cells.locator().answer(request.into_inner(), proof)?,
         ))
     }
 }
