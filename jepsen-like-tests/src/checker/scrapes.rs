@@ -48,9 +48,21 @@ pub fn check(history: &History, (from_ms, to_ms): Span) -> Vec<(&'static str, i6
     broken
 }
 
+/// Whether two nodes were killed during a slot. If one was its owner and the other the next, the slot may stay empty.
+pub fn has_two_kills(slot_ms: i64, kills_ms: &[i64]) -> bool {
+    let slot = slot_ms..slot_ms + INTERVAL_MS;
+    kills_ms.iter().filter(|kill_ms| slot.contains(kill_ms)).count() >= 2
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_kills_within_the_slot_count() {
+        assert!(has_two_kills(0, &[0, INTERVAL_MS - 1]));
+        assert!(!has_two_kills(0, &[-1, 1, INTERVAL_MS]));
+    }
 
     #[test]
     fn the_checker_tells_right_from_wrong() {

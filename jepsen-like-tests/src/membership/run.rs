@@ -10,7 +10,8 @@ use super::change::{Change, POLL, Progress};
 use super::figures::{Moved, Traffic};
 use super::machines::{LIMIT, Machines, Programs, Shape};
 use super::survey;
-use crate::checker::{Verdict, check_notifications};
+use crate::checker::scrapes::has_two_kills;
+use crate::checker::{Verdict, Violation, check_notifications};
 use crate::cluster::client_of_all;
 use crate::history::Recorder;
 use crate::report::say;
@@ -170,9 +171,13 @@ impl Run {
             bulk
         )?;
         self.scrapes.await_up(&self.client, span.1).await?;
-        let slots = self.scrapes.check(span).await?;
+        let mut slots = self.scrapes.check(span).await?;
+        let kills_ms = &self.machines.kills_ms;
+        let is_excused = |broken: &mut Violation| matches!(broken, Violation::Slot { rule: "gap", time_ms, .. } if has_two_kills(*time_ms, kills_ms));
+        let killed_twice = slots.violations.extract_if(.., is_excused).count();
         say(format_args!(
-            "scrapes: {} slots stored, {} missed or wrong, and {} more incomplete in {} stalls of the cluster",
+            "scrapes: {} slots stored, {} missed or wrong, {killed_twice} more empty after two kills, and {} more \
+             incomplete in {} stalls of the cluster",
             slots.stored,
             slots.violations.len(),
             slots.excused,

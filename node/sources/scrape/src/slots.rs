@@ -109,6 +109,8 @@ pub(crate) struct Slots {
     last_ms: Option<i64>,
     /// The series of that slot, if this node knows them.
     live: Option<Arc<HashSet<Labels>>>,
+    /// The slot that a previous owner had claimed when this one began, and when that was.
+    inherited: Option<(i64, Instant)>,
 }
 
 impl Slots {
@@ -133,6 +135,7 @@ impl Slots {
             connection: None,
             last_ms: None,
             live: None,
+            inherited: None,
         }
     }
 
@@ -179,11 +182,17 @@ impl Slots {
         let current_ms = self.target.slot_ms(self.shared.backend.now_ms());
         // A late sample is better than a gap, but a new target can wait for its slot. The slot before may still be
         // under way. In doubt, the claim will tell.
-        let is_open = self.load_last_slot(self.grace()).await.is_err()
-            || [1, 2]
-                .map(|slots| Some(current_ms - slots * interval_ms))
-                .contains(&self.last_ms);
-        let mut slot_ms = if is_open {
+        let is_in_doubt = self.load_last_slot(self.grace()).await.is_err();
+        let is_open = [1, 2]
+            .map(|slots| Some(current_ms - slots * interval_ms))
+            .contains(&self.last_ms);
+        let is_claimed = is_open
+            && self
+                .has(&self.key.claim, current_ms, self.grace())
+                .await
+                .unwrap_or(false);
+        self.inherited = is_claimed.then(|| (current_ms, Instant::now()));
+        let mut slot_ms = if is_open || is_in_doubt {
             current_ms
         } else {
             current_ms + interval_ms
@@ -264,25 +273,43 @@ impl Slots {
         let takeover = || async { taken_over.subscribe().wait_for(|is| *is).await.is_ok() };
         self.shared.backend.admit().map_err(StoreError::Backend)?;
         let (slot_ms, began) = (outcome.time_ms, Instant::now());
+        // The previous owner may still be finishing the slot before, whose series decide which ones end in this slot.
+        let follows_late_slot =
+            self.live.is_none() && self.last_ms == Some(slot_ms - 2 * self.target.interval_ms);
         let scrape = self.scrape(slot_ms).await;
+        let took = began.elapsed();
         // A random jitter below a microsecond makes two claims differ even where clocks are coarse.
-        outcome.duration_seconds =
-            (began.elapsed() + Duration::from_nanos(rand::random_range(0..1_000))).as_secs_f64();
+        outcome.duration_seconds = (took + Duration::from_nanos(rand::random_range(0..1_000))).as_secs_f64();
         (outcome.up, outcome.samples) = (scrape.error.is_none(), scrape.scraped as u64);
 
-        let mut claim = Requests::default();
+        let (mut claim, grace) = (Requests::default(), self.grace());
         claim.float(&self.key.claim, slot_ms, outcome.duration_seconds);
-        let is_second = self
-            .store(&claim, takeover())
-            .await?
-            .is_some_and(|refusal| refusal.is_conflict);
-        if is_second
-            && !mutant!("two_scrapers_of_one_slot")
-            && !self.is_abandoned(slot_ms, taken_over).await?
-        {
+        let written = until_replaced(takeover(), grace, async {
+            let is_second = self
+                .store(&claim)
+                .await?
+                .is_some_and(|refusal| refusal.is_conflict);
+            if is_second
+                && !mutant!("two_scrapers_of_one_slot")
+                && !self.is_abandoned(slot_ms, taken_over).await?
+            {
+                return Ok(None);
+            }
+            self.store(&scrape.samples).await.map(Some)
+        });
+        let Some(refusal) = written.await? else {
             return Ok(false);
+        };
+        if follows_late_slot {
+            let ended = until_replaced(
+                takeover(),
+                grace,
+                self.end_late_series(slot_ms, took, &scrape.live),
+            );
+            if let Err(error) = ended.await {
+                tracing::warn!(url = self.target.shown_url, %error, "series that ended in a failover got no stale markers");
+            }
         }
-        let refusal = self.store(&scrape.samples, takeover()).await?;
         (self.last_ms, self.live) = (Some(slot_ms), Some(Arc::new(scrape.live)));
         outcome.error = scrape
             .error
@@ -291,7 +318,11 @@ impl Slots {
             .or(scrape.warning)
             .unwrap_or_default();
         // Metadata goes to other shards, which must not hold this target up.
-        let stored = timeout(self.grace(), self.store(&scrape.metadata, takeover())).await;
+        let stored = timeout(
+            grace,
+            until_replaced(takeover(), grace, self.store(&scrape.metadata)),
+        )
+        .await;
         if let (Err(_) | Ok(Err(_)), Some(sampler)) = (stored, &mut self.sampler) {
             sampler.resend_metadata();
         }
@@ -347,24 +378,48 @@ impl Slots {
         scrape
     }
 
+    /// Waits for the slot before `slot_ms`, and stores stale markers for its series that aren't `live` any more.
+    async fn end_late_series(
+        &self,
+        slot_ms: i64,
+        scrape_took: Duration,
+        live: &HashSet<Labels>,
+    ) -> Result<(), StoreError> {
+        let (up, before_ms) = (self.target.series(UP), slot_ms - self.target.interval_ms);
+        // Its owner began before this slot, scrapes about as long as this node, and may wait for an abandoned claim.
+        let wait_ms = (scrape_took + self.grace() + 2 * RETRY).as_millis() as i64;
+        while !self.has(&up, before_ms, self.grace()).await? {
+            if self.shared.backend.now_ms() >= slot_ms + wait_ms.min(self.target.interval_ms) {
+                return Ok(());
+            }
+            sleep(RETRY).await;
+        }
+        let Some(sampler) = &self.sampler else {
+            return Ok(());
+        };
+        let before = self.live_series(sampler, before_ms, self.grace()).await;
+        let mut markers = Requests::default();
+        for series in before.difference(live) {
+            markers.stale_marker(series, slot_ms);
+        }
+        self.store(&markers).await.map(drop)
+    }
+
     /// Whether the node that claimed a slot has not stored it and never will, so that this one has to.
     async fn is_abandoned(
         &mut self,
         slot_ms: i64,
         taken_over: &watch::Sender<bool>,
     ) -> Result<bool, StoreError> {
-        let given_up = Instant::now() + self.grace();
+        let inherited = self.inherited.filter(|(claimed_ms, _)| *claimed_ms == slot_ms);
+        let given_up = inherited.map_or_else(Instant::now, |(_, seen)| seen) + self.grace();
         loop {
             sleep(RETRY).await;
             let is_over = Instant::now() >= given_up;
             self.load_last_slot(STORE_TIMEOUT).await?;
             // A later slot, of the next owner, says nothing about this one.
             let is_stored = match self.last_ms.cmp(&Some(slot_ms)) {
-                Ordering::Greater => {
-                    let up = self.target.series(UP);
-                    let found = self.read(&up, (slot_ms, slot_ms), STORE_TIMEOUT).await?;
-                    found.iter().any(|stored| stored.labels == up)
-                }
+                Ordering::Greater => self.has(&self.target.series(UP), slot_ms, STORE_TIMEOUT).await?,
                 ordering => ordering.is_eq(),
             };
             if is_stored || *taken_over.borrow() {
@@ -395,7 +450,9 @@ impl Slots {
         {
             markers.stale_marker(series, last_ms + self.target.interval_ms);
         }
-        if let Err(error) = self.store(&markers, self.term_other_than(term)).await {
+        if let Err(error) =
+            until_replaced(self.term_other_than(term), self.grace(), self.store(&markers)).await
+        {
             tracing::warn!(
                 url = self.target.shown_url, %error, "the series of a removed target got no stale markers"
             );
@@ -448,6 +505,12 @@ impl Slots {
         }
     }
 
+    /// Whether a series has a sample in a slot.
+    async fn has(&self, series: &Labels, slot_ms: i64, limit: Duration) -> Result<bool, StoreError> {
+        let found = self.read(series, (slot_ms, slot_ms), limit).await?;
+        Ok(found.iter().any(|stored| stored.labels == *series))
+    }
+
     async fn read(
         &self,
         labels: &Labels,
@@ -461,25 +524,14 @@ impl Slots {
         retry(limit, read).await
     }
 
-    /// Stores requests in their order. Soon after `takeover` it gives up, as the next owner will finish.
-    async fn store(&self, requests: &Requests, takeover: impl Future) -> Result<Option<Refusal>, StoreError> {
-        let all = async {
-            let mut first = None;
-            for request in requests.all() {
-                let refusal = retry(STORE_TIMEOUT, || self.shared.backend.store(&self.key, request)).await?;
-                first = first.or(refusal);
-            }
-            Ok(first)
-        };
-        let replaced = async {
-            takeover.await;
-            sleep(self.grace() / 2).await;
-        };
-        tokio::select! {
-            biased;
-            () = replaced => Err(StoreError::OwnerChanged),
-            stored = all => stored,
+    /// Stores requests in their order.
+    async fn store(&self, requests: &Requests) -> Result<Option<Refusal>, StoreError> {
+        let mut first = None;
+        for request in requests.all() {
+            let refusal = retry(STORE_TIMEOUT, || self.shared.backend.store(&self.key, request)).await?;
+            first = first.or(refusal);
         }
+        Ok(first)
     }
 
     fn term(&self) -> Option<u64> {
@@ -498,6 +550,23 @@ impl Slots {
 
 fn is_alive(stored: &Stored) -> bool {
     stored.value.to_bits() != STALE_NAN_BITS
+}
+
+/// Gives up on `writes` half a `grace` after the `takeover`, as the next owner will finish.
+async fn until_replaced<T>(
+    takeover: impl Future,
+    grace: Duration,
+    writes: impl Future<Output = Result<T, StoreError>>,
+) -> Result<T, StoreError> {
+    let replaced = async {
+        takeover.await;
+        sleep(grace / 2).await;
+    };
+    tokio::select! {
+        biased;
+        () = replaced => Err(StoreError::OwnerChanged),
+        written = writes => written,
+    }
 }
 
 /// Retries until an attempt succeeds or the time is over.

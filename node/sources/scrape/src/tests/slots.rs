@@ -18,6 +18,7 @@ struct Store {
     samples: BTreeMap<(Labels, i64), f64>,
     /// For each write of `up`, also a repeated one: the node's name, or `-` for a stale marker.
     writers: BTreeMap<i64, String>,
+    write_takes: Duration,
     owners: &'static str,
     /// This node's claims are stored, and nothing else.
     stuck: Option<char>,
@@ -53,6 +54,8 @@ impl Backend for Node {
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>> {
         Box::pin(async move {
+            let takes = self.1.lock().write_takes;
+            sleep(takes).await;
             let (mut store, mut is_conflict) = (self.1.lock(), false);
             for Stored {
                 labels,
@@ -89,16 +92,20 @@ impl Backend for Node {
         (from, to): (i64, i64),
     ) -> BoxFuture<'a, Result<Vec<Stored>, BackendError>> {
         let store = self.1.lock();
-        let last = store
-            .samples
-            .range((labels.clone(), from)..=(labels.clone(), to))
-            .last();
-        let found = last.map(|((_, time_ms), value)| Stored {
-            labels: labels.clone(),
-            time_ms: *time_ms,
-            value: *value,
+        let mut last = BTreeMap::new();
+        for ((series, time_ms), value) in &store.samples {
+            if (from..=to).contains(time_ms)
+                && labels.iter().all(|label| series.iter().any(|own| own == label))
+            {
+                last.insert(series.clone(), (*time_ms, *value));
+            }
+        }
+        let found = last.into_iter().map(|(labels, (time_ms, value))| Stored {
+            labels,
+            time_ms,
+            value,
         });
-        Box::pin(async { Ok(found.into_iter().collect()) })
+        Box::pin(async { Ok(found.collect()) })
     }
 }
 
@@ -186,6 +193,38 @@ async fn an_owner_that_is_replaced_finishes_a_slot_that_is_over() {
     world.0.lock().stuck = None;
     world.run("a", 1).await;
     assert_eq!(world.history(), "a b a a");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_series_of_a_slot_that_is_stored_late_gets_its_marker_in_the_next() {
+    let world = World::new().await;
+    world.run("a", 1).await;
+    world.run("", 2).await;
+    world.run("b", 0).await;
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(world.history(), "a _ b");
+    let late_ms = world.0.lock().writers.keys().next().unwrap() + 60_000;
+    let target = target(&read(JOB).unwrap().jobs[0]);
+    for name in ["gone", crate::samples::KEPT, "up"] {
+        world.0.lock().samples.insert((target.series(name), late_ms), 1.0);
+    }
+    sleep(Duration::from_secs(1)).await;
+    assert!(world.0.lock().samples[&(target.series("gone"), late_ms + 60_000)].is_nan());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_wait_for_an_abandoned_claim_begins_with_the_takeover() {
+    let world = World::new().await;
+    world.run("a", 1).await;
+    world.0.lock().stuck = Some('a');
+    world.run("a", 1).await;
+    // The claim of the next owner is refused after 3 s of the 4 s that it waits. Its samples take 3 s more.
+    world.0.lock().write_takes = Duration::from_secs(3);
+    world.run("b", 0).await;
+    for (ms, history) in [(6_500, "a"), (1_500, "a b")] {
+        sleep(Duration::from_millis(ms)).await;
+        assert_eq!(world.history(), history);
+    }
 }
 
 #[tokio::test(start_paused = true)]
