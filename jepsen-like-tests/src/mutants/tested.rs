@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use tokio::process::Command;
 
 use super::{Findings, Tested, Trial};
@@ -17,10 +17,8 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
     let script = || Path::new(ROOT).join("scripts/cargo.sh").into();
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(script));
     cargo
-        // With quorate-proto, RocksDB has the features that it was built with.
-        .args(["test", "--locked", "--package=quorate-proto"])
-        .args(features_for(file))
-        .args(target_of(file).with_context(|| format!("{file} is in no test program"))?)
+        .args(["test", "--locked", "--workspace"])
+        .args(arguments_for(file))
         .args(["--", "--include-ignored", test])
         .current_dir(ROOT)
         .env("QUORATE_BIN", node)
@@ -47,54 +45,23 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
     })
 }
 
-/// Cargo's arguments that plant the bugs for the test in a file.
-fn features_for(file: &str) -> &'static [&'static str] {
-    const CONFIG: &str = "--config=.cargo/mutants.toml";
+/// Cargo's arguments that build the test in a file with planted bugs. They select nearly the whole workspace, because a
+/// single package would give its dependencies other features, and all of them would be built again for each package.
+fn arguments_for(file: &str) -> Vec<&'static str> {
     if file.starts_with("node/tests/") {
-        // These build `quorate`, which refuses the feature. They start `quorate-mutant` instead.
-        &[]
-    } else if file.contains("/src/") {
-        // With quorate-node, all dependencies are those that were built for `quorate-mutant`.
-        &[
-            CONFIG,
-            "--package=quorate-node",
-            "--features=quorate-node/mutants",
-        ]
-    } else {
-        // `--test=main` would select the tests of quorate-node too, and so build `quorate`.
-        &[
-            CONFIG,
-            "--package=quorate-fault",
-            "--features=quorate-fault/mutants",
-        ]
+        // These build `quorate`, which must have no planted bugs. They start `quorate-mutant` instead.
+        return vec!["--test=main"];
     }
-}
-
-/// Cargo's arguments for the test program that a file is part of. Crates are named after their folders.
-fn target_of(file: &str) -> Option<[String; 2]> {
-    let (folder, target) = match file.split_once("/src/") {
-        Some((folder, _)) => (folder, "--lib".into()),
-        None => (file.split_once("/tests/")?.0, "--test=main".into()),
-    };
-    Some([
-        format!("--package=quorate-{}", folder.rsplit('/').next()?),
-        target,
-    ])
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_file_names_its_test_program() {
-        for (file, arguments) in [
-            (
-                "node/sources/scrape/src/tests/slots.rs",
-                "--package=quorate-scrape --lib",
-            ),
-            ("node/tests/push/mod.rs", "--package=quorate-node --test=main"),
-            ("storage/tests/deltas.rs", "--package=quorate-storage --test=main"),
-        ] {
-            assert_eq!(super::target_of(file).unwrap().join(" "), arguments);
-        }
+    let mut arguments = vec![
+        "--config=.cargo/tested-mutants.toml",
+        "--features=quorate-fault/mutants",
+        "--exclude=quorate-bench",
+        "--exclude=quorate-jepsen-like-tests",
+        "--exclude=quorate-sim",
+    ];
+    match file.contains("/src/") {
+        true => arguments.push("--lib"),
+        false => arguments.extend(["--exclude=quorate-node", "--test=main"]),
     }
+    arguments
 }
