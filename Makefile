@@ -116,11 +116,11 @@ test-long: ## Run the long tests: the other fault tests, more seeds of the simul
 
 # These tests are not part of `make test`, which has to work without micromamba. They are ignored, and their names begin
 # with conda_.
-CONDA_PACKAGES := kubernetes-server=1.34.3 etcd=3.4.16 grpcurl=1.9.3
+CONDA_PACKAGES := kubernetes-server=1.34.3 etcd=3.4.16 grpcurl=1.9.3 minio-server=2025.01.20.14.49.07 rclone=1.73.3
 CONDA := $(CARGO_TARGET_DIR)/conda/$(shell echo $(CONDA_PACKAGES) | cksum | cut -d' ' -f1)
 
 .PHONY: test-conda
-test-conda: ## Run the tests that need programs from conda-forge: Kubernetes's API server, grpcurl; needs micromamba
+test-conda: ## Run the tests that need programs from conda-forge: Kubernetes's API server, grpcurl, MinIO, rclone; needs micromamba
 	@scripts/setup.sh test
 	@if [[ ! -e "$(CONDA)/installed" ]]; then \
 		command -v micromamba >/dev/null || { echo "micromamba is missing; these tests install programs with it." >&2; exit 1; }; \
@@ -221,6 +221,12 @@ bench-transfer: ## Measure the move of a shard of 2 GB whose receiver is killed 
 	@scripts/setup.sh build
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))transfer" $(ARGS)
+
+.PHONY: bench-backup
+bench-backup: ## Measure backups of 0.5 and 5 GB to a directory, and their restores: rate, memory, delay of writes, bytes of later ones
+	@scripts/setup.sh build
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))backup" $(ARGS)
 
 .PHONY: bench-year
 bench-year: ## Measure memory and restarts after a month and a year of 24,000 series that are replaced daily

@@ -10,6 +10,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "quorate/v1/query.proto",
         "quorate/v1/cluster.proto",
         "quorate/v1/membership.proto",
+        "quorate/v1/backups.proto",
         "quorate/v1/alerts.proto",
         "quorate/v1/cleaning.proto",
         "quorate/v1/scrape.proto",

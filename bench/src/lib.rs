@@ -1,10 +1,12 @@
 //! Load and measurement for benchmarks of whole servers: a deterministic scrape load over remote write, and its
 //! cost for the processes that took it. Also random queries, to compare the answers of two servers.
 
+pub mod backup;
 pub mod churn;
 pub mod differential;
 pub mod fleet;
 pub mod history;
+mod large_node;
 pub mod load;
 pub mod measure;
 pub mod pushes;

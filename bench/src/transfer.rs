@@ -1,30 +1,15 @@
 //! Moves one large shard between two real nodes, and kills the receiver when half of it has arrived.
 
-use std::fs::File;
-use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use serde::Serialize;
 
-use crate::load::post;
-use crate::measure::{cpu_seconds, memory_bytes, now_ms, peak_memory_bytes, reset_peak_memory};
-use crate::random::Random;
-use crate::servers::until;
-use crate::wire::{encode_labels, put_series};
+use crate::large_node::{DAY_MS, Node, PATIENCE, Process, STORED};
+use crate::measure::{memory_bytes, now_ms, peak_memory_bytes, reset_peak_memory};
 
-const DAY_MS: i64 = 86_400_000;
-const SERIES: u64 = 100;
-/// A leader keeps 512 entries after a flush. With more requests than that, a new replica needs a snapshot.
-const MIN_REQUESTS: u64 = 1_000;
-const MAX_SAMPLES_PER_REQUEST: u64 = 50_000;
-/// The limit for each wait, apart from the time that the transfer has to take.
-const PATIENCE: Duration = Duration::from_secs(300);
-/// Longer than the pause before a node begins a compaction that is due.
-const QUIET: Duration = Duration::from_secs(3);
-const STORED: &str = "quorate_group_stored_bytes";
 const RECEIVED: &str = "quorate_snapshot_received_bytes_total";
 
 /// What was measured.
@@ -46,164 +31,7 @@ pub struct Measured {
     pub bytes_per_second: f64,
 }
 
-/// A child process that ends when it is dropped.
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _killed = self.0.kill();
-        let _reaped = self.0.wait();
-    }
-}
-
-/// One node, whether it runs or not.
-struct Node<'a> {
-    program: &'a Path,
-    directory: &'a Path,
-    id: u64,
-    http: String,
-    grpc: String,
-}
-
-impl<'a> Node<'a> {
-    fn new(program: &'a Path, directory: &'a Path, id: u64) -> Result<Node<'a>> {
-        let [http, grpc] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0"));
-        Ok(Node {
-            program,
-            directory,
-            id,
-            http: http?.local_addr()?.to_string(),
-            grpc: grpc?.local_addr()?.to_string(),
-        })
-    }
-
-    /// Starts it, and waits until it answers at `path`.
-    fn start(&self, flags: &[String], path: &str) -> Result<Process> {
-        let log = self.directory.join(format!("log-{}", self.id));
-        let output = File::options().create(true).append(true).open(&log)?;
-        let child = Command::new(self.program)
-            .args(["server", "--disk-reserve-bytes=64MiB", "--flush-interval=2s"])
-            .args(["--flush-compaction-rate=1GiB", "--own-metrics-interval=0"])
-            .args([
-                "--http-listen",
-                &self.http,
-                "--grpc-listen",
-                &self.grpc,
-                "--data-dir",
-            ])
-            .arg(self.directory.join(format!("node-{}", self.id)))
-            .args(flags)
-            .stdout(output.try_clone()?)
-            .stderr(output)
-            .spawn();
-        let mut process = Process(child.with_context(|| format!("can't start {}", self.program.display()))?);
-        let ended = until(PATIENCE, || match process.0.try_wait()? {
-            Some(status) => Ok(Some(status)),
-            None => self.get(path).map(|_| None),
-        })?;
-        ensure!(
-            ended.is_none(),
-            "node {} has ended:\n{}",
-            self.id,
-            std::fs::read_to_string(log)?
-        );
-        Ok(process)
-    }
-
-    fn get(&self, path: &str) -> Result<String> {
-        Ok(ureq::get(format!("http://{}{path}", self.http))
-            .call()?
-            .body_mut()
-            .read_to_string()?)
-    }
-
-    /// The sum of a metric's series, or 0 if it has none.
-    fn metric(&self, name: &str) -> Result<f64> {
-        let text = self.get("/metrics")?;
-        let lines = text
-            .lines()
-            .filter(|line| line.split([' ', '{']).next() == Some(name));
-        let values = lines.filter_map(|line| line.rsplit(' ').next());
-        Ok(values.map(str::parse::<f64>).sum::<Result<f64, _>>()?)
-    }
-
-    fn await_metric(&self, name: &str, at_least: f64, limit: Duration) -> Result<f64> {
-        until(limit, || {
-            let value = self.metric(name)?;
-            ensure!(
-                value >= at_least,
-                "{name} of node {} is {value}, not {at_least}",
-                self.id
-            );
-            Ok(value)
-        })
-    }
-
-    fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(self.program);
-        command.args(line.split(' ')).env("QUORATE_ENDPOINT", &self.grpc);
-        command
-    }
-
-    fn run(&self, line: &str) -> Result<Vec<u8>> {
-        let output = self.command(line).output()?;
-        ensure!(
-            output.status.success(),
-            "{line}: {}",
-            String::from_utf8_lossy(&output.stderr)
-        );
-        Ok(output.stdout)
-    }
-
-    /// Writes about `bytes` of samples that can't be compressed. They lie in one day that is over, so that compaction
-    /// puts nearly all of them into one generation.
-    fn fill(&self, bytes: u64) -> Result<()> {
-        let per_request = (bytes / 8 / MIN_REQUESTS).clamp(1, MAX_SAMPLES_PER_REQUEST);
-        let rounds = (bytes / 8).div_ceil(per_request * SERIES);
-        let (start_ms, step_ms) = (
-            (now_ms() / DAY_MS - 2) * DAY_MS,
-            DAY_MS / (rounds * per_request) as i64,
-        );
-        let config = ureq::Agent::config_builder().http_status_as_error(false);
-        let (agent, url): (ureq::Agent, _) = (
-            config.build().into(),
-            format!("http://{}/api/v1/write", self.http),
-        );
-        let (mut random, mut encoder) = (Random::new(1), snap::raw::Encoder::new());
-        for request in 0..rounds * SERIES {
-            let labels = encode_labels([("__name__", "noise"), ("series", &(request % SERIES).to_string())]);
-            let first = request / SERIES * per_request;
-            let sample = |at| (start_ms + at as i64 * step_ms, f64::from_bits(random.next() >> 2));
-            let mut body = Vec::new();
-            put_series(&mut body, &labels, (first..first + per_request).map(sample));
-            post(&agent, &url, &encoder.compress_vec(&body)?)?;
-        }
-        let samples = rounds * SERIES * per_request;
-        self.await_metric("quorate_group_stored_samples", samples as f64, PATIENCE)
-            .map(drop)
-    }
-
-    /// Waits until no compaction runs.
-    fn await_rest(&self, process: &Process) -> Result<()> {
-        let state = || {
-            anyhow::Ok((
-                self.metric("quorate_compactions_total")?,
-                cpu_seconds(process.0.id())?,
-            ))
-        };
-        until(PATIENCE, || {
-            let before = state()?;
-            std::thread::sleep(QUIET);
-            let after = state()?;
-            ensure!(
-                after.0 <= before.0 && after.1 - before.1 < 0.3,
-                "node {} is still compacting",
-                self.id
-            );
-            Ok(())
-        })
-    }
-
+impl Node<'_> {
     /// The flags with which another node joins this one.
     fn invite(&self) -> Result<[String; 2]> {
         let invitation: serde_json::Value =
@@ -241,7 +69,8 @@ pub fn measure(program: &Path, directory: &Path, bytes: u64, bytes_per_second: u
     sender.run(&format!(
         "cluster set rebalance=false transfer_bytes_per_second={bytes_per_second}"
     ))?;
-    sender.fill(bytes)?;
+    // In one day that is over, compaction puts nearly all samples into one generation.
+    sender.fill(bytes, (now_ms() / DAY_MS - 2) * DAY_MS, DAY_MS)?;
     sender.await_rest(&sending)?;
     let (size_bytes, generations) = (
         sender.metric(STORED)?,

@@ -8,12 +8,13 @@ use clap::{Args, Subcommand};
 use quorate_client::{GroupChecksum, GroupStatus, StatusResponse};
 use serde_json::{Value, json};
 
-use super::connect::ConnectArgs;
+use super::connect::{ConnectArgs, NodesArgs};
 use super::invite::{self, InviteArgs};
 use super::limits::{self, LimitsCommand};
 use super::membership::{self, MembershipCommand, StatusPart};
+use super::recover::{self, RecoverArgs};
 use super::table;
-use crate::print;
+use crate::{backup, print};
 
 /// How many times checksums are requested while replicas are at different log indexes.
 const CHECKSUM_ROUNDS: u32 = 5;
@@ -60,6 +61,16 @@ enum ClusterCommand {
     ///
     /// All nodes must run the new version. After this, you can no longer roll back.
     Finalize(ConnectArgs),
+    /// Let a restored cluster scrape, consume, evaluate rules, notify and make backups.
+    ///
+    /// Until then it is quiet, so that a rehearsal disturbs nobody.
+    Resume(NodesArgs),
+    /// Revive the cluster from its survivors, after a majority of some group's replicas is lost for good.
+    ///
+    /// Each such group goes on from its newest surviving replica, or else from the newest backup. Acknowledged writes may
+    /// be missing afterwards, so the command first shows which, and asks. It calls every survivor at the address that the
+    /// cluster has for it, and each restarts. If it is interrupted, run it again.
+    Recover(RecoverArgs),
     /// Transfer a shard's leadership to another node.
     TransferLeader {
         /// The shard's number, or 0 for the meta group.
@@ -79,6 +90,8 @@ pub async fn run(args: ClusterArgs) -> anyhow::Result<()> {
         ClusterCommand::Invite(args) => invite::run(args).await,
         ClusterCommand::Membership(command) => membership::run(command).await,
         ClusterCommand::Limits(command) => limits::run(command).await,
+        ClusterCommand::Resume(nodes) => backup::resume(&nodes.client().await?).await,
+        ClusterCommand::Recover(args) => recover::run(args).await,
         ClusterCommand::Finalize(connect) => {
             let level = connect.client().await?.finalize().await?;
             print::line(format_args!("the cluster is at format level {level}"))
@@ -99,9 +112,13 @@ async fn status(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
     let client = connect.client().await?;
     let status = client.status().await?;
     let members = StatusPart::fetch(&client, &status).await;
-    match json {
-        true => print::line(members.add_to(status_json(&status))),
-        false => print::text(describe(&status) + &members.text()),
+    if json {
+        return print::line(members.add_to(status_json(&status)));
+    }
+    print::text(describe(&status) + &members.text())?;
+    match client.backup_status(0).await {
+        Err(error) if error.is_unknown_method() => Ok(()),
+        backups => print::line(backup::summary(&backups?).join("\n")),
     }
 }
 

@@ -43,6 +43,11 @@ pub enum Command {
     /// samples that are written meanwhile may be missing. An interrupted export to a file or by remote write resumes
     /// when you run the same command again.
     Export(crate::export::ExportArgs),
+    /// Make, list, verify and copy backups, and read series from them.
+    ///
+    /// To restore a whole backup, start empty nodes with `quorate server --restore-from`.
+    #[command(subcommand)]
+    Backup(crate::backup::BackupCommand),
     /// Manage scrape configurations, and list targets.
     Scrape(crate::scrape::ScrapeArgs),
     /// Relabel, deduplicate and aggregate pushed samples.
@@ -70,7 +75,11 @@ pub enum Command {
 
 impl Command {
     /// Runs the command.
-    pub fn run(self, check_data: CheckData) -> LocalBoxFuture<'static, anyhow::Result<()>> {
+    pub fn run(
+        self,
+        check_data: CheckData,
+        read_shard: crate::ReadShard,
+    ) -> LocalBoxFuture<'static, anyhow::Result<()>> {
         Box::pin(async move {
             match self {
                 Command::Config(command) => crate::check::run_config(command, check_data),
@@ -83,6 +92,7 @@ impl Command {
                 Command::Write(args) => crate::write::run(args).await,
                 Command::Import(args) => crate::import::run(args).await,
                 Command::Export(args) => crate::export::run(args).await,
+                Command::Backup(command) => crate::backup::run(command, read_shard).await,
                 Command::Scrape(args) => crate::scrape::run(args).await,
                 Command::Cleaning(args) => crate::cleaning::run(args).await,
                 Command::Agent(args) => crate::agent::run(args).await,

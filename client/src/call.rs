@@ -5,13 +5,15 @@ use crate::endpoints::{Endpoints, Picked};
 use crate::error::ClientError;
 use crate::token::Bearer;
 use quorate_proto::v1::alerts_client::AlertsClient;
+use quorate_proto::v1::backups_client::BackupsClient;
 use quorate_proto::v1::cleaning_client::CleaningClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
 use quorate_proto::v1::invitations_client::InvitationsClient;
 use quorate_proto::v1::membership_client::MembershipClient;
 use quorate_proto::v1::query_client::QueryClient;
+use quorate_proto::v1::recovery_client::RecoveryClient;
 use quorate_proto::v1::scrape_client::ScrapeClient;
-use quorate_proto::{BACKFILL_HEADER, ErrorCode, TENANT_HEADER};
+use quorate_proto::{BACKFILL_HEADER, ErrorCode, NO_BACKUP_HEADER, TENANT_HEADER};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,6 +58,7 @@ pub struct Client {
     options: CallOptions,
     max_response_bytes: usize,
     backfill: bool,
+    no_backup: bool,
 }
 
 /// One attempt of a call at one endpoint.
@@ -93,6 +96,14 @@ impl Attempt {
         MembershipClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
     }
 
+    pub(crate) fn backups(&self) -> BackupsClient<Channel> {
+        BackupsClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
+    }
+
+    pub(crate) fn recovery(&self) -> RecoveryClient<Channel> {
+        RecoveryClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
+    }
+
     pub(crate) fn scrape(&self) -> ScrapeClient<Channel> {
         ScrapeClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
     }
@@ -118,6 +129,7 @@ impl Client {
             options,
             max_response_bytes,
             backfill: false,
+            no_backup: false,
         }
     }
 
@@ -155,6 +167,14 @@ impl Client {
         client
     }
 
+    /// The same client, but the cluster makes no backup before it deletes series or shortens a retention for it.
+    #[must_use]
+    pub fn without_backup(&self) -> Self {
+        let mut client = self.clone();
+        client.no_backup = true;
+        client
+    }
+
     /// The endpoints that the client was built with, as `host:port`.
     pub fn endpoints(&self) -> impl Iterator<Item = &str> {
         self.endpoints.names().map(|name| &**name)
@@ -186,9 +206,15 @@ impl Client {
         if let Some(tenant) = &self.options.tenant {
             request.metadata_mut().insert(TENANT_HEADER, tenant.clone());
         }
-        if self.backfill {
-            let yes = MetadataValue::from_static("true");
-            request.metadata_mut().insert(BACKFILL_HEADER, yes);
+        for (key, is_set) in [
+            (BACKFILL_HEADER, self.backfill),
+            (NO_BACKUP_HEADER, self.no_backup),
+        ] {
+            if is_set {
+                request
+                    .metadata_mut()
+                    .insert(key, MetadataValue::from_static("true"));
+            }
         }
         if let Some(credential) = &self.options.credential {
             request

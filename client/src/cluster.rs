@@ -196,7 +196,14 @@ impl Client {
         tenant: Option<&str>,
         changes: &[(String, Option<u64>)],
     ) -> Result<v1::LimitsResponse, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
+        // A shorter retention waits for a backup.
+        let may_be_slow = changes.iter().any(|(name, _)| name == "retention");
+        let limit = if may_be_slow {
+            AttemptLimit::WholeCall
+        } else {
+            AttemptLimit::Attempt
+        };
+        self.call(limit, async |attempt| {
             let change = |(name, value): &(String, Option<u64>)| v1::LimitChange {
                 name: name.clone(),
                 value: *value,

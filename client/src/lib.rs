@@ -19,6 +19,7 @@
 //! ```
 
 mod alerts;
+mod backups;
 mod call;
 mod cleaning;
 mod cluster;
@@ -56,6 +57,10 @@ pub use quorate_proto::v1::{
     Exemplar, GroupChecksum, GroupStatus, Histogram, Label, LimitValue, LimitsResponse, MetricMetadata,
     NamedCount, NodeStatus, Percentiles, ReplicaStatus, RuleGroupStatus, SeriesMemory, Silence, SpanChurn,
     StatusResponse, Token, ToldAlert, User, histogram,
+};
+pub use quorate_proto::v1::{
+    BackupOutcome, BackupProgress, BackupStatus, PlanRecoveryRequest, QuietCluster, RecoveredGroup,
+    RecoveryPlan, StartBackupRequest, SurveyResponse,
 };
 pub use quorate_proto::v1::{
     BlockedMove, GroupPlacement, Healing, LeaderMove, Member, MembershipSettings, MembershipStatus,

@@ -35,6 +35,18 @@ groups:
           description: Its shards have one copy fewer until you act. `quorate cluster status` gives the reason.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateHealingBlocked.md
 
+      - alert: QuorateBackupTooOld
+        # The time of the last success is 0 without a backup. A first one of a large cluster gets an hour.
+        expr: |
+          time() - max(quorate_backup_last_success_timestamp_seconds) > 2 * max(quorate_backup_interval_seconds > 0)
+        for: 1h
+        labels:
+          severity: critical
+        annotations:
+          summary: The cluster has no recent backup
+          description: A restore would lose all that came after the newest one. `quorate backup status` gives the reason.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupTooOld.md
+
       - alert: QuorateReplicaDamaged
         # A repair that can proceed needs no operator, unless it doesn't end.
         expr: quorate_damaged_replicas_blocked > 0 or (quorate_damaged_replicas > 0 and quorate_damaged_replicas offset 6h > 0)

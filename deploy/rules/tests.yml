@@ -74,6 +74,26 @@ tests:
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateHealingBlocked.md
       - {eval_time: 9m, alertname: QuorateHealingBlocked}
 
+  - name: backups stop for four hours, and are turned off later
+    interval: 1m
+    input_series:
+      - series: quorate_backup_interval_seconds{instance="a:7400"}
+        values: 3600x300 0x300
+      - series: quorate_backup_last_success_timestamp_seconds{instance="a:7400"}
+        values: 1x240 14400x360
+    alert_rule_test:
+      - {eval_time: 179m, alertname: QuorateBackupTooOld}
+      - eval_time: 183m
+        alertname: QuorateBackupTooOld
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: The cluster has no recent backup
+              description: A restore would lose all that came after the newest one. `quorate backup status` gives the reason.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupTooOld.md
+      - {eval_time: 243m, alertname: QuorateBackupTooOld}
+      - {eval_time: 590m, alertname: QuorateBackupTooOld}
+
   - name: one repair is blocked for a while, and another doesn't end
     interval: 1m
     input_series:

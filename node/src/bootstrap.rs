@@ -32,7 +32,7 @@ pub(crate) async fn bootstrap(
 ) {
     while machine.state().cluster.is_none() {
         if group.status().role == Role::Leader {
-            let described = match describe(&config, &identity) {
+            let described = match first_ring(&config).and_then(|ring| describe(&config, &identity, &ring)) {
                 Ok(cluster) => encode_command(&founding(cluster, &peers)).map_err(anyhow::Error::msg),
                 Err(e) => Err(e),
             };
@@ -58,14 +58,17 @@ fn founding(cluster: Cluster, peers: &Peers) -> Command {
     }
 }
 
-fn describe(config: &Config, identity: &Identity) -> anyhow::Result<Cluster> {
-    let nodes = settings::nodes(config);
-    let shards: Vec<u32> = (1..=config.shards).collect();
-    let weights: Vec<_> = shards
-        .iter()
-        .map(|&shard| ShardWeight { shard, weight: 1.0 })
+fn first_ring(config: &Config) -> anyhow::Result<Ring> {
+    let weights: Vec<_> = (1..=config.shards)
+        .map(|shard| ShardWeight { shard, weight: 1.0 })
         .collect();
-    let ring = Ring::build(FIRST_EPOCH, config.spread, &weights)?;
+    Ok(Ring::build(FIRST_EPOCH, config.spread, &weights)?)
+}
+
+/// A new cluster with the shards of `ring`.
+pub(crate) fn describe(config: &Config, identity: &Identity, ring: &Ring) -> anyhow::Result<Cluster> {
+    let nodes = settings::nodes(config);
+    let shards: Vec<u32> = ring.shards().iter().map(|shard| shard.shard).collect();
     let specs: Vec<_> = nodes
         .iter()
         .map(|n| NodeSpec {
@@ -141,7 +144,8 @@ mod tests {
             founding: None,
             database: false,
         };
-        let cluster = describe(&config, &identity).unwrap();
+        let ring = first_ring(&config).unwrap();
+        let cluster = describe(&config, &identity, &ring).unwrap();
         assert_eq!(cluster.groups.len(), 9);
         let mut led = BTreeMap::new();
         let mut ids = std::collections::BTreeSet::new();
@@ -154,6 +158,6 @@ mod tests {
             );
         }
         assert!(led.values().all(|n| (2..=3).contains(n)), "{led:?}");
-        assert_eq!(describe(&config, &identity).unwrap(), cluster);
+        assert_eq!(describe(&config, &identity, &ring).unwrap(), cluster);
     }
 }

@@ -30,6 +30,8 @@ pub const METHODS: &[&str] = include!(concat!(env!("OUT_DIR"), "/methods.rs"));
 pub const TENANT_HEADER: &str = "x-scope-orgid";
 /// Metadata key of a write or a stream of writes. With `true`, the out-of-order window doesn't hold for its samples.
 pub const BACKFILL_HEADER: &str = "quorate-backfill";
+/// Metadata key of a deletion or a change of limits. With `true`, the cluster makes no backup before it.
+pub const NO_BACKUP_HEADER: &str = "quorate-no-backup";
 /// The tenant of requests without [`TENANT_HEADER`].
 pub const DEFAULT_TENANT: &str = "default";
 /// Metadata key of the sender's cluster id on node-to-node calls.

@@ -9,6 +9,7 @@
 mod bucket;
 mod config;
 mod contact;
+mod force;
 mod group;
 mod log;
 mod machine;
@@ -30,6 +31,7 @@ mod test_machine;
 
 pub use bucket::TokenBucket;
 pub use config::{ConfigError, GroupConfig, LogOptions, WriterMode};
+pub use force::seed_of;
 pub use group::{
     Committed, Group, GroupMembership, GroupStatus, LastVote, Leadership, MaxLag, MemberProgress,
     MembershipChange, MembershipChangeError, OpenError, ProposeError, PurgeError, ReadError, Role,

@@ -229,6 +229,17 @@ impl<R: AsyncRuntime> RaftLog<R> {
         crate::offload::run_blocking(move || device.reclaim_erased(log)).await?
     }
 
+    /// Makes a replica that isn't open the only voter of its group, and appends `commands`. Once it is opened, it commits
+    /// its whole log. What only other replicas have is lost, and none of them may take part again. It may be repeated.
+    pub async fn force_only_voter(&self, log: LogKey, commands: Vec<Bytes>) -> io::Result<()> {
+        let device = self.device.clone();
+        let stored = crate::offload::run_blocking(move || device.recover(log)).await??;
+        for change in crate::force::only_voter(log, &stored, commands)? {
+            self.writer.durable(change).await?;
+        }
+        Ok(())
+    }
+
     /// The replicas that have a log on this node, open or not.
     pub async fn stored_replicas(&self) -> io::Result<Vec<LogKey>> {
         let device = self.device.clone();

@@ -53,6 +53,8 @@ pub use shard::flush::{PendingFlush, RiderRow};
 pub use shard::{DurableState, LogPosition, Shard, ShardStats};
 pub use snapshot::ShardSnapshot;
 pub use snapshot::install::SnapshotInstall;
+pub use snapshot::sections::{SampleSummary, Section};
+pub use snapshot::seed::{Needed, Seed};
 pub use snapshot::staging::StagedRows;
 pub use stats::cardinality::{Cardinality, SeriesMemory};
 pub use stats::checksum::LogicalChecksum;

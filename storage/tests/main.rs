@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod activity;
+mod backup;
 mod cardinality;
 mod changes;
 mod compaction;

@@ -27,7 +27,7 @@ fn at_level_6() -> Replica {
 }
 
 /// Gives a series a sample in each of the first milliseconds of a day.
-fn write(replica: &mut Replica, series: usize, day: i64, values: impl IntoIterator<Item = f64>) {
+pub(crate) fn write(replica: &mut Replica, series: usize, day: i64, values: impl IntoIterator<Item = f64>) {
     let mut part = PartBuilder::new("a", 1);
     let ordinal = part.series(labels(series).as_bytes());
     for (timestamp_ms, value) in (START_MS + day * DAY_MS..).zip(values) {
@@ -37,7 +37,7 @@ fn write(replica: &mut Replica, series: usize, day: i64, values: impl IntoIterat
 }
 
 /// Values that can't be compressed.
-fn noise(seed: u64, count: u64) -> impl Iterator<Item = f64> {
+pub(crate) fn noise(seed: u64, count: u64) -> impl Iterator<Item = f64> {
     let bits = move |at: u64| xxhash_rust::xxh3::xxh3_64_with_seed(&at.to_le_bytes(), seed);
     (0..count).map(move |at| f64::from_bits(bits(at) >> 2))
 }
@@ -54,7 +54,7 @@ fn one_large_generation() -> Replica {
 }
 
 /// Three generations of one series with a constant value.
-fn three_days(value: f64) -> Replica {
+pub(crate) fn three_days(value: f64) -> Replica {
     let mut source = at_level_6();
     for day in 0..3 {
         write(&mut source, 0, day, [value; 100]);
@@ -92,7 +92,7 @@ fn send(from: &Node, to: &Node, chunks: usize) -> (u64, u64) {
 }
 
 /// Asserts that `copy` has the content of `source` and no other rows, also after a restart.
-fn assert_copy(source: &Replica, copy: &mut Replica) {
+pub(crate) fn assert_copy(source: &Replica, copy: &mut Replica) {
     for _ in 0..2 {
         assert_eq!(
             copy.node.shard.checksum().unwrap(),
@@ -290,7 +290,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-fn delete(replica: &mut Replica, day: i64) {
+pub(crate) fn delete(replica: &mut Replica, day: i64) {
     let deletion = Deletion {
         tenant: "a".into(),
         matcher_sets: vec![vec![Matcher::new(MatchOp::Eq, "__name__", "m").unwrap()]],

@@ -53,6 +53,14 @@ export interface Node {
   silent?: string;
 }
 
+export interface Backups {
+  /** Why the last attempt has failed. */
+  error: string | null;
+  warnings: string[];
+  /** The backup that the cluster was restored from, until it is resumed. */
+  quietSince: string | null;
+}
+
 export interface Status {
   /** The node that answered. */
   node: number;
@@ -63,6 +71,7 @@ export interface Status {
   highestFormatLevel: number;
   /** Whether a replica is moving, or a node is in maintenance or not active. */
   isChanging?: boolean;
+  backups?: Backups;
   nodes: Node[];
   groups: Group[];
 }
@@ -212,6 +221,28 @@ function upgrade(status: Status): Issue[] {
   ];
 }
 
+function backupIssues({ backups }: Status): Issue[] {
+  if (!backups) return [];
+  if (backups.quietSince) {
+    return [
+      {
+        state: 'warn',
+        what: `The cluster was restored from backup ${backups.quietSince}, and is quiet.`,
+        advice: 'It doesn’t scrape, evaluate rules, notify or make backups until you resume it:',
+        command: 'quorate cluster resume',
+      },
+    ];
+  }
+  const issue = (what: string, why: string): Issue => ({
+    state: 'warn',
+    what,
+    advice: `The reason: ${why}.`,
+    command: 'quorate backup status',
+  });
+  if (backups.error) return [issue('The last backup has failed.', backups.error)];
+  return backups.warnings.map((warning) => issue('The last backup has a warning.', warning));
+}
+
 export function nodesUpText({ nodes }: Status): string {
   const there = nodes.filter(isUp).length;
   return `${there} of ${plural(nodes.length, 'node')} ${there === 1 ? 'is' : 'are'} up`;
@@ -226,6 +257,7 @@ export function healthOf(status: Status): Health {
   const issues = [
     ...unreachableNodes(status, cut.length > 0),
     ...status.nodes.flatMap((node) => issuesOf(node, status)),
+    ...backupIssues(status),
     ...upgrade(status),
   ];
   const answering = nodesUpText(status);

@@ -1,6 +1,7 @@
 //! `quorate export`: exports samples as OpenMetrics text or by remote write.
 
 mod families;
+pub(crate) mod from_backup;
 mod job;
 mod openmetrics;
 mod pieces;

@@ -1,4 +1,4 @@
-//! The progress display of imports and exports.
+//! The progress display of imports, exports and backups.
 
 use std::fmt::Display;
 use std::io::{IsTerminal as _, Write as _};
@@ -50,22 +50,30 @@ impl Progress {
     /// Shows that `done` samples, a `share` of the total, are finished. `position` describes the current position and
     /// may be empty.
     pub(crate) fn show_at(&mut self, done: u64, share: Option<f64>, position: &str) {
-        let pause = if self.on_terminal { PROGRESS.0 } else { PROGRESS.1 };
-        if self.shown.elapsed() < pause {
+        if self.is_due() {
+            let rate = done as f64 / self.started.elapsed().as_secs_f64();
+            let at = if position.is_empty() { "" } else { ", at " };
+            let text = format!("{done} samples, {rate:.0}/s{at}{:.24}", print::one_line(position));
+            self.show_text(share, &text);
+        }
+    }
+
+    fn is_due(&self) -> bool {
+        self.shown.elapsed() >= if self.on_terminal { PROGRESS.0 } else { PROGRESS.1 }
+    }
+
+    /// Shows that a `share` of the work is finished, which `text` describes.
+    pub(crate) fn show_text(&mut self, share: Option<f64>, text: &str) {
+        if !self.is_due() {
             return;
         }
         self.shown = Instant::now();
-        let rate = done as f64 / self.started.elapsed().as_secs_f64();
         let share = share.map_or_else(String::new, |share| {
             let percent = (share * 100.0).clamp(0.0, 100.0);
             let bar = "#".repeat((percent / 5.0) as usize);
             format!("[{bar:<20}] {percent:.0} %, ")
         });
-        let at = if position.is_empty() { "" } else { ", at " };
-        let line = format!(
-            "{share}{done} samples, {rate:.0}/s{at}{:.24}",
-            print::one_line(position)
-        );
+        let line = format!("{share}{text}");
         match self.on_terminal {
             true => {
                 let _unread = write!(std::io::stderr(), "\r{line}\x1b[K");

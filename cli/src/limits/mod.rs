@@ -5,7 +5,7 @@ mod shorter;
 use anyhow::{Context as _, bail};
 use clap::Subcommand;
 use quorate_api::{LIMITS, RETENTION};
-use quorate_client::{LimitValue, LimitsResponse};
+use quorate_client::{ClientError, LimitValue, LimitsResponse};
 use quorate_config::duration;
 use serde_json::{Value, json};
 
@@ -42,6 +42,9 @@ pub(super) enum LimitsCommand {
         /// Don't ask for confirmation before shortening a retention.
         #[arg(long, short)]
         yes: bool,
+        /// Shorten a retention without making a backup first.
+        #[arg(long)]
+        no_backup: bool,
         #[command(flatten)]
         nodes: NodesArgs,
     },
@@ -61,6 +64,7 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
             changes,
             of,
             yes,
+            no_backup,
             nodes,
         } => {
             let changes = changes
@@ -81,7 +85,19 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
             {
                 shorter::confirm(&client, of.as_deref(), before, wanted_ms, yes).await?;
             }
-            let limits = client.set_limits(of.as_deref(), &changes).await?;
+            let client = if no_backup {
+                client.without_backup()
+            } else {
+                client
+            };
+            let limits = match client.set_limits(of.as_deref(), &changes).await {
+                Err(late @ ClientError::DeadlineExceeded { .. }) if retention_ms.is_some() && !no_backup => {
+                    bail!(
+                        "{late}; if `quorate backup status` shows a running backup, repeat the command when that is done"
+                    )
+                }
+                limits => limits?,
+            };
             if let (Some(tenant), Some(wanted_ms)) = (&of, retention_ms) {
                 print::warnings(capped(tenant, wanted_ms, &limits).as_slice());
             }

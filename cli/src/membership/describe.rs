@@ -27,7 +27,7 @@ pub(super) fn name_nodes(ids: &[u64]) -> String {
     format!("{noun} {}", words(ids).replace(' ', ", "))
 }
 
-pub(super) fn show_bytes(bytes: u64) -> String {
+pub(crate) fn show_bytes(bytes: u64) -> String {
     format!("{}B", show_rounded(bytes as f64))
 }
 

@@ -7,6 +7,8 @@ mod scrub;
 mod settings;
 mod wait;
 
+pub(crate) use self::describe::show_bytes;
+
 use std::time::Duration;
 
 use anyhow::ensure;

@@ -242,6 +242,31 @@ pub type Tested = (&'static str, &'static str, &'static str);
 /// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
 pub const TESTED: &[Tested] = &[
     (
+        "manifest_before_objects",
+        "node/backup/store/src/tests.rs",
+        "whichever_request_fails_every_finished_backup_is_whole",
+    ),
+    (
+        "live_object_collected",
+        "node/backup/store/src/tests.rs",
+        "the_collector_deletes_only_what_no_backup_has_named_for_a_day",
+    ),
+    (
+        "tombstones_left_out",
+        "storage/tests/backup.rs",
+        "samples_that_are_deleted_and_not_yet_compacted_stay_deleted",
+    ),
+    (
+        "offsets_read_last",
+        "node/tests/backup/restore.rs",
+        "no_group_of_a_backup_is_ahead_of_its_samples",
+    ),
+    (
+        "origin_kept",
+        "node/tests/backup/runbooks.rs",
+        "one_survivor_recovers_and_the_lost_majority_cannot_return",
+    ),
+    (
         "old_view_undoes_removal",
         "node/testbed/tests/moves.rs",
         "a_leader_with_an_old_view_does_not_undo_a_removal",

@@ -1,6 +1,9 @@
 //! Administration of what is stored.
 
 use futures_util::future::BoxFuture;
+use quorate_proto::ErrorCode;
+use quorate_query::parse_selector;
+use quorate_series::Matcher;
 
 use crate::{ApiError, Caller};
 
@@ -19,6 +22,23 @@ pub struct DeleteParams {
 }
 
 impl DeleteParams {
+    /// The matchers of each selector, or what is wrong with the parameters.
+    pub fn parse(&self) -> Result<Vec<Vec<Matcher>>, ApiError> {
+        let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
+        if self.matches.is_empty() {
+            return Err(bad("no match[] parameter provided".into()));
+        }
+        if self.end_ms < self.start_ms {
+            return Err(bad(
+                "invalid parameter \"end\": end timestamp must not be before start timestamp".into(),
+            ));
+        }
+        let parsed = self.matches.iter().map(|selector| parse_selector(selector));
+        parsed
+            .map(|matchers| matchers.map_err(|e| bad(format!("invalid parameter \"match[]\": {e}"))))
+            .collect()
+    }
+
     /// Describes the deletion for the audit log.
     pub fn in_words(&self, tenant: &str) -> String {
         let series = self.matches.join(" and ");
@@ -35,7 +55,7 @@ impl DeleteParams {
 
 /// Administration of what is stored.
 pub trait AdminApi: Send + Sync {
-    /// [`ErrorCode::Disabled`](quorate_proto::ErrorCode::Disabled) unless `enable_admin_api` is set.
+    /// [`ErrorCode::Disabled`] unless `enable_admin_api` is set.
     fn check(&self) -> Result<(), ApiError>;
     /// Deletes what is stored of the series that match when each shard gets to it. What is written later
     /// stays. Deleting again after an error is harmless.

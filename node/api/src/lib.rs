@@ -3,6 +3,7 @@
 
 mod access;
 mod admin;
+mod backups;
 mod batches;
 mod caller;
 mod cardinality;
@@ -27,6 +28,7 @@ pub use access::{
     AccessApi, Change, Grant, Need, NewToken, NewUser, RefusedBy, RefusedRequests, Role, Scope, Token, User,
 };
 pub use admin::{AdminApi, DeleteParams};
+pub use backups::{BackupApi, NoBackups, RecoveryApi};
 pub use batches::{BatchPool, LentBatch};
 pub use caller::{Caller, MAX_TENANT_BYTES, check_tenant};
 pub use cardinality::{

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use quorate_api::{
-    AccessApi, AdminApi, CleaningApi, ClusterApi, MembershipApi, PushgatewayApi, QueryApi, ScrapeApi,
-    WriteApi,
+    AccessApi, AdminApi, BackupApi, CleaningApi, ClusterApi, MembershipApi, PushgatewayApi, QueryApi,
+    RecoveryApi, ScrapeApi, WriteApi,
 };
 use quorate_ruler_api::RulerApi;
 
@@ -28,6 +28,10 @@ pub struct Apis {
     pub cluster: Arc<dyn ClusterApi>,
     /// Drains and removes nodes, and shows the moves of replicas.
     pub membership: Arc<dyn MembershipApi>,
+    /// Makes backups, and resumes a restored cluster.
+    pub backups: Arc<dyn BackupApi>,
+    /// Revives the cluster after a lost majority.
+    pub recovery: Arc<dyn RecoveryApi>,
     /// Administration of credentials.
     pub access: Arc<dyn AccessApi>,
     /// Rules, alerts and notifications.

@@ -12,6 +12,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -25,7 +26,7 @@ use tonic::metadata::MetadataMap;
 
 use super::identity::{DataDir, Founding, Identity, IdentityError};
 use super::level;
-use super::meta::{Command, NodeInfo, Reply};
+use super::meta::{Command, FIRST_RESTORED_REPLICA, NodeInfo, Reply};
 use super::meta_replica::propose_remote;
 use super::peers::{Peers, Purpose};
 use super::pending_join::PendingJoin;
@@ -49,6 +50,8 @@ pub struct Binding {
     identity: Mutex<Option<Identity>>,
     starts: Arc<Starts>,
     own: u64,
+    /// Whether a founding has to restore a backup.
+    restores: AtomicBool,
 }
 
 impl Binding {
@@ -66,7 +69,13 @@ impl Binding {
             identity: Mutex::new(identity),
             starts,
             own,
+            restores: AtomicBool::new(false),
         }))
+    }
+
+    /// From now on, this node takes part only in a founding that restores a backup.
+    pub fn expect_restore(&self) {
+        self.restores.store(true, Ordering::Relaxed);
     }
 
     /// The starts of this node and its peers.
@@ -128,6 +137,13 @@ impl Binding {
                 self.own
             ));
         };
+        if (own.1 >= FIRST_RESTORED_REPLICA) != self.restores.load(Ordering::Relaxed) {
+            return Err(format!(
+                "only one of nodes {} and {} has restore_from; stop all nodes, empty their data directories, and give \
+                 all of them the key or none",
+                request.founder, self.own
+            ));
+        }
         let new = Identity {
             cluster_id: request.cluster_id.clone(),
             origin: request.origin.clone(),
@@ -256,7 +272,11 @@ pub async fn form(
             readiness.wait_for("cluster", "a member of the cluster that has looked for this node");
         } else if peers.others().iter().all(|id| *id > own.id) {
             binding.check_empty()?;
-            let identity = binding.bind_if_empty(found_identity(own.id, peers))?;
+            let first = match binding.restores.load(Ordering::Relaxed) {
+                true => FIRST_RESTORED_REPLICA,
+                false => 1,
+            };
+            let identity = binding.bind_if_empty(found_identity(own.id, peers, first))?;
             tracing::info!(cluster = identity.cluster_id, "founding a new cluster");
             continue;
         } else {
@@ -389,11 +409,11 @@ async fn bind_peer(peers: &Peers, identity: &Identity, node: u64) -> Result<(), 
 
 /// Meta replica ids at founding follow from the positions of the nodes, so that every founder that
 /// ever tries picks the same.
-fn found_identity(own: u64, peers: &Peers) -> Identity {
+fn found_identity(own: u64, peers: &Peers, first: ReplicaId) -> Identity {
     let meta_replicas: Vec<(u64, ReplicaId)> = peers
         .nodes()
         .iter()
-        .zip(1..)
+        .zip(first..)
         .map(|(node, replica)| (node.id, replica))
         .collect();
     // An older version would be bound without the origin.
@@ -420,7 +440,7 @@ fn old_identity(own: u64, peers: &Peers, bound: &HelloResponse) -> Identity {
         cluster_id: bound.cluster_id.clone(),
         origin: bound.origin.clone(),
         founding: None,
-        ..found_identity(own, peers)
+        ..found_identity(own, peers, 1)
     }
 }
 

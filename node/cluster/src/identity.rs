@@ -174,6 +174,21 @@ impl Identity {
     }
 }
 
+/// The name of one founding of a cluster. An older version refuses another origin too, because it compares the whole name.
+pub fn founding_name(cluster_id: &str, origin: &str) -> String {
+    match origin {
+        "" => cluster_id.to_owned(),
+        origin => format!("{cluster_id}/{origin}"),
+    }
+}
+
+/// Whether the [founding](founding_name) `later` has come from `earlier` by recoveries. Each appends a dot and a random
+/// number to the origin.
+pub fn is_recovered_from(later: &str, earlier: &str) -> bool {
+    let rest = later.strip_prefix(earlier);
+    rest.is_some_and(|rest| rest.starts_with('.') || rest.starts_with("/."))
+}
+
 /// Progress of founding, kept by the founder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Founding {
@@ -253,12 +268,12 @@ impl DataDir {
     }
 
     /// A small file of the directory; `None` if it doesn't exist.
-    pub(crate) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, IdentityError> {
+    pub fn read(&self, name: &str) -> Result<Option<Vec<u8>>, IdentityError> {
         read(&self.dir, name)
     }
 
     /// Removes a small file durably, if it exists.
-    pub(crate) fn remove(&self, name: &str) -> Result<(), IdentityError> {
+    pub fn remove(&self, name: &str) -> Result<(), IdentityError> {
         match fs::remove_file(self.dir.join(name)).and_then(|()| File::open(&self.dir)?.sync_all()) {
             Err(e) if e.kind() != ErrorKind::NotFound => Err(failed(&self.dir, format!("remove {name}"), e)),
             _ => Ok(()),
@@ -266,7 +281,7 @@ impl DataDir {
     }
 
     /// Replaces a small file durably: it is written aside, synced and renamed, and then its folder is synced.
-    pub(crate) fn replace(&self, name: &str, encoded: Result<Vec<u8>, String>) -> Result<(), IdentityError> {
+    pub fn replace(&self, name: &str, encoded: Result<Vec<u8>, String>) -> Result<(), IdentityError> {
         let path = self.dir.join(name);
         let (aside, folder) = (path.with_extension("new"), path.parent().unwrap_or(&self.dir));
         let replace = || {

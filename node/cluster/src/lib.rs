@@ -55,7 +55,7 @@ pub use formation::{Binding, announce_shutdown, answer_hello, bind_peers, form, 
 pub use gather::{Frames, Gather};
 pub use groups::{Leader, Leaders};
 pub use health::{Gate, monitor_disk, probe_peers};
-pub use identity::{DataDir, Identity, IdentityError, REJOIN};
+pub use identity::{DataDir, Identity, IdentityError, REJOIN, founding_name, is_recovered_from};
 pub use locator::{CallerProof, Locator};
 pub use meta::{ClusterLimits, MetaMachine, NodeInfo};
 pub use meta_replica::{MetaKind, MetaReplica, flush_meta};
@@ -74,4 +74,4 @@ pub use shard_kind::{ShardKind, missing_limits};
 pub use starts::{Conflict, StartError, Starts, accept_rollback};
 pub use supervisor::{Supervisor, SupervisorParts, open_meta};
 pub use transport::Transport;
-pub use view::{CurrentView, View};
+pub use view::{CurrentView, QUIET_DOCUMENT, View};

@@ -88,7 +88,7 @@ impl Roster {
     }
 
     /// Stores the roster durably.
-    pub(crate) fn write(&self, dir: &DataDir, identity: &Identity) -> Result<(), IdentityError> {
+    pub fn write(&self, dir: &DataDir, identity: &Identity) -> Result<(), IdentityError> {
         let stored = (&identity.cluster_id, &identity.origin, self);
         dir.replace(FILE, framed::encode(MAGIC, VERSION, &stored))
     }

@@ -14,8 +14,12 @@ use quorate_storage::TenantRetentions;
 use tokio::sync::watch;
 
 use super::meta::{
-    Access, Cluster, ClusterLimits, Documents, GroupInfo, Members, NodeInfo, ScrapeTexts, Tenants, is_shard,
+    Access, Cluster, ClusterLimits, DocumentKind, Documents, GroupInfo, Members, NodeInfo, ScrapeTexts,
+    Tenants, is_shard,
 };
+
+/// The name of the document that makes a cluster [quiet](View::is_quiet).
+pub const QUIET_DOCUMENT: &str = "quiet";
 
 /// Ring, placement and limits of one meta state.
 #[derive(Debug)]
@@ -82,6 +86,14 @@ impl View {
     pub fn used_up(&self, tenant: &str) -> bool {
         let limit = self.limit(&MAX_SERIES, tenant);
         limit > 0 && self.tenants.leased(tenant) >= limit
+    }
+
+    /// Whether the cluster was restored from a backup and hasn't been resumed. Then it does nothing on its own that others
+    /// would notice, because the original may still run.
+    pub fn is_quiet(&self) -> bool {
+        self.documents
+            .get(DocumentKind::Backups, "", QUIET_DOCUMENT)
+            .is_some()
     }
 
     /// Every shard, in order.

@@ -95,6 +95,7 @@ impl clap::Args for ServerArgs {
                     .num_args(0..=1)
                     .default_missing_value("true")
                     .require_equals(true),
+                _ if path == "restore_at" => arg.visible_alias("at"),
                 _ => arg,
             };
             command = command.clone().arg(arg);

@@ -17,6 +17,7 @@ mod peers;
 mod push;
 mod sections;
 mod slot;
+mod store;
 #[cfg(test)]
 mod tests;
 pub mod text_input;
@@ -35,6 +36,7 @@ pub use sections::{
     AlertingConfig, Config, FlushConfig, MemoryConfig, OidcConfig, RaftConfig, ReadConfig, ScrapingConfig,
     WriteConfig,
 };
+pub use store::{BackupConfig, Provider, StoreConfig, StoreUrl};
 pub use values::{
     Balance, ByteSize, HostPort, KafkaStart, LogFilter, LogFormat, OptionalSha256, OriginPattern,
     QueryFeatures, ReadBalance, SaslMechanism, Secret, TranslationStrategy,

@@ -14,6 +14,7 @@ use crate::limits::LimitsConfig;
 use crate::peers::{Peer, Peers};
 use crate::push::{List, Names, OtlpConfig, PushgatewayConfig, SocketsConfig};
 use crate::slot::section;
+use crate::store::{BackupConfig, StoreConfig, StoreUrl};
 use crate::values::{
     Balance, ByteSize, HostPort, LogFilter, LogFormat, OptionalSha256, OriginPattern, QueryFeatures,
     ReadBalance, Secret, TranslationStrategy,
@@ -70,6 +71,12 @@ section! {
         pub join_token: Secret = Secret(String::new()),
         /// A file that holds the value of `join_token`.
         pub join_token_file: Option<PathBuf> = None,
+        /// A store with backups, written like `store.url`. Empty nodes that all have this key form a new
+        /// cluster from its newest backup. The other keys of `store` give the key and the credentials.
+        pub restore_from: Option<StoreUrl> = None,
+        /// With `restore_from`, the name of a backup, or a time in RFC 3339 to take the last backup that was
+        /// finished by then.
+        pub restore_at: String = String::new(),
         /// The number of shards. It is fixed when the cluster is formed.
         pub shards: u32 = 8,
         /// The number of replicas of each shard. A write is acknowledged once a majority of them has it on
@@ -146,6 +153,10 @@ section! {
         pub limits: LimitsConfig = LimitsConfig::default(),
         /// How samples are moved from the log and from memory to storage, and compacted there.
         pub flush: FlushConfig = FlushConfig::default(),
+        /// The directory or bucket that holds the backups. Give all nodes the same values.
+        pub store: StoreConfig = StoreConfig::default(),
+        /// How often backups are made, and which are kept. Give all nodes the same values.
+        pub backup: BackupConfig = BackupConfig::default(),
         /// Rules, alerts and notifications.
         pub alerting: AlertingConfig = AlertingConfig::default(),
         /// Limits and permissions of scraping. The jobs themselves are set with `quorate scrape apply`.

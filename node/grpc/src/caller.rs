@@ -31,6 +31,18 @@ pub(super) fn admitted<A: Send + Sync + 'static, T>(request: &Request<T>) -> Res
     request.extensions().get::<A>().ok_or_else(unasked)
 }
 
+/// Whether the metadata `key` is `true`.
+pub(super) fn flag<T>(request: &Request<T>, key: &str) -> Result<bool, ApiError> {
+    let Some(value) = request.metadata().get(key) else {
+        return Ok(false);
+    };
+    let text = String::from_utf8_lossy(value.as_bytes());
+    text.to_ascii_lowercase().parse().map_err(|_| {
+        let what = format!("expected {key}: true or false, found `{text:.100}`");
+        ApiError::new(ErrorCode::BadData, what)
+    })
+}
+
 /// The value of a `grpc-timeout` header: up to eight digits and a unit.
 fn timeout(value: &str) -> Option<Duration> {
     let (digits, unit) = value.split_at_checked(value.len().checked_sub(1)?)?;

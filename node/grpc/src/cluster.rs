@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use quorate_api::{self as api, ApiError, DeleteParams, LimitChanges, LimitsInForce, NewToken, NewUser};
+use quorate_api::{
+    self as api, ApiError, DeleteParams, LimitChanges, LimitsInForce, NewToken, NewUser, RETENTION,
+};
 use quorate_backend::Apis;
 use quorate_metrics::VERSION;
-use quorate_proto::ErrorCode;
 use quorate_proto::v1::cluster_server::Cluster;
 use quorate_proto::v1::{
     AddUserRequest, AddUserResponse, CardinalityRequest, CardinalityResponse, Change, ChecksumRequest,
@@ -17,9 +18,10 @@ use quorate_proto::v1::{
     SetLimitsRequest, StatusRequest, StatusResponse, Token, TransferLeaderRequest, TransferLeaderResponse,
     User,
 };
+use quorate_proto::{ErrorCode, NO_BACKUP_HEADER};
 use tonic::{Request, Response, Status};
 
-use super::caller::{caller, grant};
+use super::caller::{caller, flag, grant};
 use super::{Frontend, cardinality};
 
 const CARDINALITY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -33,6 +35,24 @@ impl ClusterService {
         let apis = self.0.apis()?;
         apis.access.record(grant(request)?, what).await?;
         Ok(apis)
+    }
+
+    /// Has a backup made before the change `what`, unless the caller refuses it.
+    async fn back_up<T>(&self, request: &Request<T>, what: &str) -> Result<(), ApiError> {
+        match flag(request, NO_BACKUP_HEADER)? {
+            true => Ok(()),
+            false => self.0.apis()?.backups.before(what.to_owned()).await,
+        }
+    }
+
+    fn shortens_retention(&self, asked: &SetLimitsRequest) -> Result<bool, ApiError> {
+        let wanted = asked.changes.iter().rfind(|change| change.name == RETENTION.name);
+        let Some(wanted_ms) = wanted.and_then(|change| change.value) else {
+            return Ok(false);
+        };
+        let limits = self.0.apis()?.cluster.limits(asked.tenant.as_deref())?.limits;
+        let before = limits.iter().find(|before| before.limit.name == RETENTION.name);
+        Ok(before.is_some_and(|before| (RETENTION.least..before.value).contains(&wanted_ms)))
     }
 }
 
@@ -110,8 +130,6 @@ impl Cluster for ClusterService {
         &self,
         request: Request<DeleteSeriesRequest>,
     ) -> Result<Response<DeleteSeriesResponse>, Status> {
-        let _inside = self.0.gate.enter()?;
-        let caller = caller(&request, self.0.write_timeout)?;
         let asked = request.get_ref();
         let params = DeleteParams {
             matches: asked.matches.clone(),
@@ -119,7 +137,11 @@ impl Cluster for ClusterService {
             end_ms: asked.end_ms.unwrap_or(i64::MAX),
         };
         self.0.apis()?.admin.check()?;
-        let what = params.in_words(&caller.tenant);
+        params.parse()?;
+        let what = params.in_words(&grant(&request)?.tenant);
+        self.back_up(&request, &what).await?;
+        let _inside = self.0.gate.enter()?;
+        let caller = caller(&request, self.0.write_timeout)?;
         let api = &self.recorded(&request, what).await?.admin;
         api.delete_series(caller, params).await?;
         Ok(Response::new(DeleteSeriesResponse {}))
@@ -144,6 +166,9 @@ impl Cluster for ClusterService {
         });
         let of = request.get_ref().tenant.as_deref().unwrap_or("all tenants");
         let what = format!("set limits of {of}: {}", named.collect::<Vec<_>>().join(" "));
+        if self.shortens_retention(request.get_ref())? {
+            self.back_up(&request, &what).await?;
+        }
         let (api, record) = (&self.0.apis()?.cluster, grant(&request)?.asks(what));
         let SetLimitsRequest { tenant, changes } = request.into_inner();
         let changes = changes.into_iter().map(|change| (change.name, change.value));

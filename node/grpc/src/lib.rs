@@ -1,10 +1,11 @@
-//! The gRPC frontend: the public services Write, Query, StreamingQuery, Cluster, Membership, Alerts, Scrape and Cleaning,
-//! and that of OpenTelemetry.
+//! The gRPC frontend: the public services Write, Query, StreamingQuery, Cluster, Membership, Backups, Recovery, Alerts,
+//! Scrape and Cleaning, and that of OpenTelemetry.
 //!
 //! The node behind them is reached through the traits in [`quorate_api`] alone.
 
 mod admission;
 mod alerts;
+mod backups;
 mod caller;
 mod cardinality;
 mod cleaning;
@@ -31,10 +32,12 @@ use quorate_ingest::push::Naming;
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::alerts_server::{Alerts, AlertsServer};
+use quorate_proto::v1::backups_server::{Backups, BackupsServer};
 use quorate_proto::v1::cleaning_server::{Cleaning, CleaningServer};
 use quorate_proto::v1::cluster_server::{Cluster, ClusterServer};
 use quorate_proto::v1::membership_server::{Membership, MembershipServer};
 use quorate_proto::v1::query_server::{Query, QueryServer};
+use quorate_proto::v1::recovery_server::{Recovery, RecoveryServer};
 use quorate_proto::v1::scrape_server::{Scrape, ScrapeServer};
 use quorate_proto::v1::streaming_query_server::{StreamingQuery, StreamingQueryServer};
 use quorate_proto::v1::write_server::{Write, WriteServer};
@@ -97,6 +100,18 @@ impl Frontend {
     /// `quorate.v1.Membership`.
     pub fn membership(&self) -> MembershipServer<impl Membership + use<>> {
         MembershipServer::new(membership::MembershipService(self.clone())).accept_compressed(Gzip)
+    }
+
+    /// `quorate.v1.Backups`.
+    pub fn backups(&self) -> BackupsServer<impl Backups + use<>> {
+        BackupsServer::new(backups::BackupService(self.clone())).accept_compressed(Gzip)
+    }
+
+    /// `quorate.v1.Recovery`.
+    pub fn recovery(&self) -> RecoveryServer<impl Recovery + use<>> {
+        RecoveryServer::new(backups::BackupService(self.clone()))
+            .accept_compressed(Gzip)
+            .max_decoding_message_size(backups::MAX_RECOVERY_BYTES)
     }
 
     /// `quorate.v1.Alerts`.

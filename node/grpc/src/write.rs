@@ -10,12 +10,12 @@ use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataRef};
 use quorate_intake::Options;
 use quorate_proto::v1::write_server::Write;
 use quorate_proto::v1::{Error, Receipt, Rejection, WriteRequest, WriteResponse};
-use quorate_proto::{BACKFILL_HEADER, ErrorCode, RETRY_AFTER_MS};
+use quorate_proto::{BACKFILL_HEADER, RETRY_AFTER_MS};
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::caller::{admitted, caller};
+use super::caller::{admitted, caller, flag};
 use super::gate::stopping;
 use super::stream_order::StreamOrder;
 use super::{Frontend, histogram};
@@ -31,7 +31,13 @@ impl Write for WriteService {
     async fn write(&self, request: Request<WriteRequest>) -> Result<Response<WriteResponse>, Status> {
         let _inside = self.0.gate.enter()?;
         let caller = caller(&request, self.0.write_timeout)?;
-        let outcome = store(&self.0, caller, request.get_ref(), is_backfill(&request)?).await?;
+        let outcome = store(
+            &self.0,
+            caller,
+            request.get_ref(),
+            flag(&request, BACKFILL_HEADER)?,
+        )
+        .await?;
         match outcome.failure {
             // The call fails if nothing is acknowledged. Otherwise the response says which parts are.
             Some(error) if outcome.receipts.is_empty() => Err(Status::from(error)),
@@ -47,7 +53,7 @@ impl Write for WriteService {
     ) -> Result<Response<Self::WriteStreamStream>, Status> {
         let inside = self.0.gate.enter()?;
         let stream_credentials = admitted::<StreamCredentials, _>(&request)?.clone();
-        let (frontend, backfill) = (self.0.clone(), is_backfill(&request)?);
+        let (frontend, backfill) = (self.0.clone(), flag(&request, BACKFILL_HEADER)?);
         let messages = request.into_inner();
         let (out, responses) = mpsc::channel(STREAM_IN_FLIGHT);
         tokio::spawn(async move {
@@ -86,17 +92,6 @@ impl Write for WriteService {
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(responses))))
     }
-}
-
-fn is_backfill<T>(request: &Request<T>) -> Result<bool, ApiError> {
-    let Some(value) = request.metadata().get(BACKFILL_HEADER) else {
-        return Ok(false);
-    };
-    let text = String::from_utf8_lossy(value.as_bytes());
-    text.to_ascii_lowercase().parse().map_err(|_| {
-        let what = format!("expected {BACKFILL_HEADER}: true or false, found `{text:.100}`");
-        ApiError::new(ErrorCode::BadData, what)
-    })
 }
 
 async fn answer(

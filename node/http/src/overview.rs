@@ -5,6 +5,7 @@ use axum::response::Response;
 use quorate_api::{GroupStatus, NodeReport, NodeStatus, Overview, ReplicaReport};
 use quorate_metrics::VERSION;
 use quorate_proto::ErrorCode;
+use quorate_proto::v1::BackupStatus;
 use serde_json::{Value, json};
 
 use super::app::App;
@@ -27,10 +28,24 @@ pub(super) async fn cluster(State(app): State<App>) -> Response {
         Ok(found) => {
             let mut data = overview(apis.cluster.node(), &found);
             data["isChanging"] = apis.membership.is_changing().into();
+            if let Ok(status) = apis.backups.status(0) {
+                data["backups"] = backups(&status);
+            }
             query::constant(data.to_string())
         }
         Err(error) => query::failure(&error),
     }
+}
+
+fn backups(status: &BackupStatus) -> Value {
+    json!({
+        "store": Some(&status.store).filter(|store| !store.is_empty()),
+        "intervalMs": status.interval_ms,
+        "newestStartedMs": status.newest.as_ref().map(|newest| newest.started_ms),
+        "error": status.failed.as_ref().map(|failed| &failed.error),
+        "warnings": status.newest.as_ref().map_or(&[][..], |newest| &newest.warnings),
+        "quietSince": status.quiet.as_ref().map(|quiet| &quiet.backup),
+    })
 }
 
 fn overview(own: u64, found: &Overview) -> Value {

@@ -206,14 +206,25 @@ pub(super) async fn delete_series(State(app): State<App>, request: Request) -> R
     let grant = grant(request.extensions()).cloned();
     let deleted = async {
         let (call, _) = read_call(&app, request).await?;
-        let QueryCall { apis, caller, params } = call;
+        let QueryCall {
+            apis,
+            mut caller,
+            params,
+        } = call;
         apis.admin.check()?;
         let delete = DeleteParams {
             matches: params.all("match[]"),
             start_ms: params.time_or("start", MIN_TIME_MS)?,
             end_ms: params.time_or("end", MAX_TIME_MS)?,
         };
+        delete.parse()?;
         let what = delete.in_words(&caller.tenant);
+        if params.flag("no_backup")? != Some(true) {
+            // The backup has a limit of its own.
+            let began = Instant::now();
+            apis.backups.before(what.clone()).await?;
+            caller.deadline += began.elapsed();
+        }
         apis.access.record(&grant?, what).await?;
         apis.admin.delete_series(caller, delete).await
     };

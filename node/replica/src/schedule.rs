@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_raft_log::ReplicaId;
@@ -54,6 +55,7 @@ pub async fn run_flushes(
             () = stop.cancelled() => return merges.finish().await,
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
             () = merges.news() => {}
+            () = shards.flush_requested.notified() => {}
         }
         let all = shards.with_successors();
         let count = u32::try_from(all.len()).unwrap_or(u32::MAX).max(1);
@@ -65,7 +67,8 @@ pub async fn run_flushes(
             let relieves = memory_is_tight()
                 && since.elapsed() >= RELIEF_INTERVAL
                 && replica.unflushed_bytes() >= RELIEF_BYTES;
-            if due || relieves || replica.storage().has_many_ended() {
+            let is_requested = replica.is_flush_requested.swap(false, Ordering::Relaxed);
+            if due || relieves || is_requested || replica.storage().has_many_ended() {
                 flush_and_purge(replica, &log).await;
                 last.insert(replica.replica(), Instant::now());
             }

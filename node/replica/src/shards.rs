@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 use quorate_raft_log::{GroupStatus, ReplicaId};
 use quorate_storage::{Shard, StorageError};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use super::cleanings::{CleaningError, Cleanings};
 use super::{Group, Unflushed};
@@ -21,6 +21,7 @@ pub struct ShardReplica {
     group: Group,
     unflushed: Arc<Unflushed>,
     reads: AtomicU64,
+    pub(crate) is_flush_requested: AtomicBool,
 }
 
 impl ShardReplica {
@@ -40,6 +41,7 @@ impl ShardReplica {
             group,
             unflushed,
             reads: AtomicU64::new(0),
+            is_flush_requested: AtomicBool::new(false),
         })
     }
 
@@ -98,6 +100,7 @@ pub struct Shards {
     /// The replicas whose damage keeps them from being opened.
     unopened: RwLock<BTreeMap<(u32, ReplicaId), StorageError>>,
     pub(crate) cleanings: Cleanings,
+    pub(crate) flush_requested: Notify,
 }
 
 impl Shards {
@@ -150,6 +153,12 @@ impl Shards {
     /// Every open replica, by shard and id.
     pub fn with_successors(&self) -> Vec<Arc<ShardReplica>> {
         self.open.read().values().cloned().collect()
+    }
+
+    /// Has a replica flushed soon. A flush by the caller could collide with a compaction, whose work would be lost.
+    pub fn request_flush(&self, replica: &ShardReplica) {
+        replica.is_flush_requested.store(true, Ordering::Relaxed);
+        self.flush_requested.notify_one();
     }
 
     /// Removes from the disk, at full speed, what all replicas have deleted so far, and what tenants' retentions hide.

@@ -118,6 +118,11 @@ impl Ruler {
         }
     }
 
+    /// A restored cluster evaluates no rules and sends no notifications until it is resumed.
+    pub(crate) fn is_quiet(&self) -> bool {
+        self.view.get().is_some_and(|view| view.is_quiet())
+    }
+
     pub(crate) fn notification_limits(&self) -> Limits {
         Limits {
             max_routed: self.options.max_routed,

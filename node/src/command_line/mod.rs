@@ -106,7 +106,7 @@ pub fn run() -> ExitCode {
                         .with_writer(std::io::stderr)
                         .init();
                 }
-                command.run(check_data).await
+                command.run(check_data, offline::backup::read_shard).await
             }
             Command::Completions { shell } => {
                 let mut script = Vec::new();

@@ -64,6 +64,8 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(public.streaming_query())
         .add_service(public.cluster())
         .add_service(public.membership())
+        .add_service(public.backups())
+        .add_service(public.recovery())
         .add_service(public.alerts())
         .add_service(public.scrape())
         .add_service(public.cleaning());

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use quorate_backup::Backups;
+use quorate_backup::recovery::Recovery;
 use quorate_clean::Cleaner;
 use quorate_cluster::Ownership;
 use quorate_config::Config;
@@ -23,6 +25,8 @@ pub(super) struct Features {
     pub cleaner: Arc<Cleaner>,
     pub pushgateway: Arc<Pushgateway>,
     pub ruler: Arc<Ruler>,
+    pub backups: Arc<Backups>,
+    pub recovery: Arc<Recovery>,
 }
 
 impl Features {
@@ -56,7 +60,19 @@ impl Features {
         let cleaned = context.with_write(cleaner.clone());
         let pushgateway = quorate_pushgateway::start(&cleaned);
         quorate_kafka::start(&cleaned);
+        let recovery = Recovery {
+            config: config.clone(),
+            parts: groups.for_backups(),
+            peers: groups.peers.clone(),
+            binding: cells.binding.clone(),
+            meta: groups.meta.clone(),
+            log: groups.log.clone(),
+            logs_at_start: groups.logs_at_start.clone(),
+            restart: crate::server::restart,
+        };
         Features {
+            backups: quorate_backup::start(&context, groups.for_backups()),
+            recovery: Arc::new(recovery),
             scraping,
             cleaner,
             pushgateway,

@@ -3,16 +3,19 @@
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use quorate_api::Readiness;
+use quorate_backup::recovery;
+use quorate_backup::restore::{Restore, Seeder};
 use quorate_cluster as cluster;
 use quorate_cluster::groups::{GroupHost, GroupKind, Replicas};
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::MetaState;
 use quorate_cluster::{
-    Audit, Binding, BlockCache, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaKind,
-    MetaReplica, Peers, ShardKind, Transport,
+    Audit, BlockCache, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaKind,
+    MetaReplica, Peers, ShardKind, Transport, founding_name,
 };
 use quorate_config::Config;
-use quorate_raft_log::{Hooks, JournalDevice};
+use quorate_raft_log::{Hooks, JournalDevice, LogKey};
 use quorate_replica::{RaftLog, Shards};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -35,6 +38,8 @@ pub(super) struct Groups {
     pub replicas: Arc<Replicas>,
     pub shards: Arc<Shards>,
     pub leaders: Arc<Leaders>,
+    pub logs_at_start: Vec<LogKey>,
+    founding: String,
 }
 
 impl Groups {
@@ -50,18 +55,21 @@ impl Groups {
 
     /// Opens the database, the log and the meta group. The states of that group say which other replicas to open.
     pub(super) async fn open(
-        config: &Config,
+        config: &Arc<Config>,
         identity: &Identity,
-        binding: &Arc<Binding>,
+        restore: Option<Restore>,
         cells: &grpc::Cells,
+        readiness: &Arc<Readiness>,
         tasks: &Tasks,
     ) -> anyhow::Result<(Groups, watch::Receiver<Arc<MetaState>>)> {
-        let peers = cells.peers.clone();
+        let (peers, binding) = (cells.peers.clone(), &cells.binding);
         let memory = MemoryBudget::new(config.memory.budget_bytes.0);
         let (db, journal, store, block_cache) = database::open(config, binding, memory.bytes()).await?;
         let view = Arc::new(CurrentView::default());
         let network = Transport::new(peers.clone(), view.clone(), identity.meta_replicas.clone());
         let log = open_log(config, journal.clone(), network, cells, tasks)?;
+        recovery::force_groups(binding.dir(), &log).await?;
+        let logs_at_start = log.stored_replicas().await?;
         // The cell is empty: this function runs once.
         let _ = cells.log.set(log.clone());
         let gate = cells.gate.clone();
@@ -86,7 +94,20 @@ impl Groups {
             }),
             quorate_ruler::group_kind(db.clone()),
         ];
-        let replicas = Arc::new(Replicas::new(kinds));
+        let (founding, stop) = (
+            founding_name(&identity.cluster_id, &identity.origin),
+            tasks.stopping().clone(),
+        );
+        let seeder = Seeder::new(
+            config.clone(),
+            view.clone(),
+            founding.clone(),
+            readiness.clone(),
+            stop,
+        );
+        let replicas = Arc::new(Replicas::new(
+            kinds.into_iter().map(|kind| seeder.wrap(kind)).collect(),
+        ));
         gate.follow_kinds(&replicas);
         let leaders = Arc::new(Leaders::new(
             replicas.clone(),
@@ -101,6 +122,7 @@ impl Groups {
             view: view.clone(),
             config: settings::group_config(config),
         };
+        super::restore::seed_meta((config, identity), &host, restore).await?;
         let meta = meta_replica(&host, identity).await?;
         let begun = begin_journal(journal.clone(), meta.clone(), meta_states.clone());
         tasks.spawn("journal", Kind::Passing, move |stop| until(stop, begun));
@@ -118,8 +140,19 @@ impl Groups {
             replicas,
             shards,
             leaders,
+            logs_at_start,
+            founding,
         };
         Ok((groups, meta_states))
+    }
+
+    pub(super) fn for_backups(&self) -> quorate_backup::Parts {
+        quorate_backup::Parts {
+            view: self.view.clone(),
+            replicas: self.replicas.clone(),
+            shards: self.shards.clone(),
+            founding: self.founding.clone(),
+        }
     }
 
     /// Keeps who changed what in the meta group.

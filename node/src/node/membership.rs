@@ -30,6 +30,9 @@ pub(super) async fn join(
 ) -> anyhow::Result<(grpc::Cells, Identity)> {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let binding = Binding::open(DataDir::open(&config.data_dir)?, config.node_id)?;
+    if config.restore_from.is_some() {
+        binding.expect_restore();
+    }
     binding.database_expected(&config.data_dir.join("db"))?;
     let nodes = settings::nodes(config);
     let own = nodes

@@ -9,6 +9,7 @@ mod metrics;
 mod paths;
 mod removals;
 mod renewal;
+mod restore;
 mod running;
 mod seeds;
 
@@ -28,9 +29,10 @@ use crate::server::{Core, Kind, Start, until};
 pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
     let (config, metrics, tasks, readiness) = (&start.config, &start.metrics, &start.tasks, &start.readiness);
     let tls = start.grpc.tls().clone();
+    let restore = restore::prepare(config, readiness).await?;
     let (cells, identity) =
         membership::join(start.grpc, start.access, config, metrics, readiness, tasks).await?;
-    let (groups, meta_states) = Groups::open(config, &identity, &cells.binding, &cells, tasks).await?;
+    let (groups, meta_states) = Groups::open(config, &identity, restore, &cells, readiness, tasks).await?;
     membership::follow(&groups.meta, meta_states.clone(), &cells, tasks);
     let invitations = membership::invitations(config, &identity, groups.audit(), tls);
     let paths = Paths::start(config, &groups, metrics, tasks);

@@ -117,7 +117,7 @@ impl Node {
             batchers: self.paths.batchers.clone(),
             commands: self.paths.commands.clone(),
             reader: self.paths.reader.clone(),
-            groups: GroupServer::new(vec![self.features.ruler.clone()]),
+            groups: GroupServer::new(vec![self.features.ruler.clone(), self.features.backups.handler()]),
             scraping: self.features.scraping.clone(),
             reports: self.reports.clone(),
         }
@@ -169,6 +169,8 @@ impl Core for Node {
                 has_certificates: self.has_certificates,
                 refusals: self.refusals.clone(),
             }),
+            backups: self.features.backups.clone(),
+            recovery: self.features.recovery.clone(),
             ruler: self.features.ruler.clone(),
             scrape: self.features.scraping.clone(),
         }

@@ -1,5 +1,8 @@
 //! The end of the server's process.
 
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
+
 use quorate_cluster::{IdentityError, StartError};
 use quorate_config::REMOVED_EXIT_STATUS;
 
@@ -31,6 +34,21 @@ pub(crate) fn exit_status(error: &anyhow::Error) -> u8 {
         true => REMOVED_EXIT_STATUS,
         false => 1,
     }
+}
+
+/// Replaces this process by a new one with the same arguments. To the data, that is like a crash. The process keeps its id,
+/// so it needs no service manager, and none notices.
+pub(crate) fn restart() {
+    // The program's file may have been replaced by an upgrade.
+    let program = std::env::current_exe().ok().filter(|program| program.exists());
+    let mut command = Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()));
+    let mut arguments = std::env::args_os();
+    let error = command
+        .arg0(arguments.next().unwrap_or_default())
+        .args(arguments)
+        .exec();
+    tracing::error!(%error, "this node can't restart itself; start it again");
+    exit(1)
 }
 
 /// Ends the process without the destructors of RocksDB's statics. After a start that was given up half way, or a second

@@ -21,7 +21,7 @@ use quorate_runtime::SystemClock;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub use self::core::{Core, Start};
-pub(crate) use exit::{exit, exit_status};
+pub(crate) use exit::{exit, exit_status, restart};
 pub use tasks::{Kind, Tasks, until};
 
 use quorate_config::{Config, Loaded, Origin};
@@ -80,6 +80,7 @@ where
     let provider = Provider::open(&config)?;
     // The ports come first, so that a node never joins with an address that it can't have.
     let mut listeners = Listeners::bind(&config).await?;
+    quorate_backup::recovery::adopt_origin(&config.data_dir)?;
     let node_id = tokio::select! {
         id = join::node_id(&config) => id?,
         _ = signals.next() => return Ok(()),

@@ -5,10 +5,9 @@ use std::time::{Duration, Instant};
 use quorate_proto::v1::Sample;
 use serde_json::{Value, json};
 
-use super::await_voters;
-use super::nodes::Nodes;
 use crate::alerts::Hook;
 use crate::scraping::serve;
+use crate::support::nodes::Nodes;
 use crate::support::{agent, data, get, now_ms, remote_write, series, wait_for};
 
 const NODES: u64 = 4;
@@ -154,7 +153,7 @@ fn leader_of_rules(nodes: &Nodes) -> u64 {
 #[ignore = "long: make test-long"]
 fn scrapes_deltas_notifications_and_cached_queries_outlast_moves() {
     let (mut nodes, hook) = (Nodes::found(3), Hook::start());
-    await_voters(&nodes, &[1, 2, 3]);
+    nodes.await_voters(&[1, 2, 3]);
     nodes.run("cluster set rebalance=false");
     nodes.join(NODES);
     configure(&nodes, &hook);

@@ -1,48 +1,17 @@
 //! The commands of the guides on adding nodes, removing nodes and healing, with real processes under load.
 
 mod continuity;
-mod load;
-mod nodes;
 mod scrub;
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::{Value, json};
+use serde_json::json;
 
+use crate::support::load::Load;
+use crate::support::nodes::{Nodes, Running};
 use crate::support::{data, wait_for};
-use load::Load;
-use nodes::{Nodes, Running};
-
-/// Waits until every group, the rules group included, has exactly these voters and no move.
-fn await_voters(nodes: &Nodes, expected: &[u64]) {
-    wait_for(&format!("the placement on nodes {expected:?}"), || {
-        let membership = nodes.membership();
-        let groups = membership["groups"].as_array().unwrap();
-        let is_placed = |group: &Value| {
-            let mut voters: Vec<u64> = serde_json::from_value(group["voters"].clone()).unwrap();
-            voters.sort_unstable();
-            voters == expected
-        };
-        let has_rules = groups.iter().any(|group| group["group"] == 0x1_0000);
-        (has_rules && groups.iter().all(is_placed) && membership["moves"] == json!([])).then_some(())
-    });
-}
-
-/// Asserts that each shard has this many replicas, with the same content.
-fn assert_equal_replicas(nodes: &Nodes, count: usize) {
-    // A replica is erased a moment after it has left, and followers learn of the last commit a moment later too.
-    wait_for("equal checksums", || {
-        let checksums: Value = serde_json::from_str(&nodes.run("cluster checksums --json")).unwrap();
-        let shards = checksums["groups"].as_array().unwrap();
-        let is_equal = |shard: &Value| {
-            let replicas = shard["replicas"].as_array().unwrap();
-            shard["verdict"] == "equal" && replicas.len() == count && replicas[0]["samples"] != 0
-        };
-        (!shards.is_empty() && shards.iter().all(is_equal)).then_some(())
-    });
-}
 
 /// Waits until the healing of a node is blocked with a message that contains `reason`.
 fn await_blocked(nodes: &Nodes, id: u64, reason: &str) {
@@ -70,7 +39,7 @@ fn refuses_what_cannot_work(nodes: &Nodes) {
 fn a_node_joins_one_leaves_and_one_that_dies_is_replaced() {
     let mut nodes = Nodes::found(3);
     let load = Load::start(nodes.endpoints());
-    await_voters(&nodes, &[1, 2, 3]);
+    nodes.await_voters(&[1, 2, 3]);
     refuses_what_cannot_work(&nodes);
 
     nodes.join(4);
@@ -86,7 +55,7 @@ fn a_node_joins_one_leaves_and_one_that_dies_is_replaced() {
     );
     assert_eq!(nodes.member(1)["state"], "active");
     assert_eq!(nodes.run("cluster drain 1"), "Drained node 1.\n");
-    await_voters(&nodes, &[2, 3, 4]);
+    nodes.await_voters(&[2, 3, 4]);
     // The command knows only the node that it removes.
     nodes.run(&format!("cluster remove 1 --endpoint {}", nodes.grpc(1)));
     let (status, log) = nodes.await_exit(1);
@@ -104,14 +73,14 @@ fn a_node_joins_one_leaves_and_one_that_dies_is_replaced() {
     // Three replicas on three nodes leave no target.
     await_blocked(&nodes, 2, "add or undrain a node");
     nodes.join(5);
-    await_voters(&nodes, &[3, 4, 5]);
+    nodes.await_voters(&[3, 4, 5]);
     nodes.run("cluster remove 2");
     wait_for("the removal", || {
         (nodes.membership()["removed"] == json!([1, 2])).then_some(())
     });
 
     load.finish();
-    assert_equal_replicas(&nodes, 3);
+    nodes.equal_checksums(3);
     let audit = nodes.run("audit --json");
     for change in [
         "drain node 1",
@@ -141,9 +110,9 @@ fn one_node_grows_to_three_and_shrinks_again() {
     );
     nodes.join(2);
     nodes.join(3);
-    await_voters(&nodes, &[1, 2, 3]);
+    nodes.await_voters(&[1, 2, 3]);
     load.finish();
-    assert_equal_replicas(&nodes, 3);
+    nodes.equal_checksums(3);
 
     nodes.run("cluster set --node 2 weight=2 zone=b");
     wait_for("the new zone", || (nodes.member(2)["zone"] == "b").then_some(()));
@@ -151,8 +120,8 @@ fn one_node_grows_to_three_and_shrinks_again() {
     nodes.run("cluster resize 1");
     nodes.await_exit(2);
     nodes.await_exit(3);
-    await_voters(&nodes, &[1]);
-    assert_equal_replicas(&nodes, 1);
+    nodes.await_voters(&[1]);
+    nodes.equal_checksums(1);
 }
 
 #[test]

@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use quorate_proto::v1::Sample;
 use serde_json::{Value, json};
 
-use super::nodes::Nodes;
-use super::{assert_equal_replicas, await_voters};
+use crate::support::nodes::Nodes;
 use crate::support::{get, now_ms, remote_write, series, wait_for};
 
 const SERIES: u64 = 40;
@@ -90,8 +89,8 @@ fn assert_repaired(nodes: &Nodes, rotten: &[PathBuf], end_ms: i64, expected: &(u
     wait_for("the erasure of the rotten files", || {
         rotten.iter().all(|file| !file.exists()).then_some(())
     });
-    await_voters(nodes, &[1, 2, 3]);
-    assert_equal_replicas(nodes, 3);
+    nodes.await_voters(&[1, 2, 3]);
+    nodes.equal_checksums(3);
     assert!(scrubs(nodes).iter().all(|scrub| scrub["damage"].is_null()));
     for id in 1..=3 {
         wait_for("all samples", || {

@@ -1,5 +1,7 @@
 //! Real programs for tests: clusters of `quorate` processes, a Prometheus.
 
+pub(crate) mod load;
+pub(crate) mod nodes;
 pub(crate) mod packages;
 pub(crate) mod secured;
 

@@ -7,7 +7,6 @@ use futures_util::future::BoxFuture;
 use quorate_api::{AdminApi, ApiError, Caller, DeleteParams};
 use quorate_cluster::CurrentView;
 use quorate_proto::ErrorCode;
-use quorate_query::parse_selector;
 use quorate_storage::Deletion;
 
 use crate::ShardCommands;
@@ -31,20 +30,7 @@ impl Admin {
 
     async fn delete(&self, caller: Caller, params: DeleteParams) -> Result<(), ApiError> {
         self.check()?;
-        let bad = |what: String| Err(ApiError::new(ErrorCode::BadData, what));
-        if params.matches.is_empty() {
-            return bad("no match[] parameter provided".into());
-        }
-        if params.end_ms < params.start_ms {
-            return bad("invalid parameter \"end\": end timestamp must not be before start timestamp".into());
-        }
-        let mut matcher_sets = Vec::with_capacity(params.matches.len());
-        for selector in &params.matches {
-            match parse_selector(selector) {
-                Ok(matchers) => matcher_sets.push(matchers),
-                Err(e) => return bad(format!("invalid parameter \"match[]\": {e}")),
-            }
-        }
+        let matcher_sets = params.parse()?;
         let view = self.view.known()?;
         let deletion = Deletion {
             tenant: caller.tenant.to_string(),

@@ -24,7 +24,7 @@ use tokio::sync::{RwLock, Semaphore, watch};
 use crate::config::{ConfigError, GroupConfig};
 use crate::contact::Contact;
 use crate::log::{DeviceOp, LogDevice, LogStore, LogView, LogWriter, RecoveredLog};
-use crate::machine::{Machine, MachineState, StateMachine};
+use crate::machine::{Machine, MachineState, SnapshotOut, StateMachine};
 use crate::net::{
     Contradictions, Network, OnContradiction, PeerFactory, Peers, PurgeHolds, SentCommitted, Server, Spares,
     Transfers,
@@ -244,6 +244,16 @@ impl<R: AsyncRuntime> Group<R> {
     /// The id of the replica on this node.
     pub fn replica(&self) -> ReplicaId {
         self.inner.log.replica
+    }
+
+    /// The newest entry of its log, committed or not.
+    pub fn last_position(&self) -> Option<LogPosition> {
+        self.inner.view.bounds().1
+    }
+
+    /// The durable state of its state machine, pinned until the reader is dropped.
+    pub fn snapshot(&self) -> io::Result<SnapshotOut> {
+        self.inner.machine.machine.snapshot()
     }
 
     /// Stops taking part. What is queued in the log writer is still written.

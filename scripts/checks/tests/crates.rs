@@ -47,6 +47,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("config", &["yaml", "series", "ingest", "query", "api"]),
+    ("backup-store", &["config", "fault", "outgoing"]),
     ("ruler-files", &["alerting", "config", "query", "ruler-api"]),
     ("metrics", &["api", "config"]),
     (
@@ -104,6 +105,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
             "scrape",
             "clean",
             "agent",
+            "backup-store",
             "ruler-api",
             "ruler-files",
             "runtime",
@@ -186,8 +188,8 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "write",
         &[
-            "fault", "series", "proto", "ring", "raft-log", "storage", "ingest", "query", "api", "replica",
-            "cluster", "runtime",
+            "fault", "series", "proto", "ring", "raft-log", "storage", "ingest", "api", "replica", "cluster",
+            "runtime",
         ],
     ),
     (
@@ -197,6 +199,24 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("context", &["api", "cluster", "config", "metrics", "runtime"]),
+    (
+        "backup",
+        &[
+            "api",
+            "backup-store",
+            "cluster",
+            "config",
+            "context",
+            "fault",
+            "metrics",
+            "proto",
+            "raft-log",
+            "replica",
+            "ring",
+            "series",
+            "storage",
+        ],
+    ),
     ("clean-service", &["api", "clean", "cluster", "context", "proto"]),
     (
         "scrape-service",
@@ -269,6 +289,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
             "clean",
             "admin",
             "backend",
+            "backup",
             "ruler-files",
             "runtime",
             // For the test of its example.
@@ -328,6 +349,8 @@ const NESTED: &[(&str, &str)] = &[
     ("ruler-files", "node/ruler/files"),
     ("admin", "node/admin"),
     ("context", "node/context"),
+    ("backup", "node/backup"),
+    ("backup-store", "node/backup/store"),
     ("clean-service", "node/clean/service"),
     ("scrape-service", "node/sources/scrape/service"),
     ("sim", "jepsen-like-tests/sim"),

@@ -128,6 +128,14 @@ impl Retentions {
         }
     }
 
+    /// Keeps the cuts of all tenants where they are until `until_ms`.
+    pub(crate) fn hold(&mut self, until_ms: i64, clock: &Clock) {
+        for own in self.by_tenant.values_mut() {
+            own.floor_ms = own.cut_ms(clock.now_ms);
+            own.held_until_ms = own.held_until_ms.max(until_ms);
+        }
+    }
+
     /// What was set last.
     pub(crate) fn wanted(&self) -> impl Iterator<Item = (&str, u64)> {
         let own = self.by_tenant.iter();

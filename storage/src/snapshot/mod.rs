@@ -10,6 +10,8 @@
 
 pub(crate) mod install;
 mod numbering;
+pub(crate) mod sections;
+pub(crate) mod seed;
 pub(crate) mod staging;
 
 use std::ops::ControlFlow;

@@ -78,6 +78,8 @@ impl Fake {
             admin: self.clone(),
             cluster: self.clone(),
             membership: self.clone(),
+            backups: Arc::new(NoBackups),
+            recovery: Arc::new(NoBackups),
             access: self.clone(),
             cleaning: self.clone(),
             scrape: Arc::new(NoScraping),

@@ -103,6 +103,11 @@ impl Loaded {
             start: Box::new(|group| Arc::new(start(group))),
         }
     }
+
+    /// Its state machine, in which a restore installs a seed.
+    pub fn machine(&self) -> &Arc<dyn StateMachine> {
+        &self.machine
+    }
 }
 
 /// What a kind keeps of an open replica.

@@ -20,6 +20,8 @@ pub enum DocumentKind {
     KafkaOffset,
     /// The metrics of one group of the Pushgateway API.
     PushGroup,
+    /// The state of backups and of a restore. It belongs to no tenant.
+    Backups,
 }
 
 impl DocumentKind {
@@ -31,6 +33,7 @@ impl DocumentKind {
             DocumentKind::ElectedReplica => ("elected replicas", [8 << 10, 256 << 10, 2 << 20]),
             DocumentKind::KafkaOffset => ("offsets of partitions", [4 << 10, 512 << 10, 2 << 20]),
             DocumentKind::PushGroup => ("pushed groups", [512 << 10, 4 << 20, 16 << 20]),
+            DocumentKind::Backups => ("the state of backups", [1 << 20, 2 << 20, 2 << 20]),
         }
     }
 }

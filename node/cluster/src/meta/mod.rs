@@ -13,6 +13,7 @@ mod membership;
 mod moves;
 mod nodes;
 mod placement;
+mod recovery;
 mod repairs;
 mod row;
 mod scraping;
@@ -33,10 +34,12 @@ pub use membership::{MemberCommand, Setting};
 pub use moves::MoveCommand;
 pub use nodes::{ClusterSettings, Members, NodeInfo, NodeSettings, NodeState};
 pub use placement::{
-    FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, Move, MoveReason, MoveStep, RULES_GROUP, ReplicaInfo,
-    ReplicaRole, SHARD_GROUPS, is_shard,
+    FIRST_ALLOTTED_REPLICA, FIRST_RESTORED_REPLICA, GroupInfo, META_GROUP, Move, MoveReason, MoveStep,
+    RULES_GROUP, ReplicaInfo, ReplicaRole, SHARD_GROUPS, is_shard,
 };
+pub use recovery::{Recovery, Revival};
 pub use repairs::ScrubCommand;
+pub use row::{cluster_of_snapshot, snapshot_of_cluster};
 pub use scraping::{ScrapeText, ScrapeTexts};
 pub use scrubs::{Damage, RepairState, ScrubPass, ScrubRecord, Scrubs, scrubbed};
 pub(crate) use state::UNFINISHED;

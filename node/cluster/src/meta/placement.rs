@@ -21,6 +21,10 @@ pub fn is_shard(group: GroupId) -> bool {
 /// Replica ids below this are given out at founding, by the position of the node.
 pub const FIRST_ALLOTTED_REPLICA: ReplicaId = 1_000;
 
+/// A cluster that is restored from a backup numbers its first meta replicas from here on. None of them initializes the
+/// group: the one with this id begins with the restored state, and sends it to the others.
+pub const FIRST_RESTORED_REPLICA: ReplicaId = 501;
+
 /// A replica of a group and where it lives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaInfo {

@@ -72,6 +72,25 @@ impl Since6 {
     }
 }
 
+/// Reads the one chunk of a snapshot of the meta group.
+pub fn cluster_of_snapshot(chunk: &[u8]) -> Result<Cluster, String> {
+    let row = Row::decode(chunk).map_err(|error| error.to_string())?;
+    row.state.cluster.ok_or_else(|| "it has no cluster".to_owned())
+}
+
+/// The one chunk of a snapshot with this state. Its position is given when it is installed.
+pub fn snapshot_of_cluster(cluster: Cluster) -> Result<Vec<u8>, String> {
+    let row = Row {
+        term: 0,
+        index: 0,
+        membership: Vec::new(),
+        state: MetaState {
+            cluster: Some(cluster),
+        },
+    };
+    row.encode()
+}
+
 /// Why a row can't be read. Only damage is a reason to give the data up.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RowError {

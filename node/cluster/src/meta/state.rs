@@ -17,6 +17,7 @@ use super::membership::{self, MemberCommand};
 use super::moves::{self, MoveCommand};
 use super::nodes::NodeInfo;
 use super::placement::{GroupInfo, LAST_SHARD, META_GROUP, ReplicaInfo, is_shard};
+use super::recovery::Recovery;
 use super::scraping::{self, ScrapeText};
 use crate::level;
 
@@ -100,6 +101,8 @@ pub enum Command {
     Move(GroupId, MoveCommand),
     /// Invites or admits a node. Not to be proposed below [`level::MEMBERS`] either.
     Admission(AdmissionCommand),
+    /// Goes on without lost nodes. Not to be proposed below [`level::BACKUPS`].
+    Recover(Box<Recovery>),
 }
 
 /// The answer to a [`Command`].
@@ -195,6 +198,10 @@ impl MetaState {
                 ),
             (Command::Admission(command), Some(cluster)) => admission::apply(cluster, command)
                 .map_or_else(|error| Reply::Refused(error.to_string()), |()| Reply::Done),
+            (Command::Recover(recovery), Some(cluster)) => {
+                cluster.recover(*recovery);
+                Reply::Done
+            }
             (Command::SetScraping { tenant, text }, Some(cluster)) => cluster.set_scraping(tenant, text),
             (Command::SetDocument(change), Some(cluster)) => match cluster.level >= level::DOCUMENTS {
                 true => Reply::Document(Arc::make_mut(&mut cluster.documents).change(change)),

@@ -1,7 +1,7 @@
 //! Which node does a piece of work, and in which term (`docs/internals/adr/0025-two-services-for-features.md`).
 //!
 //! Every key belongs to a Raft group. A node owns the key while it leads that group, hears from a majority of it, and has a
-//! disk that answers.
+//! disk that answers. In a [quiet](View::is_quiet) cluster, no key has an owner.
 
 #[cfg(test)]
 mod tests;
@@ -94,7 +94,8 @@ impl Ownership {
     /// The term in which this node owns a key, if it does. Between two different terms, other nodes may have owned the key. A
     /// node that loses a key and gets it back in the same term was its only owner.
     pub fn term(&self, key: WorkKey<'_>) -> Option<u64> {
-        let group = key.group(&*self.view.get()?)?;
+        let view = self.view.get().filter(|view| !view.is_quiet())?;
+        let group = key.group(&view)?;
         self.terms.read().get(&group).copied()
     }
 
@@ -168,7 +169,7 @@ impl Ownership {
 
     /// Notifies subscribers when keys get their groups, or other groups. Most changes of the view don't affect that.
     async fn follow_ring(&self) {
-        let layout = |view: &View| Some((view.ring.epoch(), view.shards().count()));
+        let layout = |view: &View| Some((view.ring.epoch(), view.shards().count(), view.is_quiet()));
         let mut seen = None;
         loop {
             let view = self.view.until(|view| layout(view) != seen).await;

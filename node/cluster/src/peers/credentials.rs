@@ -10,6 +10,7 @@ use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::{Request, Status};
 
 use super::{Peer, Peers};
+use crate::identity::{founding_name, is_recovered_from};
 use crate::level;
 
 /// A peer that was away for longer is compared again: a third node may have been restored meanwhile.
@@ -24,7 +25,7 @@ impl Peers {
 
     /// Sets the cluster id and the origin that every call carries from now on. They never change.
     pub fn set_cluster(&self, id: &str, origin: &str) {
-        if let Ok(value) = AsciiMetadataValue::try_from(cluster_header(id, origin)) {
+        if let Ok(value) = AsciiMetadataValue::try_from(founding_name(id, origin)) {
             // A second call carries the same id: the data directory is bound to it.
             let _ = self.cluster.set((id.to_owned(), value));
         }
@@ -33,7 +34,7 @@ impl Peers {
     /// Whether this node belongs to this founding, or to none yet.
     pub(crate) fn may_belong_to(&self, id: &str, origin: &str) -> bool {
         let own = self.cluster.get();
-        own.is_none_or(|(_, header)| *header == cluster_header(id, origin).as_str())
+        own.is_none_or(|(_, header)| *header == founding_name(id, origin).as_str())
     }
 
     /// From now on, only `Hello` is exchanged with a peer until it is admitted.
@@ -107,7 +108,9 @@ impl Peers {
             ErrorCode::UnknownCaller,
             format!("node {node} was removed from the cluster"),
         );
-        if cluster.is_none_or(|cluster| self.is_own_header(cluster)) {
+        let own = self.cluster.get().and_then(|(_, own)| own.to_str().ok());
+        let is_earlier = |cluster| own.is_some_and(|own| is_recovered_from(own, cluster));
+        if cluster.is_none_or(|cluster| self.is_own_header(cluster) || is_earlier(cluster)) {
             refusal
                 .metadata_mut()
                 .insert(REMOVED_HEADER, AsciiMetadataValue::from(node));
@@ -194,13 +197,5 @@ impl Peers {
                 ),
             )),
         }
-    }
-}
-
-/// The origin is part of the cluster's header, so that older versions refuse another founding too.
-fn cluster_header(id: &str, origin: &str) -> String {
-    match origin {
-        "" => id.to_owned(),
-        origin => format!("{id}/{origin}"),
     }
 }

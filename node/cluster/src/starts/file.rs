@@ -131,6 +131,23 @@ pub enum Conflict {
         /// Where the logs differ.
         what: String,
     },
+    /// The cluster has gone on without this node. Several such nodes could have a majority among themselves.
+    #[error("belongs to node {node}, which was removed from the cluster")]
+    Removed {
+        /// This node.
+        node: u64,
+    },
+}
+
+impl Conflict {
+    /// The error that keeps a directory with this conflict from being used.
+    pub(super) fn refusing(self, dir: &DataDir) -> StartError {
+        let dir = dir.path().to_path_buf();
+        match self {
+            Conflict::Removed { node } => IdentityError::Removed { dir, node }.into(),
+            conflict => StartError::Conflict { dir, conflict },
+        }
+    }
 }
 
 /// Why a node must not take part in its cluster.

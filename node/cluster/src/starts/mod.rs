@@ -27,7 +27,7 @@ use tokio::sync::{Notify, watch};
 pub use self::file::{Conflict, StartError, accept_rollback};
 use self::file::{Known, Stored};
 use self::history::{History, Standing};
-use crate::identity::{DataDir, Identity, IdentityError};
+use crate::identity::{DataDir, Identity, IdentityError, founding_name, is_recovered_from};
 use crate::peers::Peers;
 
 /// What a node answers to `Hello`. All of it is on its disk.
@@ -78,6 +78,8 @@ enum Refusal {
         "a peer belongs to another founding of a cluster; check the peers list, and whether it has an old disk"
     )]
     OtherFounding,
+    #[error("a peer and this node differ by a recovery; if that lasts, run `quorate cluster recover` again")]
+    Recovering,
     #[error("node {0} answers at the address of a peer; correct the peers list")]
     OtherNode(u64),
     #[error(
@@ -106,8 +108,7 @@ impl Starts {
     pub(crate) fn open(dir: Arc<DataDir>) -> Result<Starts, StartError> {
         let stored = Stored::read(&dir)?;
         if let Some(conflict) = stored.conflict {
-            let dir = dir.path().to_path_buf();
-            return Err(StartError::Conflict { dir, conflict });
+            return Err(conflict.refusing(&dir));
         }
         let state = State {
             reported: stored.peers.clone(),
@@ -175,8 +176,8 @@ impl Starts {
         batches: u64,
     ) -> Result<(), StartError> {
         if peers.is_removed(identity.node_id) {
-            let (dir, node) = (self.dir.path().to_path_buf(), identity.node_id);
-            return Err(IdentityError::Removed { dir, node }.into());
+            let node = identity.node_id;
+            return Err(self.refuse(peers, Conflict::Removed { node }).await);
         }
         if let Some(nodes) = other_majority(identity, answers, peers.nodes().len()) {
             let dir = self.dir.path().to_path_buf();
@@ -189,7 +190,7 @@ impl Starts {
             Err(conflict) => return Err(self.refuse(peers, conflict).await),
         }
         let state = self.state.lock();
-        let agrees = |node| !state.refused.contains_key(node);
+        let agrees = |node| matches!(state.refused.get(node), None | Some(Refusal::Recovering));
         if answers.is_empty() || answers.keys().any(agrees) {
             self.unopposed.send_replace(true);
         }
@@ -215,8 +216,7 @@ impl Starts {
         if let Ok(Err(error)) = stored.await {
             tracing::error!(%error, "can't store that this node must not start again");
         }
-        let dir = self.dir.path().to_path_buf();
-        StartError::Conflict { dir, conflict }
+        conflict.refusing(&self.dir)
     }
 
     /// Counts this start once a peer agrees, and then that its log grows. A failed write is repeated after the next
@@ -334,7 +334,10 @@ impl State {
             return Ok(Outcome::Empty);
         }
         if !identity.is_of(&answer.cluster_id, &answer.origin) {
-            return Ok(Outcome::Refused(Refusal::OtherFounding));
+            return Ok(Outcome::Refused(match differs_by_recovery(identity, answer) {
+                true => Refusal::Recovering,
+                false => Refusal::OtherFounding,
+            }));
         }
         // Older versions report nothing.
         let report = postcard::from_bytes::<Report>(&answer.starts).ok();
@@ -383,6 +386,13 @@ impl State {
     }
 }
 
+/// The survivors of a lost majority get their new origin one after another.
+fn differs_by_recovery(identity: &Identity, answer: &HelloResponse) -> bool {
+    let own = founding_name(&identity.cluster_id, &identity.origin);
+    let theirs = founding_name(&answer.cluster_id, &answer.origin);
+    is_recovered_from(&own, &theirs) || is_recovered_from(&theirs, &own)
+}
+
 /// The nodes of another founding, if they are more than half of all `nodes`.
 fn other_majority(
     identity: &Identity,
@@ -391,7 +401,8 @@ fn other_majority(
 ) -> Option<Vec<u64>> {
     let mut foundings: BTreeMap<_, Vec<u64>> = BTreeMap::new();
     for (node, answer) in answers {
-        if !answer.cluster_id.is_empty() && !identity.is_of(&answer.cluster_id, &answer.origin) {
+        let is_other = !answer.cluster_id.is_empty() && !identity.is_of(&answer.cluster_id, &answer.origin);
+        if is_other && !differs_by_recovery(identity, answer) {
             let founding = (&answer.cluster_id, &answer.origin);
             foundings.entry(founding).or_default().push(*node);
         }

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::departures::Departures;
 use crate::groups::host::{GroupHost, OpenReplicaError};
-use crate::meta::{Cluster, FIRST_ALLOTTED_REPLICA, META_GROUP, MetaMachine, MetaState, ReplicaInfo};
+use crate::meta::{Cluster, FIRST_RESTORED_REPLICA, META_GROUP, MetaMachine, MetaState, ReplicaInfo};
 use crate::meta_replica::MetaReplica;
 use crate::peers::Peers;
 use crate::view::View;
@@ -216,7 +216,7 @@ pub fn open_meta<'a>(
         let machine = machine.ok_or(OpenReplicaError::UnknownKind(group))?;
         let group = open.group().clone();
         let voters: Vec<ReplicaId> = founders.iter().map(|(_, replica)| *replica).collect();
-        let founded = voters.iter().all(|r| *r < FIRST_ALLOTTED_REPLICA);
+        let founded = voters.iter().all(|r| *r < FIRST_RESTORED_REPLICA);
         if founded && voters.contains(&replica) {
             let first = founders.iter().all(|(node, _)| own <= *node);
             tokio::spawn(found(group.clone(), voters, first));

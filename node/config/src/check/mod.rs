@@ -3,6 +3,7 @@
 mod checker;
 mod join;
 mod push;
+mod store;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -40,6 +41,7 @@ pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[
     checker.scrape(config);
     checker.limits(&config.limits);
     checker.storage(config);
+    checker.store(config);
     checker.findings
 }
 

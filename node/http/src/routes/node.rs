@@ -150,6 +150,18 @@ const RAFT_GROUP: Schema = Named(
         ("replicas", Array(&REPLICA)),
     ]),
 );
+const BACKUPS: Schema = Named(
+    "Backups",
+    &Object(&[
+        ("store", AnyOf(&[Text, Null])),
+        ("intervalMs", Integer),
+        ("newestStartedMs", AnyOf(&[Integer, Null])),
+        ("error", AnyOf(&[Text, Null])),
+        ("warnings", TEXTS),
+        ("quietSince", AnyOf(&[Text, Null])),
+    ]),
+);
+
 const CLUSTER: Schema = Named(
     "Cluster",
     &Object(&[
@@ -161,6 +173,7 @@ const CLUSTER: Schema = Named(
         ("formatLevel?", Integer),
         ("highestFormatLevel?", Integer),
         ("isChanging?", Boolean),
+        ("backups?", BACKUPS),
         ("nodes?", Array(&NODE)),
         ("groups?", Array(&RAFT_GROUP)),
     ]),
@@ -221,7 +234,12 @@ pub(super) fn storage() -> Section {
         route(&[Post, Put], "/api/v1/admin/tsdb/delete_series", query::delete_series)
             .guard(ADMIN, "delete_series")
             .describe("Delete series", 204, Empty)
-            .parameters(&[SELECTORS, START, END, optional("timeout", Text, "The longest duration to wait. Default and maximum: `read.timeout`.")])
+            .details("If the cluster has a store, it makes a backup first, and deletes nothing if that fails.")
+            .parameters(&[
+                SELECTORS, START, END,
+                optional("timeout", Text, "The longest duration to wait. Default and maximum: `read.timeout`."),
+                optional("no_backup", Boolean, "With `true`, no backup is made first."),
+            ])
             .request(Body::Form),
         route(&[Post, Put], "/api/v1/admin/tsdb/clean_tombstones", query::clean_tombstones)
             .guard(ADMIN, "clean_tombstones")
@@ -247,7 +265,8 @@ pub(super) fn status() -> Section {
             .details(
                 "The route works without a majority. For a node that does not respond, `silent` gives the reason. A \
                  node that is starting returns only `node`, `version` and `waitsFor`. `isChanging` is true while a \
-                 replica moves, or a node is in maintenance or not active.",
+                 replica moves, or a node is in maintenance or not active. In `backups`, `error` says why the last \
+                 attempt has failed, and `quietSince` names the backup of a restored cluster that is not resumed yet.",
             ),
         route(&[Get], "/api/v1/status/membership", membership::membership)
             .guard(READ_ALL, "status")

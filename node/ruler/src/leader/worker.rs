@@ -170,12 +170,12 @@ impl Worker {
         let is_large = std::mem::take(&mut self.uncommitted.is_large)
             || self.backlog.len() > FEW
             || (is_flush_due && notifications.alerts.len() > FEW);
-        let formats = self.leadership.log.formats();
+        let (formats, is_quiet) = (self.leadership.log.formats(), self.leadership.ruler.is_quiet());
         let (bundles, mut attempts, rows) = off_worker(is_large, || {
             let (slice, began) = (self.slice, Instant::now());
             self.route_backlog(slice);
             // The alerts of one evaluation go out together.
-            if !self.backlog.is_within_batch() {
+            if !self.backlog.is_within_batch() && !is_quiet {
                 self.with_notifications(|notifications, context| {
                     notifications.flush_some(slice, context, &mut new_id)
                 });
@@ -185,7 +185,10 @@ impl Worker {
                 took if took > SLICE_TIME => slice.div_ceil(2),
                 _ => SLICE.min(2 * slice),
             };
-            let (bundles, attempts) = (self.take_due(), self.claim_attempts());
+            let (bundles, attempts) = match is_quiet {
+                true => (Vec::new(), Vec::new()),
+                false => (self.take_due(), self.claim_attempts()),
+            };
             self.update_metrics();
             (
                 bundles,
@@ -207,7 +210,7 @@ impl Worker {
         }
         self.send(attempts);
         self.evaluate(bundles);
-        for alerts in uncommitted.rule_alerts {
+        for alerts in uncommitted.rule_alerts.into_iter().filter(|_| !is_quiet) {
             self.leadership.evaluator.external.evaluated(alerts);
         }
         Ok(())
@@ -215,6 +218,10 @@ impl Worker {
 
     /// Waits until an input arrives or work is due.
     async fn wait(&mut self, calls: &mut mpsc::Receiver<Call>) -> Option<Input> {
+        if self.leadership.ruler.is_quiet() && self.backlog.len() == 0 {
+            let call = tokio::time::timeout(PAUSE.1, calls.recv()).await;
+            return call.ok().flatten().map(Input::Call);
+        }
         let now_ms = self.now_ms();
         let flush_ms = self.tenant.notifications.next_flush_ms();
         if self.backlog.len() > 0 || flush_ms.is_some_and(|at_ms| at_ms <= now_ms) {

@@ -23,7 +23,7 @@ pub(crate) fn run(RollbackArgs { dir }: RollbackArgs) -> anyhow::Result<()> {
     );
     let next = match accept_rollback(&DataDir::open(&dir)?)? {
         Conflict::Behind { .. } => "Start its node while the nodes with newer data run.",
-        Conflict::PeerForked { .. } | Conflict::Contradicted { .. } => {
+        Conflict::PeerForked { .. } | Conflict::Contradicted { .. } | Conflict::Removed { .. } => {
             "It stops again as soon as it meets a node that has gone on with the other history, so keep those down."
         }
     };

@@ -232,6 +232,12 @@ impl Tenants {
         self.leases.keys().map(String::as_str)
     }
 
+    /// Makes all quotas void, also those of shards that are ahead of this state, as after a restore.
+    pub(super) fn begin_distant_epoch(&mut self) {
+        self.changes += 1 << 20;
+        self.begin_epoch();
+    }
+
     /// Makes all quotas void.
     pub(super) fn begin_epoch(&mut self) {
         self.changes += 1;

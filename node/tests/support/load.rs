@@ -1,40 +1,51 @@
 //! Continuous writes, each followed by a linearizable read that must see all samples that were acknowledged.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use quorate_client::{Client, QueryOptions, ReadLevel, Series, Value};
 
-use crate::support::{now_ms, say};
+use super::{now_ms, say};
 
 /// Enough targets for every shard to get some.
-const TARGETS: u64 = 32;
+pub(crate) const TARGETS: u64 = 32;
 /// Leaves the processor to the nodes.
 const PAUSE: Duration = Duration::from_millis(50);
 /// How long the client retries a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The thread that writes and reads.
-pub(super) struct Load {
+pub(crate) struct Load {
     stop: Arc<AtomicBool>,
+    acknowledged: Arc<AtomicU32>,
     thread: JoinHandle<()>,
 }
 
 impl Load {
-    pub(super) fn start(endpoints: Vec<String>) -> Load {
+    pub(crate) fn start(endpoints: Vec<String>) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
-        let stopped = stop.clone();
+        let acknowledged = Arc::new(AtomicU32::new(0));
+        let (stopped, rounds) = (stop.clone(), acknowledged.clone());
         let thread = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            runtime.unwrap().block_on(run(endpoints, &stopped));
+            runtime.unwrap().block_on(run(endpoints, &stopped, &rounds));
         });
-        Load { stop, thread }
+        Load {
+            stop,
+            acknowledged,
+            thread,
+        }
+    }
+
+    /// The last round whose write was acknowledged. It is the value of that round's samples of `rounds`.
+    pub(crate) fn acknowledged(&self) -> u32 {
+        self.acknowledged.load(Ordering::Relaxed)
     }
 
     /// Does a last round, and fails if any round has failed.
-    pub(super) fn finish(self) {
+    pub(crate) fn finish(self) {
         self.stop.store(true, Ordering::Relaxed);
         assert!(
             self.thread.join().is_ok(),
@@ -43,7 +54,7 @@ impl Load {
     }
 }
 
-async fn run(endpoints: Vec<String>, stop: &AtomicBool) {
+async fn run(endpoints: Vec<String>, stop: &AtomicBool, acknowledged: &AtomicU32) {
     let client = Client::builder()
         .endpoints(endpoints)
         .timeout(CALL_TIMEOUT)
@@ -61,6 +72,7 @@ async fn run(endpoints: Vec<String>, stop: &AtomicBool) {
         });
         let written = client.write(series.collect()).await.unwrap();
         assert_eq!(written.samples_rejected(), 0, "round {round}");
+        acknowledged.store(round, Ordering::Relaxed);
 
         let options = QueryOptions {
             read: ReadLevel::Linearizable,

@@ -7,11 +7,11 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Instant;
 
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::secured::free_address;
-use crate::support::{agent, quorate, say, wait_for};
+use super::secured::free_address;
+use super::{agent, quorate, quorate_or_mutant, say, wait_for};
 
 const MAX_NODES: u64 = 5;
 const SHARDS: u32 = 4;
@@ -24,51 +24,78 @@ struct Addresses {
 }
 
 /// The nodes end with the test.
-pub(super) struct Nodes {
+pub(crate) struct Nodes {
     dir: TempDir,
     /// Also of the nodes that have yet to join.
     addresses: BTreeMap<u64, Addresses>,
     running: BTreeMap<u64, Child>,
+    /// The flags of all nodes.
+    settings: Vec<String>,
     /// The flags with which each node was last started.
     flags: BTreeMap<u64, Vec<String>>,
+    /// What commands log in with.
+    pub(crate) token: Option<String>,
 }
 
 /// How a command has ended.
-pub(super) struct Outcome {
-    pub(super) is_success: bool,
-    pub(super) stdout: String,
-    pub(super) stderr: String,
+pub(crate) struct Outcome {
+    pub(crate) is_success: bool,
+    pub(crate) stdout: String,
+    pub(crate) stderr: String,
 }
 
 impl Nodes {
     /// Founds a cluster with a replica of each shard on each node, and returns when all nodes are ready.
-    pub(super) fn found(count: u64) -> Nodes {
+    pub(crate) fn found(count: u64) -> Nodes {
+        Nodes::new(&[]).founded(count, count)
+    }
+
+    /// No node runs yet. Each will get these flags.
+    pub(crate) fn new(settings: &[String]) -> Nodes {
         let addresses = || Addresses {
             http: free_address(),
             grpc: free_address(),
         };
-        let mut nodes = Nodes {
+        Nodes {
             dir: tempfile::tempdir().unwrap(),
             addresses: (1..=MAX_NODES).map(|id| (id, addresses())).collect(),
             running: BTreeMap::new(),
+            settings: settings.to_vec(),
             flags: BTreeMap::new(),
-        };
-        let peers: Vec<String> = (1..=count).map(|id| format!("{id}={}", nodes.grpc(id))).collect();
+            token: None,
+        }
+    }
+
+    /// Founds a cluster with this replication factor, and returns when all nodes are ready.
+    pub(crate) fn founded(mut self, count: u64, factor: u64) -> Nodes {
+        self.start_founders(count, factor, |_| Vec::new());
+        self.await_all_ready();
+        self
+    }
+
+    /// Starts the nodes of a new cluster, each with `own` flags too.
+    pub(crate) fn start_founders(&mut self, count: u64, factor: u64, own: impl Fn(u64) -> Vec<String>) {
+        let peers: Vec<String> = (1..=count).map(|id| format!("{id}={}", self.grpc(id))).collect();
         for id in 1..=count {
-            let flags = [
+            let mut flags = vec![
                 format!("--node-id={id}"),
                 format!("--peers={}", peers.join(",")),
                 format!("--shards={SHARDS}"),
-                format!("--replication-factor={count}"),
+                format!("--replication-factor={factor}"),
             ];
-            nodes.start(id, &flags);
+            flags.extend(own(id));
+            self.start(id, &flags);
         }
-        (1..=count).for_each(|id| nodes.await_ready(id));
-        nodes
+    }
+
+    pub(crate) fn await_all_ready(&mut self) {
+        for id in Vec::from_iter(self.running.keys().copied()) {
+            self.await_ready(id);
+        }
     }
 
     /// Invites and starts the next node, which must get this id.
-    pub(super) fn join(&mut self, id: u64) {
+    pub(crate) fn join(&mut self, id: u64) {
         let invitation: Value =
             serde_json::from_str(&self.run("cluster invite --host 127.0.0.1 --json")).unwrap();
         let members = invitation["join"].as_array().unwrap().iter();
@@ -86,11 +113,12 @@ impl Nodes {
 
     fn start(&mut self, id: u64, flags: &[String]) {
         let log = File::create(self.log(id)).unwrap();
-        let child = quorate()
+        let child = quorate_or_mutant()
             .args(["server", "--disk-reserve-bytes=1MiB"])
             .arg(format!("--http-listen={}", self.http(id)))
             .arg(format!("--grpc-listen={}", self.grpc(id)))
             .arg(format!("--data-dir={}", self.data_dir(id).display()))
+            .args(&self.settings)
             .args(flags)
             // Checksums can be compared only when nothing is written.
             .env("QUORATE_OWN_METRICS_INTERVAL", "0")
@@ -113,32 +141,37 @@ impl Nodes {
     }
 
     /// Has a node flush and end.
-    pub(super) fn stop(&mut self, id: u64) {
+    pub(crate) fn stop(&mut self, id: u64) {
         kill_process(Pid::from_child(&self.running[&id]), Signal::TERM).unwrap();
         let (status, log) = self.await_exit(id);
         assert!(status.success(), "{log}");
     }
 
     /// Starts a node that has ended, and returns when it is ready.
-    pub(super) fn restart(&mut self, id: u64) {
-        let flags = self.flags[&id].clone();
-        self.start(id, &flags);
+    pub(crate) fn restart(&mut self, id: u64) {
+        self.start_again(id);
         self.await_ready(id);
     }
 
-    pub(super) fn data_dir(&self, id: u64) -> PathBuf {
+    /// Starts a node that has ended.
+    pub(crate) fn start_again(&mut self, id: u64) {
+        let flags = self.flags[&id].clone();
+        self.start(id, &flags);
+    }
+
+    pub(crate) fn data_dir(&self, id: u64) -> PathBuf {
         self.dir.path().join(format!("data-{id}"))
     }
 
     /// Ends a node at once, as a crash would.
-    pub(super) fn kill(&mut self, id: u64) {
+    pub(crate) fn kill(&mut self, id: u64) {
         let mut child = self.running.remove(&id).unwrap();
         child.kill().unwrap();
         child.wait().unwrap();
     }
 
     /// Waits until a node ends on its own, and returns its status and its log.
-    pub(super) fn await_exit(&mut self, id: u64) -> (ExitStatus, String) {
+    pub(crate) fn await_exit(&mut self, id: u64) -> (ExitStatus, String) {
         let child = self.running.get_mut(&id).unwrap();
         let status = wait_for(&format!("the exit of node {id}"), || child.try_wait().unwrap());
         self.running.remove(&id);
@@ -150,7 +183,7 @@ impl Nodes {
     }
 
     /// The lines at the level ERROR in the logs of the running nodes.
-    pub(super) fn logged_errors(&self) -> Vec<String> {
+    pub(crate) fn logged_errors(&self) -> Vec<String> {
         let logs = self
             .running
             .keys()
@@ -161,7 +194,7 @@ impl Nodes {
     }
 
     /// Runs a command line with a file that holds `text` as its last argument, until it succeeds.
-    pub(super) fn apply(&self, line: &str, text: &str) {
+    pub(crate) fn apply(&self, line: &str, text: &str) {
         let file = self.dir.path().join("applied.yml");
         std::fs::write(&file, text).unwrap();
         // The rules group is founded a moment after the start.
@@ -169,32 +202,34 @@ impl Nodes {
         wait_for(&line, || self.try_run(&line).is_success.then_some(()));
     }
 
-    pub(super) fn http(&self, id: u64) -> &str {
+    pub(crate) fn http(&self, id: u64) -> &str {
         &self.addresses[&id].http
     }
 
-    pub(super) fn grpc(&self, id: u64) -> &str {
+    pub(crate) fn grpc(&self, id: u64) -> &str {
         &self.addresses[&id].grpc
     }
 
     /// The gRPC addresses of all nodes, present and future.
-    pub(super) fn endpoints(&self) -> Vec<String> {
+    pub(crate) fn endpoints(&self) -> Vec<String> {
         self.addresses.values().map(|node| node.grpc.clone()).collect()
     }
 
     /// A command line that talks to any running node.
-    pub(super) fn command(&self, line: &str) -> Command {
+    pub(crate) fn command(&self, line: &str) -> Command {
         let endpoints: Vec<&str> = self.running.keys().map(|&id| self.grpc(id)).collect();
         let mut command = quorate();
         command
             .args(line.split(' '))
             .env("QUORATE_ENDPOINT", endpoints.join(","))
+            .envs(self.token.iter().map(|token| ("QUORATE_TOKEN", token)))
+            .env("XDG_STATE_HOME", self.dir.path())
             .stdin(Stdio::null());
         command
     }
 
     /// Runs a command line until it ends, which it must do in time.
-    pub(super) fn try_run(&self, line: &str) -> Outcome {
+    pub(crate) fn try_run(&self, line: &str) -> Outcome {
         let [stdout, stderr] = ["stdout", "stderr"].map(|name| self.dir.path().join(name));
         let mut command = self.command(line);
         command.stdout(File::create(&stdout).unwrap());
@@ -209,7 +244,7 @@ impl Nodes {
     }
 
     /// The output of a command line that must succeed.
-    pub(super) fn run(&self, line: &str) -> String {
+    pub(crate) fn run(&self, line: &str) -> String {
         let started = Instant::now();
         let Outcome {
             is_success,
@@ -224,7 +259,7 @@ impl Nodes {
     }
 
     /// Asserts that a command line fails with a message that contains `reason`.
-    pub(super) fn assert_refused(&self, line: &str, reason: &str) {
+    pub(crate) fn assert_refused(&self, line: &str, reason: &str) {
         let Outcome {
             is_success,
             stdout,
@@ -237,19 +272,51 @@ impl Nodes {
     }
 
     /// The field `membership` of `quorate cluster status --json`.
-    pub(super) fn membership(&self) -> Value {
+    pub(crate) fn membership(&self) -> Value {
         let mut status: Value = serde_json::from_str(&self.run("cluster status --json")).unwrap();
         status["membership"].take()
     }
 
     /// A node's entry in it; null if it is no member.
-    pub(super) fn member(&self, id: u64) -> Value {
+    pub(crate) fn member(&self, id: u64) -> Value {
         let membership = self.membership();
         let mut members = membership["members"].as_array().unwrap().iter();
         members
             .find(|member| member["id"] == id)
             .cloned()
             .unwrap_or_default()
+    }
+
+    /// Waits until every group, the rules group included, has exactly these voters and no move.
+    pub(crate) fn await_voters(&self, expected: &[u64]) {
+        wait_for(&format!("the placement on nodes {expected:?}"), || {
+            let membership = self.membership();
+            let groups = membership["groups"].as_array().unwrap();
+            let is_placed = |group: &Value| {
+                let mut voters: Vec<u64> = serde_json::from_value(group["voters"].clone()).unwrap();
+                voters.sort_unstable();
+                voters == expected
+            };
+            let has_rules = groups.iter().any(|group| group["group"] == 0x1_0000);
+            (has_rules && groups.iter().all(is_placed) && membership["moves"] == json!([])).then_some(())
+        });
+    }
+
+    /// Asserts that each shard has this many replicas, with the same content. Returns the checksum of each shard.
+    pub(crate) fn equal_checksums(&self, count: usize) -> Vec<Value> {
+        // A replica is erased a moment after it has left, and followers learn of the last commit a moment later too.
+        wait_for("equal checksums", || {
+            let checksums: Value = serde_json::from_str(&self.run("cluster checksums --json")).unwrap();
+            let shards = checksums["groups"].as_array().unwrap();
+            let is_equal = |shard: &Value| {
+                let replicas = shard["replicas"].as_array().unwrap();
+                shard["verdict"] == "equal" && replicas.len() == count && replicas[0]["samples"] != 0
+            };
+            let of_shards = shards
+                .iter()
+                .map(|shard| shard["replicas"][0]["checksum"].clone());
+            (!shards.is_empty() && shards.iter().all(is_equal)).then(|| of_shards.collect())
+        })
     }
 }
 
@@ -273,7 +340,7 @@ impl Drop for Nodes {
 }
 
 /// A process that is killed if the test fails before it ends.
-pub(super) struct Running(pub(super) Child);
+pub(crate) struct Running(pub(crate) Child);
 
 impl Drop for Running {
     fn drop(&mut self) {

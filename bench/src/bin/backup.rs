@@ -1,0 +1,71 @@
+//! The rate and the memory of a backup and its restore, the delay of writes meanwhile, and the bytes of later backups.
+
+use anyhow::Result;
+use clap::Parser;
+use quorate_bench::history::HistoryArgs;
+use quorate_bench::servers::{DataArgs, Product};
+use quorate_bench::{backup, table};
+
+/// Measure backups to a directory.
+#[derive(Debug, Parser)]
+struct Args {
+    /// The sizes of the first backup, one for each run. The disk needs about four times as much.
+    #[arg(long, value_delimiter = ',', default_value = "500,5000")]
+    megabytes: Vec<u32>,
+    /// How many hours of samples follow in the first run, each with a backup.
+    #[arg(long, default_value_t = 24)]
+    hours: u32,
+    #[command(flatten)]
+    data: DataArgs,
+    #[command(flatten)]
+    history: HistoryArgs,
+}
+
+fn main() -> Result<()> {
+    let (args, program) = (Args::parse(), Product::Quorate.program()?);
+    let head = [
+        "size MB",
+        "backup MB/s",
+        "backup +MiB",
+        "p99 quiet ms",
+        "p99 backup ms",
+        "restore MB/s",
+        "restore MiB",
+    ];
+    let (mut rows, mut runs) = (vec![head.map(str::to_owned).to_vec()], Vec::new());
+    for megabytes in &args.megabytes {
+        eprintln!("writing, backing up and restoring {megabytes} MB ...");
+        let (directory, hours) = (
+            args.data.directory()?,
+            if runs.is_empty() { args.hours } else { 0 },
+        );
+        let run = backup::measure(
+            &program,
+            directory.path(),
+            u64::from(*megabytes) * 1_000_000,
+            hours,
+        )?;
+        let [quiet, busy] = run
+            .write_p99_seconds
+            .map(|seconds| format!("{:.1}", seconds * 1e3));
+        rows.push(vec![
+            format!("{:.0}", run.size_bytes / 1e6),
+            format!("{:.0}", run.size_bytes / 1e6 / run.backup_seconds),
+            (run.backup_extra_bytes >> 20).to_string(),
+            quiet,
+            busy,
+            format!("{:.0}", run.size_bytes / 1e6 / run.restore_seconds),
+            (run.restore_peak_bytes >> 20).to_string(),
+        ]);
+        if !run.hourly_ratios.is_empty() {
+            let mean = run.hourly_ratios.iter().sum::<f64>() / f64::from(hours);
+            println!(
+                "uploaded / new bytes of each hour: {:.2?}, on average {mean:.2}",
+                run.hourly_ratios
+            );
+        }
+        runs.push(run);
+    }
+    println!("{}", table::render(&rows));
+    args.history.record("backup", &runs)
+}

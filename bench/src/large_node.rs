@@ -1,0 +1,183 @@
+//! A real node that a benchmark fills with gigabytes of samples.
+
+use std::fs::File;
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::{Child, Command};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::load::post;
+use crate::measure::cpu_seconds;
+use crate::random::Random;
+use crate::servers::until;
+use crate::wire::{encode_labels, put_series};
+
+pub(crate) const DAY_MS: i64 = 86_400_000;
+const SERIES: u64 = 100;
+/// A leader keeps 512 entries after a flush. With more requests than that, a new replica needs a snapshot.
+const MIN_REQUESTS: u64 = 1_000;
+const MAX_SAMPLES_PER_REQUEST: u64 = 50_000;
+/// The limit for each wait, apart from the time that the transfer has to take.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
+/// Longer than the pause before a node begins a compaction that is due.
+const QUIET: Duration = Duration::from_secs(3);
+pub(crate) const STORED: &str = "quorate_group_stored_bytes";
+pub(crate) const SAMPLES: &str = "quorate_group_stored_samples";
+
+/// A child process that ends when it is dropped.
+pub(crate) struct Process(pub(crate) Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _killed = self.0.kill();
+        let _reaped = self.0.wait();
+    }
+}
+
+/// One node, whether it runs or not.
+pub(crate) struct Node<'a> {
+    program: &'a Path,
+    directory: &'a Path,
+    id: u64,
+    pub(crate) http: String,
+    pub(crate) grpc: String,
+}
+
+impl<'a> Node<'a> {
+    pub(crate) fn new(program: &'a Path, directory: &'a Path, id: u64) -> Result<Node<'a>> {
+        let [http, grpc] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0"));
+        Ok(Node {
+            program,
+            directory,
+            id,
+            http: http?.local_addr()?.to_string(),
+            grpc: grpc?.local_addr()?.to_string(),
+        })
+    }
+
+    /// Starts it, and waits until it answers at `path`.
+    pub(crate) fn start(&self, flags: &[String], path: &str) -> Result<Process> {
+        let log = self.directory.join(format!("log-{}", self.id));
+        let output = File::options().create(true).append(true).open(&log)?;
+        let child = Command::new(self.program)
+            .args(["server", "--disk-reserve-bytes=64MiB", "--flush-interval=2s"])
+            .args(["--flush-compaction-rate=1GiB", "--own-metrics-interval=0"])
+            .args([
+                "--http-listen",
+                &self.http,
+                "--grpc-listen",
+                &self.grpc,
+                "--data-dir",
+            ])
+            .arg(self.directory.join(format!("node-{}", self.id)))
+            .args(flags)
+            .stdout(output.try_clone()?)
+            .stderr(output)
+            .spawn();
+        let mut process = Process(child.with_context(|| format!("can't start {}", self.program.display()))?);
+        let ended = until(PATIENCE, || match process.0.try_wait()? {
+            Some(status) => Ok(Some(status)),
+            None => self.get(path).map(|_| None),
+        })?;
+        ensure!(
+            ended.is_none(),
+            "node {} has ended:\n{}",
+            self.id,
+            std::fs::read_to_string(log)?
+        );
+        Ok(process)
+    }
+
+    pub(crate) fn get(&self, path: &str) -> Result<String> {
+        Ok(ureq::get(format!("http://{}{path}", self.http))
+            .call()?
+            .body_mut()
+            .read_to_string()?)
+    }
+
+    /// The sum of a metric's series, or 0 if it has none.
+    pub(crate) fn metric(&self, name: &str) -> Result<f64> {
+        let text = self.get("/metrics")?;
+        let lines = text
+            .lines()
+            .filter(|line| line.split([' ', '{']).next() == Some(name));
+        let values = lines.filter_map(|line| line.rsplit(' ').next());
+        Ok(values.map(str::parse::<f64>).sum::<Result<f64, _>>()?)
+    }
+
+    pub(crate) fn await_metric(&self, name: &str, at_least: f64, limit: Duration) -> Result<f64> {
+        until(limit, || {
+            let value = self.metric(name)?;
+            ensure!(
+                value >= at_least,
+                "{name} of node {} is {value}, not {at_least}",
+                self.id
+            );
+            Ok(value)
+        })
+    }
+
+    pub(crate) fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(self.program);
+        command.args(line.split(' ')).env("QUORATE_ENDPOINT", &self.grpc);
+        command
+    }
+
+    pub(crate) fn run(&self, line: &str) -> Result<Vec<u8>> {
+        let output = self.command(line).output()?;
+        ensure!(
+            output.status.success(),
+            "{line}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        Ok(output.stdout)
+    }
+
+    /// Writes about `bytes` of samples that can't be compressed. They are spread over the time from `start_ms` on.
+    pub(crate) fn fill(&self, bytes: u64, start_ms: i64, span_ms: i64) -> Result<()> {
+        let per_request = (bytes / 8 / MIN_REQUESTS).clamp(1, MAX_SAMPLES_PER_REQUEST);
+        let rounds = (bytes / 8).div_ceil(per_request * SERIES);
+        let step_ms = span_ms / (rounds * per_request) as i64;
+        let stored = self.metric(SAMPLES)?;
+        let config = ureq::Agent::config_builder().http_status_as_error(false);
+        let (agent, url): (ureq::Agent, _) = (
+            config.build().into(),
+            format!("http://{}/api/v1/write", self.http),
+        );
+        let (mut random, mut encoder) = (Random::new(1), snap::raw::Encoder::new());
+        for request in 0..rounds * SERIES {
+            let labels = encode_labels([("__name__", "noise"), ("series", &(request % SERIES).to_string())]);
+            let first = request / SERIES * per_request;
+            let sample = |at| (start_ms + at as i64 * step_ms, f64::from_bits(random.next() >> 2));
+            let mut body = Vec::new();
+            put_series(&mut body, &labels, (first..first + per_request).map(sample));
+            post(&agent, &url, &encoder.compress_vec(&body)?)?;
+        }
+        let samples = rounds * SERIES * per_request;
+        self.await_metric(SAMPLES, stored + samples as f64, PATIENCE)
+            .map(drop)
+    }
+
+    /// Waits until no compaction runs.
+    pub(crate) fn await_rest(&self, process: &Process) -> Result<()> {
+        let state = || {
+            anyhow::Ok((
+                self.metric("quorate_compactions_total")?,
+                cpu_seconds(process.0.id())?,
+            ))
+        };
+        until(PATIENCE, || {
+            let before = state()?;
+            std::thread::sleep(QUIET);
+            let after = state()?;
+            ensure!(
+                after.0 <= before.0 && after.1 - before.1 < 0.3,
+                "node {} is still compacting",
+                self.id
+            );
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,69 @@
+//! `quorate backup copy`.
+
+use std::path::PathBuf;
+
+use anyhow::bail;
+use clap::Args;
+use quorate_backup_store::{Choice, Copied};
+use quorate_config::StoreConfig;
+
+use super::store::{StoreArgs, chosen, local_url, parse_choice};
+use crate::import::progress::Progress;
+use crate::membership::show_bytes;
+use crate::print;
+use crate::table::counted;
+
+/// Flags of `quorate backup copy`.
+#[derive(Debug, Args)]
+pub struct CopyArgs {
+    /// The target: an empty directory or bucket, or an earlier copy. It gets the same key. The flags of the source hold
+    /// for it too, unless it has its own.
+    #[arg(long, value_name = "STORE")]
+    to: String,
+    /// The URL of the target's server. An empty one stands for Amazon's, Google's or Microsoft's.
+    #[arg(long, value_name = "URL")]
+    to_endpoint: Option<String>,
+    /// The region of the target.
+    #[arg(long, value_name = "REGION")]
+    to_region: Option<String>,
+    /// A file with the credentials of the target.
+    #[arg(long, value_name = "FILE")]
+    to_credentials_file: Option<PathBuf>,
+    /// Only the backup with this name, or the last one that was finished by this time. Default: all.
+    #[arg(long, value_parser = parse_choice, allow_hyphen_values = true, value_name = "TIME")]
+    at: Option<Choice>,
+    #[command(flatten)]
+    store: StoreArgs,
+}
+
+pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
+    let (url, (store, source)) = (local_url(&args.to)?, args.store.open().await?);
+    let target = StoreConfig {
+        endpoint: args.to_endpoint.unwrap_or(source.endpoint),
+        region: args.to_region.unwrap_or(source.region),
+        credentials_file: args.to_credentials_file.or(source.credentials_file),
+        // The source has opened without a key, so it has none.
+        encrypt: source.key_file.is_some(),
+        ..source
+    };
+    let backups = chosen(&store, args.at).await?;
+    let inventory = store.inventory(&backups).await?;
+    if let Some(problem) = inventory.problems.first() {
+        bail!(
+            "nothing was copied, because {}; `quorate backup verify` shows a whole backup for --at",
+            problem.what
+        );
+    }
+    let (mut progress, objects) = (Progress::new(), inventory.objects.into_keys().collect());
+    let show = |now: Copied| {
+        let share = now.copied_bytes as f64 / now.missing_bytes as f64;
+        progress.show_text(Some(share), &format!("{} copied", show_bytes(now.copied_bytes)));
+    };
+    let copied = store.copy_to((&target, &url), (&backups, objects), show).await;
+    progress.end();
+    let (sent, backups) = (
+        show_bytes(copied?.copied_bytes),
+        counted(backups.len() as u64, "backup"),
+    );
+    print::line(format_args!("Copied {backups} to {url}, which lacked {sent}."))
+}

@@ -1,0 +1,184 @@
+//! The commands that ask the cluster: `backup create`, `backup status` and `cluster resume`.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use quorate_client::{BackupOutcome, BackupStatus, Client, StartBackupRequest};
+use quorate_config::duration::format_ms;
+
+use crate::connect::{NodesArgs, needs_newer_node};
+use crate::import::progress::Progress;
+use crate::membership::show_bytes;
+use crate::print;
+use crate::time::show_second;
+
+const POLL: Duration = Duration::from_millis(200);
+/// For so long, nodes may lag behind the one that has taken the request.
+const UNKNOWN_FOR: Duration = Duration::from_secs(60);
+
+/// Flags of `quorate backup create`.
+#[derive(Debug, Args)]
+pub struct CreateArgs {
+    /// Another store than store.url, as the nodes reach it: an absolute path or a bucket. They use their own key and
+    /// credentials for it, and never remove backups from it.
+    #[arg(long, value_name = "STORE")]
+    to: Option<String>,
+    /// Write to the store even if it belongs to another cluster, or has lost this one's backups. The other cluster can't
+    /// write to it any more, and this one thins its backups out.
+    #[arg(long)]
+    take_over: bool,
+    /// Read all objects that the backup reuses, and upload damaged ones again.
+    #[arg(long)]
+    repair: bool,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+pub(super) async fn run(args: CreateArgs) -> anyhow::Result<()> {
+    ensure!(
+        args.to.as_deref() != Some(""),
+        "--to is empty; name a store, or leave the flag out"
+    );
+    let client = args.nodes.client().await?;
+    let asked = StartBackupRequest {
+        request: rand::random_range(1..=u64::MAX),
+        store: args.to.unwrap_or_default(),
+        take_over: args.take_over,
+        repair: args.repair,
+    };
+    let started = client.start_backup(&asked).await;
+    started.map_err(|error| needs_newer_node(error, "make backups"))?;
+    let mut progress = Progress::new();
+    let outcome = follow(&client, asked.request, &mut progress).await;
+    progress.end();
+    let outcome = outcome.context("can't follow the backup; `quorate backup status` shows how it goes on")?;
+    ensure!(
+        outcome.error.is_empty(),
+        "the backup has failed: {}",
+        outcome.error
+    );
+    print::warnings(&outcome.warnings);
+    print::line(format_args!("Made backup {}", describe(&outcome)))
+}
+
+async fn follow(client: &Client, request: u64, progress: &mut Progress) -> anyhow::Result<BackupOutcome> {
+    let mut known = Instant::now();
+    loop {
+        let status = client.backup_status(request).await?;
+        if let Some(outcome) = status.requested {
+            return Ok(outcome);
+        }
+        if status.is_requested {
+            known = Instant::now();
+        }
+        ensure!(
+            known.elapsed() < UNKNOWN_FOR,
+            "the nodes don't know the request any more"
+        );
+        match status.running {
+            Some(running) => {
+                let (done, all) = (running.finished_groups, running.groups);
+                let text = format!(
+                    "{done} of {all} groups, {} uploaded",
+                    show_bytes(running.uploaded_bytes)
+                );
+                progress.show_text(Some(running.share), &text);
+            }
+            None => progress.show_text(None, "waiting for the leader of the meta group to begin"),
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+fn describe(backup: &BackupOutcome) -> String {
+    format!(
+        "{}: {}, of which {} were uploaded, in {}.",
+        backup.backup,
+        show_bytes(backup.bytes),
+        show_bytes(backup.uploaded_bytes),
+        format_ms(backup.finished_ms.abs_diff(backup.started_ms)),
+    )
+}
+
+/// The lines about backups in the status of a cluster.
+pub(crate) fn summary(status: &BackupStatus) -> Vec<String> {
+    let mut lines = Vec::new();
+    if let Some(quiet) = &status.quiet {
+        lines.push(format!(
+            "The cluster was restored from backup {}, and is quiet: it doesn't scrape, consume, evaluate rules, notify \
+             or make backups until `quorate cluster resume`.",
+            quiet.backup
+        ));
+        lines.extend(quiet.hidden_until_ms.map(|until_ms| {
+            format!(
+                "Samples of that backup are older than the retention, and hidden. To keep them, raise it before {} with \
+                 `quorate cluster limits set retention=...`.",
+                show_second(until_ms)
+            )
+        }));
+    }
+    lines.push(match (status.store.as_str(), status.interval_ms) {
+        ("", _) => "No backups are scheduled, because store.url is not set.".to_owned(),
+        (store, 0) => format!("Backups go to {store}, only on request."),
+        (store, interval_ms) => format!("Backups go to {store}, every {}.", format_ms(interval_ms)),
+    });
+    match &status.newest {
+        Some(newest) => {
+            lines.push(format!(
+                "The newest began at {}. It is {}",
+                show_second(newest.started_ms),
+                describe(newest)
+            ));
+            lines.extend(
+                newest
+                    .warnings
+                    .iter()
+                    .map(|warning| format!("Warning: {warning}.")),
+            );
+        }
+        None if status.store.is_empty() => {}
+        None => lines.push("This cluster has made none there yet.".into()),
+    }
+    let failed = status.failed.iter();
+    lines.extend(failed.map(|last| {
+        format!(
+            "The last attempt failed at {}: {}.",
+            show_second(last.finished_ms),
+            last.error
+        )
+    }));
+    let running = status.running.iter();
+    lines.extend(running.map(|now| {
+        format!(
+            "One is running since {}, and {:.0} % done.",
+            show_second(now.started_ms),
+            now.share * 100.0
+        )
+    }));
+    lines
+}
+
+pub(super) async fn status(client: &Client) -> anyhow::Result<()> {
+    let status = client.backup_status(0).await;
+    let status = status.map_err(|error| needs_newer_node(error, "make backups"))?;
+    print::line(summary(&status).join("\n"))?;
+    ensure!(status.failed.is_none(), "the last backup has failed");
+    Ok(())
+}
+
+/// Runs `quorate cluster resume`.
+pub(crate) async fn resume(client: &Client) -> anyhow::Result<()> {
+    let was_quiet = client
+        .resume()
+        .await
+        .map_err(|error| needs_newer_node(error, "be restored"))?;
+    if !was_quiet {
+        return print::line("The cluster is not quiet, so nothing has changed.");
+    }
+    print::line(
+        "The cluster scrapes, consumes, evaluates rules and notifies again.\n\
+         Tokens and users that were revoked after the backup are valid again; check them with `quorate access`.\n\
+         To go on with the store of the former cluster, run `quorate backup create --take-over`.",
+    )
+}

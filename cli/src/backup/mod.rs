@@ -1,0 +1,59 @@
+//! `quorate backup`. Only `create` and `status` need a cluster; the other commands read the store themselves.
+
+mod copy;
+mod create;
+mod list;
+pub(crate) mod store;
+mod verify;
+
+use clap::Subcommand;
+
+use crate::connect::NodesArgs;
+use crate::export::from_backup::{self, ReadShard};
+
+/// The commands of `quorate backup`.
+#[derive(Debug, Subcommand)]
+pub enum BackupCommand {
+    /// Have the cluster make a backup now, and wait for it.
+    ///
+    /// It has all that was acknowledged before the command. If you interrupt the command, the cluster continues. What a
+    /// failed attempt has uploaded isn't uploaded again.
+    Create(create::CreateArgs),
+    /// Show the cluster's newest backup, and why the last attempt has failed. Fails if it has.
+    Status(StatusArgs),
+    /// List the backups in a store.
+    List(list::ListArgs),
+    /// Check that all objects of backups exist, or with --read that every byte of them is intact.
+    ///
+    /// An interrupted --read resumes when you run the same command again.
+    Verify(verify::VerifyArgs),
+    /// Copy backups to another store.
+    ///
+    /// Only what the target lacks is sent, so an interrupted copy resumes. Nothing is ever deleted there.
+    Copy(copy::CopyArgs),
+    /// Read series from a backup, into a file or back into a cluster.
+    ///
+    /// It needs disk space for one shard at a time. An interrupted export resumes when you run the same command again.
+    Export(Box<from_backup::ExportArgs>),
+}
+
+/// Flags of `quorate backup status`.
+#[derive(Debug, clap::Args)]
+pub struct StatusArgs {
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+/// Runs `quorate backup`.
+pub(crate) async fn run(command: BackupCommand, read_shard: ReadShard) -> anyhow::Result<()> {
+    match command {
+        BackupCommand::Create(args) => create::run(args).await,
+        BackupCommand::Status(args) => create::status(&args.nodes.client().await?).await,
+        BackupCommand::List(args) => list::run(args).await,
+        BackupCommand::Verify(args) => verify::run(args).await,
+        BackupCommand::Copy(args) => copy::run(args).await,
+        BackupCommand::Export(args) => from_backup::run(*args, read_shard).await,
+    }
+}
+
+pub(crate) use create::{resume, summary};

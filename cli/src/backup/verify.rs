@@ -1,0 +1,155 @@
+//! `quorate backup verify`.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::bail;
+use clap::Args;
+use futures_util::{StreamExt as _, stream};
+use quorate_backup_store::{BackupId, BackupStore, Choice, Inventory, ObjectRef, Problem};
+use serde::{Deserialize, Serialize};
+
+use super::store::{StoreArgs, chosen, parse_choice};
+use crate::import::progress::Progress;
+use crate::membership::show_bytes;
+use crate::print;
+use crate::state_file::{StateFile, in_state_dir};
+use crate::table::counted;
+use crate::time::now_ms;
+
+const CONCURRENT_READS: usize = 4;
+const SAVE_INTERVAL: Duration = Duration::from_secs(5);
+/// What an older run has read says too little about today.
+const RESUME_WITHIN_MS: u64 = 24 * 3_600_000;
+
+/// Flags of `quorate backup verify`.
+#[derive(Debug, Args)]
+pub struct VerifyArgs {
+    /// Also download, decrypt and decompress every object.
+    #[arg(long)]
+    read: bool,
+    /// Only the backup with this name, or the last one that was finished by this time. Default: all.
+    #[arg(long, value_parser = parse_choice, allow_hyphen_values = true, value_name = "TIME")]
+    at: Option<Choice>,
+    #[command(flatten)]
+    store: StoreArgs,
+}
+
+/// How far a run has read.
+#[derive(Serialize, Deserialize)]
+struct State {
+    began_ms: i64,
+    /// The backups whose objects up to `last` were read. Later backups may have more objects before it.
+    backups: BTreeSet<BackupId>,
+    last: Option<ObjectRef>,
+    /// These are read again.
+    damaged: BTreeSet<ObjectRef>,
+}
+
+pub(super) async fn run(args: VerifyArgs) -> anyhow::Result<()> {
+    let (store, _) = args.store.open().await?;
+    let backups = chosen(&store, args.at).await?;
+    let mut inventory = store.inventory(&backups).await?;
+    inventory.problems.extend(store.check_bookkeeping().await?);
+    if args.read {
+        let mut progress = Progress::new();
+        let read = read_all(&store, &backups, &inventory, &mut progress).await;
+        progress.end();
+        inventory.problems.extend(read?);
+    }
+    let Inventory { objects, problems } = inventory;
+    let size = show_bytes(objects.keys().map(|object| object.bytes).sum());
+    let (all, objects) = (
+        counted(backups.len() as u64, "backup"),
+        counted(objects.len() as u64, "object"),
+    );
+    if problems.is_empty() {
+        let finding = if args.read {
+            "are intact"
+        } else {
+            "exist; --read also checks their content"
+        };
+        return print::line(format_args!("Checked {all}. All {objects} ({size}) {finding}."));
+    }
+    for problem in &problems {
+        print::line(&problem.what)?;
+    }
+    let spoiled: BTreeSet<&BackupId> = problems.iter().flat_map(|problem| &problem.backups).collect();
+    for backup in &spoiled {
+        print::line(format_args!("Backup {backup} can't be restored."))?;
+    }
+    match backups.iter().rfind(|backup| !spoiled.contains(backup)) {
+        Some(newest) => print::line(format_args!("The newest backup without a problem is {newest}."))?,
+        None => print::line("None of the checked backups is whole.")?,
+    }
+    bail!(
+        "found {}; while the cluster runs, `quorate backup create --repair` makes a whole backup",
+        counted(problems.len() as u64, "problem")
+    )
+}
+
+async fn read_all(
+    store: &BackupStore,
+    backups: &[BackupId],
+    inventory: &Inventory,
+    progress: &mut Progress,
+) -> anyhow::Result<Vec<Problem>> {
+    let name = format!("{}/verify", store.url());
+    let state_file = StateFile::choose(None, [in_state_dir(Path::new(&name), ".quorate-backup")])?;
+    // A file of another version only costs the resumption.
+    let saved: Option<State> = state_file.load("a verification").ok().flatten();
+    let saved = saved.filter(|saved| now_ms().abs_diff(saved.began_ms) < RESUME_WITHIN_MS);
+    let was_read = |object: &ObjectRef, needing: &BTreeSet<BackupId>| {
+        saved.as_ref().is_some_and(|saved| {
+            Some(*object) <= saved.last
+                && !saved.damaged.contains(object)
+                && !needing.is_disjoint(&saved.backups)
+        })
+    };
+    let unread: Vec<_> = inventory
+        .objects
+        .iter()
+        .filter(|(object, needing)| !was_read(object, needing))
+        .collect();
+    if let skipped @ 1.. = inventory.objects.len() - unread.len() {
+        print::note(format_args!(
+            "resuming: an interrupted run has read {}",
+            counted(skipped as u64, "object")
+        ));
+    }
+    let mut state = State {
+        began_ms: saved.as_ref().map_or_else(now_ms, |saved| saved.began_ms),
+        backups: backups.iter().copied().collect(),
+        last: None,
+        damaged: BTreeSet::new(),
+    };
+    let (all_bytes, mut bytes) = (unread.iter().map(|(object, _)| object.bytes).sum::<u64>(), 0);
+    let reads = stream::iter(unread)
+        .map(|(object, needing)| async move { (object, needing, store.check(object).await) });
+    let (mut reads, mut saved_at, mut problems) =
+        (reads.buffered(CONCURRENT_READS), Instant::now(), Vec::new());
+    while let Some((object, needing, read)) = reads.next().await {
+        match read {
+            Err(error) if error.is_damage() => {
+                state.damaged.insert(*object);
+                problems.push(Problem {
+                    what: error.to_string(),
+                    backups: needing.clone(),
+                });
+            }
+            read => read?,
+        }
+        (state.last, bytes) = (Some(*object), bytes + object.bytes);
+        progress.show_text(
+            Some(bytes as f64 / all_bytes as f64),
+            &format!("{} read", show_bytes(bytes)),
+        );
+        if saved_at.elapsed() >= SAVE_INTERVAL {
+            state_file.save(&state)?;
+            saved_at = Instant::now();
+        }
+    }
+    state_file.forget();
+    Ok(problems)
+}

@@ -1,0 +1,312 @@
+//! `quorate backup export`: reads series from a backup, one shard at a time.
+
+use std::fs::File;
+use std::io::{BufWriter, Seek as _, SeekFrom};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, anyhow, ensure};
+use clap::Args;
+use futures_util::future::BoxFuture;
+use quorate_api::{check_tenant, histogram_message};
+use quorate_backup_store::{BackupId, BackupStore, Choice, GroupEntry};
+use quorate_client::SeriesData;
+use quorate_series::{Labels, Matcher, SampleColumns};
+use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::families::Family;
+use super::openmetrics::{Exemplars, Writer, Written};
+use super::{GivenTime, given_time, report};
+use crate::backup::store::{StoreArgs, parse_choice};
+use crate::connect::ConnectArgs;
+use crate::import::progress::Progress;
+use crate::import::send::Sender;
+use crate::print;
+use crate::state_file::{StateFile, in_state_dir};
+use crate::table::counted;
+
+/// How many series wait between the reader and the destination.
+const QUEUED_SERIES: usize = 4;
+
+/// The series to read from one shard of a backup.
+pub struct ShardSelection {
+    /// Where the backup is.
+    pub store: BackupStore,
+    /// The shard.
+    pub entry: GroupEntry,
+    /// The tenant of the series.
+    pub tenant: String,
+    /// A series is read if it matches one of them.
+    pub selectors: Vec<Vec<Matcher>>,
+    /// The inclusive window, in Unix milliseconds.
+    pub window_ms: (i64, i64),
+    /// Where the shard may be unpacked meanwhile.
+    pub scratch_dir: PathBuf,
+}
+
+/// Sends the selected series. The program provides it, because this crate doesn't know how samples are stored.
+pub type ReadShard =
+    fn(ShardSelection, mpsc::Sender<(Labels, SampleColumns)>) -> BoxFuture<'static, anyhow::Result<()>>;
+
+/// Flags of `quorate backup export`.
+#[derive(Debug, Args)]
+#[group(id = "target", required = true, multiple = false, args = ["openmetrics", "to_tenant"])]
+pub struct ExportArgs {
+    /// Export the series of --tenant that match this selector. Can be repeated.
+    #[arg(long = "match", required = true, value_name = "SELECTOR")]
+    matches: Vec<String>,
+    /// Write OpenMetrics text to this file, for `quorate import`. It can't represent stale markers, which are skipped,
+    /// or native histograms, which make the export fail.
+    #[arg(long, value_name = "FILE")]
+    openmetrics: Option<PathBuf>,
+    /// With --openmetrics, skip native histograms instead of failing.
+    #[arg(long, conflicts_with = "to_tenant")]
+    without_native_histograms: bool,
+    /// Write the samples into this tenant of the cluster at --endpoint. It may be the one that they are from. Stored
+    /// samples are never overwritten.
+    #[arg(long, value_name = "TENANT")]
+    to_tenant: Option<String>,
+    /// The backup with this name, or the last one that was finished by this time. Default: the newest.
+    #[arg(long, value_parser = parse_choice, allow_hyphen_values = true, value_name = "TIME")]
+    at: Option<Choice>,
+    /// The time of the first sample: RFC 3339, Unix seconds, or relative, such as now-1h. Default: the oldest.
+    #[arg(long, value_parser = given_time, allow_hyphen_values = true, value_name = "TIME")]
+    start: Option<GivenTime>,
+    /// The time of the last sample. Default: the newest.
+    #[arg(long, value_parser = given_time, allow_hyphen_values = true, value_name = "TIME")]
+    end: Option<GivenTime>,
+    /// The directory in which a shard is unpacked. Default: the system's temporary directory.
+    #[arg(long, value_name = "DIR")]
+    scratch_dir: Option<PathBuf>,
+    #[command(flatten)]
+    store: StoreArgs,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// How far an export is. It is saved after each shard.
+#[derive(Serialize, Deserialize)]
+struct State {
+    backup: BackupId,
+    window_ms: (i64, i64),
+    shards: usize,
+    series: u64,
+    samples: u64,
+    file_bytes: u64,
+    written: Written,
+}
+
+enum Destination {
+    Text(Writer<BufWriter<File>>, File),
+    Cluster(Box<Sender>),
+}
+
+impl Destination {
+    fn text(path: &Path, state: &State) -> std::io::Result<Destination> {
+        let mut file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(path)?;
+        file.set_len(state.file_bytes)?;
+        file.seek(SeekFrom::End(0))?;
+        let writer = Writer::new(
+            BufWriter::new(file.try_clone()?),
+            Exemplars::new(),
+            state.written.clone(),
+        );
+        Ok(Destination::Text(writer, file))
+    }
+
+    async fn add(&mut self, labels: &Labels, mut samples: SampleColumns) -> anyhow::Result<()> {
+        let histograms = samples.take_histograms().into_iter();
+        let histograms: Vec<_> = histograms
+            .map(|(time_ms, one)| histogram_message::message(time_ms, &one))
+            .collect();
+        match self {
+            Destination::Text(writer, _) => {
+                let family = Family {
+                    name: labels.get("__name__").unwrap_or_default().into(),
+                    meta: None,
+                    metrics: Vec::new(),
+                };
+                let series = SeriesData {
+                    labels: labels.iter().collect(),
+                    timestamps_ms: samples.timestamps,
+                    values: samples.values,
+                    histograms,
+                };
+                writer.series(&family, &series).context("can't write the file")?;
+            }
+            Destination::Cluster(sender) => {
+                let labels: Vec<(String, String)> = labels
+                    .iter()
+                    .map(|(name, value)| (name.into(), value.into()))
+                    .collect();
+                let floats: Vec<(i64, u64)> = samples
+                    .iter()
+                    .map(|(time_ms, value)| (time_ms, value.to_bits()))
+                    .collect();
+                sender.add(&labels, &floats).await?;
+                sender.add_histograms(&labels, &histograms).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes all that was added durable. Returns whether a later run may leave it out.
+    async fn sync(&mut self, state: &mut State) -> anyhow::Result<bool> {
+        match self {
+            Destination::Text(writer, file) => {
+                writer
+                    .flush()
+                    .and_then(|()| file.sync_data())
+                    .context("can't write the file")?;
+                (state.file_bytes, state.written) = (file.stream_position()?, writer.written.clone());
+                Ok(true)
+            }
+            Destination::Cluster(sender) => sender.drain().await.map(|()| sender.totals.refused() == 0),
+        }
+    }
+
+    fn finish(self, may_lack_histograms: bool) -> anyhow::Result<()> {
+        match self {
+            Destination::Text(mut writer, file) => {
+                writer
+                    .end()
+                    .and_then(|()| file.sync_data())
+                    .context("can't write the file")?;
+                report(writer.written.left_out, 0, may_lack_histograms)
+            }
+            Destination::Cluster(sender) => {
+                print::line(sender.totals.describe())?;
+                sender.totals.advice().for_each(print::note);
+                ensure!(sender.totals.refused() == 0, "the cluster has refused samples");
+                Ok(())
+            }
+        }
+    }
+}
+
+impl ExportArgs {
+    /// The file that all runs of this command share, and the state that an interrupted one has left.
+    fn saved(
+        &self,
+        store: &BackupStore,
+        backup: BackupId,
+        cluster: &str,
+    ) -> anyhow::Result<(StateFile, Option<State>)> {
+        let times = [&self.start, &self.end].map(|time| time.as_ref().map(|time| &time.text));
+        let file = self.openmetrics.as_ref().map(std::path::absolute).transpose()?;
+        let target = (
+            file.as_ref().map(|file| file.to_string_lossy()),
+            cluster,
+            &self.to_tenant,
+        );
+        let command =
+            serde_json::to_vec(&(store.url(), self.connect.tenant(), &self.matches, times, target))?;
+        let name = format!("export-{:016x}", xxh3_64(&command));
+        let state_file = StateFile::choose(None, [in_state_dir(Path::new(&name), ".quorate-backup")])?;
+        let has = |bytes| {
+            file.as_ref()
+                .is_none_or(|file| file.metadata().is_ok_and(|found| found.len() >= bytes))
+        };
+        let state: Option<State> = state_file.load("an export").ok().flatten();
+        Ok((
+            state_file,
+            state.filter(|state| state.backup == backup && has(state.file_bytes)),
+        ))
+    }
+}
+
+pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Result<()> {
+    let parse = |text: &String| {
+        quorate_query::parse_selector(text).map_err(|error| anyhow!("--match {text}: {error}"))
+    };
+    let selectors: Vec<Vec<Matcher>> = args.matches.iter().map(parse).collect::<Result<_, _>>()?;
+    let ms = |time: &Option<GivenTime>, default_ms| time.as_ref().map_or(default_ms, |time| time.ms);
+    let (tenant, window_ms) = (
+        args.connect.tenant(),
+        (ms(&args.start, i64::MIN), ms(&args.end, i64::MAX)),
+    );
+    ensure!(window_ms.0 <= window_ms.1, "the end is before the start");
+    check_tenant(tenant)?;
+    let (store, _) = args.store.open().await?;
+    let manifest = store.find(args.at.unwrap_or_default()).await?;
+    let client = match &args.to_tenant {
+        Some(tenant) => Some(args.connect.client().await?.with_tenant(tenant)?),
+        None => None,
+    };
+    let cluster: String = client.iter().flat_map(|client| client.endpoints()).collect();
+    let (state_file, saved) = args.saved(&store, manifest.id, &cluster)?;
+    let mut state = saved.unwrap_or(State {
+        backup: manifest.id,
+        window_ms,
+        shards: 0,
+        series: 0,
+        samples: 0,
+        file_bytes: 0,
+        written: Written::default(),
+    });
+    if state.shards > 0 {
+        print::note(format_args!(
+            "resuming after {}",
+            counted(state.shards as u64, "shard")
+        ));
+    }
+    let mut destination = match (&client, args.openmetrics.as_deref().unwrap_or(Path::new(""))) {
+        (Some(client), _) => Destination::Cluster(Box::new(Sender::new(client))),
+        (None, path) => {
+            Destination::text(path, &state).with_context(|| format!("can't write {}", path.display()))?
+        }
+    };
+    let shards: Vec<&GroupEntry> = manifest
+        .groups
+        .iter()
+        .filter(|entry| entry.samples.is_some())
+        .collect();
+    let mut progress = Progress::new();
+    for &entry in shards.iter().skip(state.shards) {
+        let selection = ShardSelection {
+            store: store.clone(),
+            entry: entry.clone(),
+            tenant: tenant.into(),
+            selectors: selectors.clone(),
+            window_ms: state.window_ms,
+            scratch_dir: args.scratch_dir.clone().unwrap_or_else(std::env::temp_dir),
+        };
+        let (share, position) = (
+            state.shards as f64 / shards.len() as f64,
+            format!("shard {}", entry.group),
+        );
+        progress.show_at(state.samples, Some(share), &position);
+        let (out, mut found) = mpsc::channel(QUEUED_SERIES);
+        let reading = tokio::spawn(read_shard(selection, out));
+        while let Some((labels, samples)) = found.recv().await {
+            (state.series, state.samples) = (state.series + 1, state.samples + samples.len() as u64);
+            destination.add(&labels, samples).await?;
+            progress.show_at(state.samples, Some(share), &position);
+        }
+        reading
+            .await?
+            .with_context(|| format!("can't read {position} of backup {}", manifest.id))?;
+        state.shards += 1;
+        if destination.sync(&mut state).await? {
+            state_file.save(&state)?;
+        }
+    }
+    progress.end();
+    state_file.forget();
+    let (samples, series) = (counted(state.samples, "sample"), state.series);
+    print::line(format_args!(
+        "Read {samples} of {series} series from backup {}.",
+        manifest.id
+    ))?;
+    destination.finish(args.without_native_histograms)?;
+    ensure!(
+        series > 0,
+        "no series of tenant {tenant} matches in that backup; check --tenant, and choose an earlier one with --at"
+    );
+    Ok(())
+}

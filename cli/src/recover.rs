@@ -1,0 +1,173 @@
+//! `quorate cluster recover`: revives a cluster from its survivors.
+
+use std::collections::BTreeMap;
+use std::io::{self, IsTerminal as _, Write as _};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use quorate_client::{Client, PlanRecoveryRequest, RecoveredGroup, RecoveryPlan, StatusResponse};
+
+use crate::connect::{ConnectArgs, needs_newer_node};
+use crate::print;
+use crate::table::table;
+use crate::time::show_time;
+
+const POLL: Duration = Duration::from_millis(500);
+/// How long the command waits for the restarted nodes. They may have to download shards.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// Flags of `quorate cluster recover`.
+#[derive(Debug, Args)]
+pub(crate) struct RecoverArgs {
+    /// The ids of the nodes that are gone for good, separated by commas. All other nodes must run.
+    #[arg(long, required = true, value_delimiter = ',', value_name = "NODES")]
+    lost: Vec<u64>,
+    /// Only show what may be missing afterwards.
+    #[arg(long)]
+    dry_run: bool,
+    /// Let groups without a surviving replica begin empty, instead of restoring them from the newest backup.
+    #[arg(long)]
+    no_backup: bool,
+    /// Don't ask for confirmation.
+    #[arg(long, short)]
+    yes: bool,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
+    let client = args.connect.client().await?;
+    let first = client
+        .survey()
+        .await
+        .map_err(|error| needs_newer_node(error, "recover a cluster"))?;
+    ensure!(
+        !args.lost.contains(&first.node),
+        "node {} still answers, so it isn't lost",
+        first.node
+    );
+    let (mut survivors, mut surveys) = (BTreeMap::new(), Vec::new());
+    for (node, address) in first
+        .members
+        .into_iter()
+        .filter(|(node, _)| !args.lost.contains(node))
+    {
+        let silent = || format!("node {node} doesn't answer; start it, or add it to --lost");
+        let survivor = args
+            .connect
+            .client_for(address.clone())
+            .await
+            .with_context(silent)?;
+        let survey = survivor.survey().await;
+        let survey = survey.with_context(|| format!("can't ask node {node}, which --lost doesn't name"))?;
+        ensure!(
+            survey.node == node,
+            "node {} answers at {address}, the address of node {node}",
+            survey.node
+        );
+        surveys.push(survey.survey);
+        survivors.insert(node, survivor);
+    }
+    let request = PlanRecoveryRequest {
+        lost: args.lost.clone(),
+        surveys,
+        without_backup: args.no_backup,
+    };
+    let plan = client.plan_recovery(&request).await?;
+    print::line(describe(&plan))?;
+    if args.dry_run {
+        return print::line("This was a dry run, so nothing was changed.");
+    }
+    if !args.yes && !plan.has_begun {
+        confirm()?;
+    }
+    for node in &plan.nodes {
+        let failed = || format!("node {node} has not taken the plan; run the same command again");
+        survivors
+            .get(node)
+            .with_context(failed)?
+            .apply_recovery(&plan.plan)
+            .await
+            .with_context(failed)?;
+        print::note(format_args!("Node {node} has stored the plan, and restarts."));
+    }
+    await_leaders(&client, &args.lost).await?;
+    print::line(
+        "The cluster works again. Its groups may have only one replica: add nodes with `quorate cluster invite`, and \
+         erase the disks of the lost ones.",
+    )
+}
+
+fn describe(plan: &RecoveryPlan) -> String {
+    if plan.has_begun {
+        return "An earlier recovery was interrupted. The remaining nodes get its plan.".into();
+    }
+    let mut rows = table(["group", "continues from", "may lack"], &[]);
+    for group in &plan.groups {
+        rows.add_row([group.name.clone(), source(group), lack(group)]);
+    }
+    format!(
+        "These groups have lost their majority:\n{rows}\n\
+         What only the lost nodes had is gone, even if it was acknowledged. Those nodes are removed, and can't come back."
+    )
+}
+
+fn source(group: &RecoveredGroup) -> String {
+    match (group.node, group.backup.as_str()) {
+        (Some(node), _) => format!("node {node}"),
+        (None, "") => "nothing".into(),
+        (None, backup) => format!("backup {backup}"),
+    }
+}
+
+fn lack(group: &RecoveredGroup) -> String {
+    match (group.complete_until_ms, group.node) {
+        (Some(time_ms), _) => format!("writes and deletions after {}", show_time(time_ms, true)),
+        (None, Some(_)) => "the changes that this node had not received".into(),
+        (None, None) => "ALL ITS DATA: no replica has survived, and no backup is used".into(),
+    }
+}
+
+fn confirm() -> anyhow::Result<()> {
+    let is_terminal = io::stdin().is_terminal() && io::stderr().is_terminal();
+    ensure!(
+        is_terminal,
+        "nothing was changed; to go on without being asked, add --yes"
+    );
+    write!(io::stderr(), "Recover? It can't be undone. [y/N] ").context("can't ask")?;
+    let mut answer = String::new();
+    io::stdin()
+        .read_line(&mut answer)
+        .context("can't read the answer")?;
+    ensure!(
+        matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes"),
+        "nothing was changed"
+    );
+    Ok(())
+}
+
+async fn await_leaders(client: &Client, lost: &[u64]) -> anyhow::Result<()> {
+    let works = |status: StatusResponse| {
+        status
+            .nodes
+            .iter()
+            .all(|node| node.reachable && !lost.contains(&node.id))
+            && status
+                .groups
+                .iter()
+                .all(|group| group.leader_node.is_some_and(|node| !lost.contains(&node)))
+    };
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        tokio::time::sleep(POLL).await;
+        // The nodes are restarting, so errors are expected.
+        if client.status().await.is_ok_and(works) {
+            return Ok(());
+        }
+        ensure!(
+            Instant::now() < deadline,
+            "all survivors have the plan, but not every group has a leader yet; /-/ready of each node says what it waits for"
+        );
+    }
+}

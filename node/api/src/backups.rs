@@ -1,0 +1,81 @@
+//! Backups, and the recovery after a lost majority.
+
+use futures_util::future::BoxFuture;
+use quorate_proto::ErrorCode;
+use quorate_proto::v1::{
+    BackupStatus, PlanRecoveryRequest, RecoveryPlan, StartBackupRequest, SurveyResponse,
+};
+
+use crate::{ApiError, Change};
+
+/// The backups that the cluster makes.
+pub trait BackupApi: Send + Sync {
+    /// The status as this node sees it, with the outcome of the request with this number, unless that is 0.
+    fn status(&self, request: u64) -> Result<BackupStatus, ApiError>;
+
+    /// Stores a request for a backup with its audit record.
+    fn start(&self, request: StartBackupRequest, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
+
+    /// Makes a backup before a change that deletes samples, if the cluster has a store. `change` describes it. After an
+    /// error, the change must not be made.
+    fn before(&self, change: String) -> BoxFuture<'_, Result<(), ApiError>>;
+
+    /// Ends the quiet state of a restored cluster. Returns whether it was quiet.
+    fn resume(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>>;
+}
+
+/// The steps of `quorate cluster recover`. None of them needs a quorum.
+pub trait RecoveryApi: Send + Sync {
+    /// What this node has.
+    fn survey(&self) -> Result<SurveyResponse, ApiError>;
+
+    /// Chooses the replicas that the cluster goes on with. The plan carries `record` into the audit log.
+    fn plan(
+        &self,
+        request: PlanRecoveryRequest,
+        record: Change,
+    ) -> BoxFuture<'_, Result<RecoveryPlan, ApiError>>;
+
+    /// Stores a plan. The node restarts a moment later.
+    fn apply(&self, plan: Vec<u8>) -> BoxFuture<'_, Result<(), ApiError>>;
+}
+
+/// A node without a store and without a cluster, for tests of frontends.
+#[derive(Debug, Clone, Copy)]
+pub struct NoBackups;
+
+fn disabled<T>() -> Result<T, ApiError> {
+    Err(ApiError::new(ErrorCode::Disabled, "this node has no backups"))
+}
+
+impl BackupApi for NoBackups {
+    fn status(&self, _: u64) -> Result<BackupStatus, ApiError> {
+        Ok(BackupStatus::default())
+    }
+
+    fn start(&self, _: StartBackupRequest, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async { disabled() })
+    }
+
+    fn before(&self, _: String) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn resume(&self, _: Change) -> BoxFuture<'_, Result<bool, ApiError>> {
+        Box::pin(async { Ok(false) })
+    }
+}
+
+impl RecoveryApi for NoBackups {
+    fn survey(&self) -> Result<SurveyResponse, ApiError> {
+        disabled()
+    }
+
+    fn plan(&self, _: PlanRecoveryRequest, _: Change) -> BoxFuture<'_, Result<RecoveryPlan, ApiError>> {
+        Box::pin(async { disabled() })
+    }
+
+    fn apply(&self, _: Vec<u8>) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async { disabled() })
+    }
+}

@@ -1,0 +1,53 @@
+//! The threads that talk to the store.
+//!
+//! Hashing, compressing and encrypting an object takes tens of milliseconds. On the node's own runtime, that would hold
+//! up writes and heartbeats.
+
+use std::sync::OnceLock;
+
+use quorate_backup_store::StoreError;
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio_util::task::AbortOnDropHandle;
+
+const WORKERS: usize = 2;
+/// This also bounds the threads that a hanging file system can hold.
+const MAX_BLOCKING_THREADS: usize = 16;
+/// With it, a thread gets a tenth of a core that others want too.
+const NICENESS: i32 = 10;
+
+/// The runtime is started at its first use and never dropped, so a shutdown doesn't wait for a store that hangs.
+pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
+    static RUNTIME: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
+    let runtime = RUNTIME.get_or_init(|| {
+        Builder::new_multi_thread()
+            .worker_threads(WORKERS)
+            .max_blocking_threads(MAX_BLOCKING_THREADS)
+            .thread_name("backup")
+            .on_thread_start(lower_priority)
+            .enable_all()
+            .build()
+    });
+    let failed = |error| {
+        StoreError::Config(format!(
+            "can't start the threads for backups: {error}; restart the node"
+        ))
+    };
+    runtime.as_ref().map(Runtime::handle).map_err(failed)
+}
+
+fn lower_priority() {
+    if let Err(error) = rustix::process::setpriority_process(Some(rustix::thread::gettid()), NICENESS) {
+        tracing::debug!(%error, "a thread for backups keeps the usual priority");
+    }
+}
+
+/// Runs `work` on these threads. Dropping the future stops it.
+pub(crate) async fn run<T, E>(work: impl Future<Output = Result<T, E>> + Send + 'static) -> Result<T, E>
+where
+    T: Send + 'static,
+    E: From<StoreError> + Send + 'static,
+{
+    AbortOnDropHandle::new(runtime()?.spawn(work))
+        .await
+        .map_err(StoreError::from)?
+}

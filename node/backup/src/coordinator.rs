@@ -1,0 +1,345 @@
+//! Makes one backup: has a replica of each group upload its state, and then writes the manifest.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use parking_lot::Mutex;
+use quorate_api::ApiError;
+use quorate_backup_store::{BackupId, BackupStore, Choice, Manifest, Reason, Recheck, StoreError};
+use quorate_cluster::groups::GroupClient;
+use quorate_cluster::meta::{META_GROUP, is_shard};
+use quorate_cluster::{is_recovered_from, level};
+use quorate_config::StoreUrl;
+use quorate_fault::mutant;
+use quorate_raft_log::GroupId;
+use tokio::time::{Instant, sleep};
+
+use crate::background;
+use crate::documents::{Document as _, Progress};
+use crate::node::Node;
+use crate::pinned::UploadError;
+use crate::uploads::{UploadRequest, UploadStatus, Uploaded, Uploads};
+
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// For how long a group is tried again whose replicas are unavailable, as during an election.
+const PATIENCE: Duration = Duration::from_secs(20);
+/// For how long one replica is tried again before the next one.
+const NODE_PATIENCE: Duration = Duration::from_secs(10);
+const RETRY: Duration = Duration::from_millis(500);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Why there is no backup.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BackupError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("{}", .0.message)]
+    Cluster(#[from] ApiError),
+    #[error(
+        "{0} had backups of this cluster and has none now; check that it is mounted. To begin anew there, run \
+         `quorate backup create --take-over`"
+    )]
+    Emptied(String),
+    #[error("no replica of {group} was uploaded: {reasons}")]
+    Group { group: String, reasons: String },
+}
+
+/// A backup that is to be made.
+#[derive(Debug, Clone)]
+pub(crate) struct Order {
+    pub(crate) store: String,
+    pub(crate) reason: Reason,
+    pub(crate) take_over: bool,
+    /// Whether the cluster has had a backup in this store.
+    pub(crate) was_used: bool,
+    pub(crate) recheck: Recheck,
+}
+
+pub(crate) struct Finished {
+    pub(crate) manifest: Manifest,
+    pub(crate) warnings: BTreeSet<String>,
+}
+
+/// How far the upload of one group is.
+#[derive(Default)]
+struct GroupProgress {
+    share: f64,
+    uploaded_bytes: u64,
+    is_finished: bool,
+}
+
+struct Coordinator<'a> {
+    node: &'a Node,
+    local: &'a Uploads,
+    client: GroupClient,
+    order: &'a Order,
+    store_id: u128,
+    previous: Option<&'a Manifest>,
+    /// Each node uploads one group at a time.
+    turns: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
+    progress: Mutex<BTreeMap<GroupId, GroupProgress>>,
+    warnings: Mutex<BTreeSet<String>>,
+}
+
+pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Result<Finished, BackupError> {
+    let (context, started_ms) = (&node.context, node.now_ms());
+    context.documents.require_level(level::BACKUPS, "a backup")?;
+    let (store, previous, newest) = open(node, order).await?;
+    let view = node.parts.view.known()?;
+    let (peers, current) = (context.peers.clone(), node.parts.view.clone());
+    let coordinator = Coordinator {
+        node,
+        local,
+        client: GroupClient::new(META_GROUP, &node.parts.replicas, peers, current),
+        order,
+        store_id: store.id(),
+        previous: previous.as_ref(),
+        turns: Mutex::default(),
+        progress: Mutex::new(
+            view.groups
+                .keys()
+                .map(|group| (*group, GroupProgress::default()))
+                .collect(),
+        ),
+        warnings: Mutex::default(),
+    };
+    let uploaded = tokio::select! {
+        uploaded = coordinator.upload_all() => uploaded?,
+        never = coordinator.report_progress(started_ms) => match never {},
+    };
+    let mut warnings = coordinator.warnings.into_inner();
+    let repaired: u64 = uploaded.iter().map(|group| group.repaired).sum();
+    if repaired > 0 {
+        warnings.insert(format!(
+            "objects of earlier backups were missing or damaged, and {repaired} were uploaded again; run \
+             `quorate backup verify --read`"
+        ));
+    }
+    let mut manifest = Manifest {
+        // A restore takes the highest name, so names ascend even if the clock goes back.
+        id: BackupId(newest.map_or(started_ms, |newest| started_ms.max(newest.0 + 1))),
+        finished_ms: node.now_ms(),
+        level: node.parts.view.known()?.level,
+        cluster: node.parts.founding.clone(),
+        reason: order.reason.clone(),
+        groups: uploaded.into_iter().map(|group| group.entry).collect(),
+    };
+    manifest.groups.sort_by_key(|entry| entry.group);
+    background::run(async move {
+        // Another cluster may have taken the store over meanwhile.
+        store.claim(&manifest.cluster, |_| false).await?;
+        store.commit(&manifest).await?;
+        Ok(Finished { manifest, warnings })
+    })
+    .await
+}
+
+/// The store, its newest manifest unless that is damaged, and the name of that one.
+async fn open(
+    node: &Node,
+    order: &Order,
+) -> Result<(BackupStore, Option<Manifest>, Option<BackupId>), BackupError> {
+    let (config, own, order) = (
+        node.context.config.clone(),
+        node.parts.founding.clone(),
+        order.clone(),
+    );
+    background::run(async move {
+        let url: StoreUrl = order.store.parse().map_err(StoreError::Config)?;
+        let store = match BackupStore::open_for_writing(
+            &config.store,
+            &url,
+            order.take_over || !order.was_used,
+        )
+        .await
+        {
+            Err(StoreError::Empty(url)) => return Err(BackupError::Emptied(url)),
+            opened => opened?,
+        };
+        store
+            .claim(&own, |owner| order.take_over || is_recovered_from(&own, owner))
+            .await?;
+        let newest = store.backups().await?.pop();
+        let previous = match store.find(Choice::Newest).await {
+            Err(StoreError::NoBackup { .. }) => None,
+            Err(error) if error.is_damage() => None,
+            previous => Some(previous?),
+        };
+        Ok((store, previous, newest))
+    })
+    .await
+}
+
+impl Coordinator<'_> {
+    /// Shards come last (BAK-1). The other groups say how far Kafka, rules and aggregation have got, and that must not be
+    /// ahead of the samples.
+    async fn upload_all(&self) -> Result<Vec<Uploaded>, BackupError> {
+        let groups: Vec<GroupId> = self.progress.lock().keys().copied().collect();
+        let (shards, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| is_shard(*group));
+        let mut phases = [others, shards];
+        if mutant!("offsets_read_last") {
+            phases.reverse();
+        }
+        let mut uploaded = Vec::new();
+        for groups in phases {
+            uploaded.extend(try_join_all(groups.into_iter().map(|group| self.upload(group))).await?);
+        }
+        Ok(uploaded)
+    }
+
+    /// The nodes to try, the best first. Replicas flush at different times, so only the one that was read last time has
+    /// the generations that the store has.
+    fn candidates(&self, group: GroupId) -> Result<Vec<u64>, ApiError> {
+        let (view, peers) = (self.node.parts.view.known()?, &self.node.context.peers);
+        let voters = view
+            .groups
+            .get(&group)
+            .into_iter()
+            .flat_map(|info| &info.replicas);
+        let mut nodes: Vec<u64> = voters.map(|voter| voter.node).collect();
+        nodes.sort_unstable();
+        let first = (group as usize).checked_rem(nodes.len()).unwrap_or_default();
+        nodes.rotate_left(first);
+        let last_time = self
+            .previous
+            .and_then(|manifest| manifest.group(group))
+            .map(|entry| entry.node);
+        nodes.sort_by_key(|node| {
+            (
+                !peers.reachable(*node),
+                view.is_damaged(group, *node),
+                Some(*node) != last_time,
+            )
+        });
+        Ok(nodes)
+    }
+
+    async fn upload(&self, group: GroupId) -> Result<Uploaded, BackupError> {
+        let (mut failures, mut deadline) = (BTreeMap::new(), None);
+        loop {
+            let mut nodes = self.candidates(group)?;
+            nodes.retain(|node| !failures.get(node).is_some_and(UploadError::is_lasting));
+            if nodes.is_empty() || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+                let reasons: Vec<String> = failures
+                    .iter()
+                    .map(|(node, why)| format!("node {node}: {why}"))
+                    .collect();
+                return Err(BackupError::Group {
+                    group: self.node.parts.replicas.describe(group),
+                    reasons: reasons.join("; "),
+                });
+            }
+            for node in nodes {
+                match self.upload_patiently(node, group).await {
+                    Err(why) => drop(failures.insert(node, why)),
+                    Ok(uploaded) => {
+                        let lasting = failures.iter().filter(|(_, why)| why.is_lasting());
+                        let warnings = lasting
+                            .map(|(node, why)| format!("another replica stood in for node {node}: {why}"));
+                        self.warnings.lock().extend(warnings);
+                        return Ok(uploaded);
+                    }
+                }
+            }
+            deadline.get_or_insert(Instant::now() + PATIENCE);
+            sleep(RETRY).await;
+        }
+    }
+
+    /// Another replica would upload the whole shard again, so a node that answers gets time to overcome a failure.
+    async fn upload_patiently(&self, node: u64, group: GroupId) -> Result<Uploaded, UploadError> {
+        let mut deadline = None;
+        loop {
+            match self.upload_at(node, group).await {
+                Err(UploadError::Unavailable(_) | UploadError::Request(_))
+                    if self.node.context.peers.reachable(node)
+                        && Instant::now() < *deadline.get_or_insert(Instant::now() + NODE_PATIENCE) => {}
+                ended => return ended,
+            }
+            sleep(RETRY).await;
+        }
+    }
+
+    async fn upload_at(&self, node: u64, group: GroupId) -> Result<Uploaded, UploadError> {
+        let turn = self.turns.lock().entry(node).or_default().clone();
+        let _turn = turn.lock().await;
+        let peers = &self.node.context.peers;
+        // Otherwise each group that waits for a silent node would wait for the whole timeout.
+        if !peers.reachable(node) {
+            return Err(UploadError::Unavailable("it doesn't answer".into()));
+        }
+        let request = UploadRequest {
+            upload: rand::random(),
+            group,
+            store: self.order.store.clone(),
+            store_id: self.store_id,
+            previous: self
+                .previous
+                .and_then(|manifest| manifest.group(group))
+                .map(|entry| entry.index),
+            recheck: self.order.recheck,
+        };
+        loop {
+            let status = match node == peers.own() {
+                true => Ok(self.local.poll(&request).await),
+                false => {
+                    self.client
+                        .call_node(node, &request, Instant::now() + CALL_TIMEOUT)
+                        .await
+                }
+            };
+            let (share, uploaded_bytes, uploaded) = match status {
+                Err(failure) => return Err(UploadError::Unavailable(failure.error.message)),
+                Ok(UploadStatus::Running {
+                    share,
+                    uploaded_bytes,
+                }) => (share, uploaded_bytes, None),
+                Ok(UploadStatus::Ended(ended)) => {
+                    ended.map(|group| (1.0, group.entry.uploaded_bytes, Some(group)))?
+                }
+            };
+            let progress = GroupProgress {
+                share,
+                uploaded_bytes,
+                is_finished: uploaded.is_some(),
+            };
+            self.progress.lock().insert(group, progress);
+            if let Some(uploaded) = uploaded {
+                return Ok(uploaded);
+            }
+        }
+    }
+
+    async fn report_progress(&self, started_ms: i64) -> std::convert::Infallible {
+        let mut reported = None;
+        loop {
+            sleep(PROGRESS_INTERVAL).await;
+            let progress = self.progress(started_ms);
+            if reported.replace(progress) != Some(progress) {
+                let stored = self
+                    .node
+                    .context
+                    .documents
+                    .compare_and_set(Progress::change(Some(&progress)), None);
+                if let Err(error) = stored.await {
+                    tracing::debug!(%error, "the progress of the backup was not stored");
+                }
+            }
+        }
+    }
+
+    fn progress(&self, started_ms: i64) -> Progress {
+        let groups = self.progress.lock();
+        // The other groups are small.
+        let shards = groups.iter().filter(|(group, _)| is_shard(**group));
+        Progress {
+            started_ms,
+            groups: groups.len() as u32,
+            finished_groups: groups.values().filter(|group| group.is_finished).count() as u32,
+            uploaded_bytes: groups.values().map(|group| group.uploaded_bytes).sum(),
+            share: shards.clone().map(|(_, shard)| shard.share).sum::<f64>() / shards.count().max(1) as f64,
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! Backs a cluster up, restores it into empty nodes, and recovers it after a lost majority
+//! (`docs/internals/adr/0027-backups.md`).
+//!
+//! The leader of the meta group makes a backup. For each Raft group it has one replica upload its durable state, and then
+//! it writes the manifest. Shards are stored by generation, and any other kind of group as its snapshot.
+
+mod background;
+mod coordinator;
+mod documents;
+mod metrics;
+mod node;
+mod pinned;
+pub mod recovery;
+pub mod restore;
+mod schedule;
+mod service;
+mod uploads;
+
+pub use node::Parts;
+pub use service::{Backups, start};

@@ -1,0 +1,51 @@
+//! What backups use of their node.
+
+use std::sync::Arc;
+
+use quorate_cluster::CurrentView;
+use quorate_cluster::groups::Replicas;
+use quorate_context::Context;
+use quorate_replica::Shards;
+
+use crate::metrics::BackupMetrics;
+
+/// What backups need besides the [`Context`], because they read the replicas of all groups.
+#[derive(Clone)]
+pub struct Parts {
+    /// The placement.
+    pub view: Arc<CurrentView>,
+    /// The open replicas of all kinds.
+    pub replicas: Arc<Replicas>,
+    /// Those of shards.
+    pub shards: Arc<Shards>,
+    /// The cluster's id and origin, as [`founding_name`](quorate_cluster::founding_name) joins them.
+    pub founding: String,
+}
+
+pub(crate) struct Node {
+    pub(crate) context: Context,
+    pub(crate) parts: Parts,
+    pub(crate) metrics: BackupMetrics,
+}
+
+impl Node {
+    /// The URL of the cluster's own store.
+    pub(crate) fn own_store(&self) -> Option<String> {
+        self.context.config.store.url.as_ref().map(ToString::to_string)
+    }
+
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.context.clock.now_ms()
+    }
+
+    /// The time between scheduled backups; 0 if there are none.
+    pub(crate) fn interval_ms(&self) -> i64 {
+        let config = &self.context.config;
+        let interval_ms = i64::try_from(config.backup.interval.as_millis()).unwrap_or(i64::MAX);
+        if config.store.url.is_some() {
+            interval_ms
+        } else {
+            0
+        }
+    }
+}

@@ -1,0 +1,242 @@
+//! The durable state of one replica, on its way into the store.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_backup_store::{GroupWriter, Rows, Samples, StoreError};
+use quorate_raft_log::{GroupId, SnapshotOut};
+use quorate_replica::ShardReplica;
+use quorate_storage::{Shard, ShardSnapshot, StorageError};
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, timeout};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::node::Parts;
+
+/// The timeout of each half of a linearizable read.
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// For a flush, or for reading one object.
+const DISK_TIMEOUT: Duration = Duration::from_secs(300);
+const FLUSH_POLL: Duration = Duration::from_millis(20);
+/// A flush is asked for again after this time: it does nothing while a snapshot is being installed.
+const FLUSH_PATIENCE: Duration = Duration::from_secs(10);
+/// A chunk of a snapshot is cut into rows of this size.
+const PIECE_BYTES: usize = 1 << 20;
+/// The key of a row that ends its chunk, and of one that doesn't.
+pub(crate) const LAST_PIECE: &[u8] = &[0];
+const EARLIER_PIECE: &[u8] = &[1];
+
+/// Why a node hasn't uploaded a group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub(crate) enum UploadError {
+    /// It may work in a moment.
+    #[error("{0}")]
+    Unavailable(String),
+    /// The store or the replica needs an operator.
+    #[error("{0}")]
+    Failed(String),
+    /// A request to the store has failed, for a moment or for longer.
+    #[error("{0}")]
+    Request(String),
+}
+
+impl UploadError {
+    /// Whether it needs an operator, if it has happened repeatedly.
+    pub(crate) fn is_lasting(&self) -> bool {
+        !matches!(self, UploadError::Unavailable(_))
+    }
+}
+
+impl From<StoreError> for UploadError {
+    fn from(error: StoreError) -> UploadError {
+        match error {
+            StoreError::Request { .. } => UploadError::Request(error.to_string()),
+            error => failed(error),
+        }
+    }
+}
+
+/// Gives up on a disk that hangs, so that another replica can stand in.
+async fn unless_stalled<T>(work: impl Future<Output = T>) -> Result<T, UploadError> {
+    let stalled = |_| {
+        failed(format!(
+            "its disk has not responded for {} s",
+            DISK_TIMEOUT.as_secs()
+        ))
+    };
+    timeout(DISK_TIMEOUT, work).await.map_err(stalled)
+}
+
+fn failed(error: impl ToString) -> UploadError {
+    UploadError::Failed(error.to_string())
+}
+
+/// Is told of the rows that are read, and holds the reader back.
+pub(crate) trait Pace: Send + Sync {
+    /// `share` of the state is done, and `bytes` more are about to be added to `writer`.
+    fn read(&self, bytes: u64, share: f64, writer: &GroupWriter) -> impl Future<Output = ()> + Send;
+}
+
+/// A state that has every entry which was committed before it was pinned (BAK-1). Its rows stay on the disk while this exists.
+pub(crate) enum Pinned {
+    Shard {
+        shard: Arc<Shard>,
+        snapshot: Arc<ShardSnapshot>,
+        /// Tells this replica from all others, of any cluster.
+        source: u64,
+    },
+    Other(SnapshotOut),
+}
+
+impl Pinned {
+    pub(crate) async fn new(parts: &Parts, group: GroupId) -> Result<Pinned, UploadError> {
+        let gone = || UploadError::Unavailable("it holds no replica at the moment".into());
+        let replica = parts.replicas.get(group).ok_or_else(gone)?;
+        let caught_up = replica.catch_up(READ_TIMEOUT).await;
+        caught_up.map_err(|error| UploadError::Unavailable(error.message))?;
+        if !quorate_cluster::meta::is_shard(group) {
+            unless_stalled(replica.flush()).await?;
+            return replica.group().snapshot().map(Pinned::Other).map_err(failed);
+        }
+        let open = parts.shards.replica(group, replica.replica()).ok_or_else(gone)?;
+        if let Some(damage) = open.storage().damage() {
+            return Err(failed(damage));
+        }
+        tokio::select! {
+            flushed = unless_stalled(flush(parts, &open)) => flushed?,
+            () = replica.closed() => return Err(gone()),
+        }
+        Ok(Pinned::Shard {
+            shard: open.storage().clone(),
+            snapshot: Arc::new(open.storage().snapshot().map_err(failed)?),
+            source: xxh3_64_with_seed(parts.founding.as_bytes(), replica.replica()),
+        })
+    }
+
+    /// The index of its last entry.
+    pub(crate) fn log_index(&self) -> u64 {
+        match self {
+            Pinned::Shard { snapshot, .. } => snapshot.position.index,
+            Pinned::Other(snapshot) => snapshot.position.index,
+        }
+    }
+
+    pub(crate) fn samples(&self) -> Option<Samples> {
+        let Pinned::Shard { snapshot, .. } = self else {
+            return None;
+        };
+        let summary = snapshot.summary();
+        Some(Samples {
+            count: summary.samples,
+            oldest_ms: summary.oldest_ms,
+        })
+    }
+
+    /// Adds all rows to `writer`, and returns the head of the index.
+    pub(crate) async fn write(
+        self,
+        writer: &mut GroupWriter,
+        pace: &impl Pace,
+    ) -> Result<Vec<u8>, UploadError> {
+        match self {
+            Pinned::Shard {
+                shard,
+                snapshot,
+                source,
+            } => {
+                write_shard((&shard, &snapshot, source), writer, pace).await?;
+                Ok(snapshot.meta_row())
+            }
+            Pinned::Other(snapshot) => write_chunks(snapshot, writer).await.map(|()| Vec::new()),
+        }
+    }
+}
+
+/// Waits until all that is applied now is durable.
+async fn flush(parts: &Parts, replica: &ShardReplica) {
+    let (applied, mut ask_at) = (replica.storage().applied(), Instant::now());
+    while replica.storage().durable().position < applied {
+        if Instant::now() >= ask_at {
+            parts.shards.request_flush(replica);
+            ask_at = Instant::now() + FLUSH_PATIENCE;
+        }
+        sleep(FLUSH_POLL).await;
+    }
+}
+
+async fn write_shard(
+    (shard, snapshot, replica): (&Shard, &Arc<ShardSnapshot>, u64),
+    writer: &mut GroupWriter,
+    pace: &impl Pace,
+) -> Result<(), UploadError> {
+    let sections = snapshot.sections();
+    let (all_bytes, mut done_bytes) = (sections.iter().map(|section| section.bytes).sum::<u64>(), 0);
+    for section in sections {
+        let source = section
+            .fingerprint
+            .map(|fingerprint| xxh3_64_with_seed(&fingerprint.to_le_bytes(), replica));
+        let mut next = writer
+            .begin_section(section.prefix.clone(), source)
+            .await?
+            .then(Vec::new);
+        let mut read_bytes = 0;
+        while let Some(from) = next {
+            let (snapshot, reading) = (snapshot.clone(), section.clone());
+            let read = spawn_blocking(move || -> Result<_, StorageError> {
+                let mut rows = Rows::default();
+                let next = snapshot.read_section(&reading, &from, |key, value| {
+                    if rows.is_full() {
+                        return ControlFlow::Break(());
+                    }
+                    rows.push(key, value);
+                    ControlFlow::Continue(())
+                })?;
+                Ok((rows, next))
+            });
+            let read = unless_stalled(read).await?.map_err(StoreError::from)?;
+            let rows;
+            (rows, next) = read
+                .inspect_err(|error| shard.note_damage(error))
+                .map_err(failed)?;
+            read_bytes = section.bytes.min(read_bytes + rows.bytes());
+            pace.read(
+                rows.bytes(),
+                (done_bytes + read_bytes) as f64 / all_bytes.max(1) as f64,
+                writer,
+            )
+            .await;
+            writer.add(rows).await?;
+        }
+        done_bytes += section.bytes;
+    }
+    Ok(())
+}
+
+async fn write_chunks(mut snapshot: SnapshotOut, writer: &mut GroupWriter) -> Result<(), UploadError> {
+    writer.begin_section(Vec::new(), None).await?;
+    let mut rows = Rows::default();
+    loop {
+        let read = spawn_blocking(move || (snapshot.chunks.next_chunk(), snapshot));
+        let chunk;
+        (chunk, snapshot) = unless_stalled(read).await?.map_err(StoreError::from)?;
+        let Some(chunk) = chunk.map_err(failed)? else {
+            return Ok(writer.add(rows).await?);
+        };
+        let mut pieces = chunk.chunks(PIECE_BYTES).peekable();
+        while let Some(piece) = pieces.next() {
+            rows.push(
+                if pieces.peek().is_some() {
+                    EARLIER_PIECE
+                } else {
+                    LAST_PIECE
+                },
+                piece,
+            );
+            if rows.is_full() {
+                writer.add(std::mem::take(&mut rows)).await?;
+            }
+        }
+    }
+}

@@ -1,0 +1,289 @@
+//! Implements [`RecoveryApi`].
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use quorate_api::{ApiError, Change, RecoveryApi};
+use quorate_backup_store::{BackupStore, Choice, Manifest, StoreError};
+use quorate_cluster::meta::{META_GROUP, Reply, StoredChange, decode_command};
+use quorate_cluster::{Binding, Identity, MetaReplica, Peers, framed};
+use quorate_config::Config;
+use quorate_proto::ErrorCode;
+use quorate_proto::v1::{PlanRecoveryRequest, RecoveryPlan, SurveyResponse};
+use quorate_raft_log::LogKey;
+use quorate_replica::RaftLog;
+
+use super::pending::{self, VERSION};
+use super::plan::{self, Assessment, Plan, PlanError};
+use super::survey::{self, Placement, ReplicaSurvey, Survey};
+use crate::background;
+use crate::node::Parts;
+
+/// The time that the response has to leave before the node restarts.
+const RESTART_DELAY: Duration = Duration::from_millis(500);
+
+/// A node's part in a recovery.
+pub struct Recovery {
+    /// Names the store, for groups without a survivor.
+    pub config: Arc<Config>,
+    /// The placement and the replicas.
+    pub parts: Parts,
+    /// The other nodes.
+    pub peers: Arc<Peers>,
+    /// The data directory and its identity.
+    pub binding: Arc<Binding>,
+    /// This node's replica of the meta group.
+    pub meta: MetaReplica,
+    /// The logs of all groups.
+    pub log: RaftLog,
+    /// The replicas that had a log when the node started.
+    pub logs_at_start: Vec<LogKey>,
+    /// Replaces the process by a new one.
+    pub restart: fn(),
+}
+
+fn internal(error: impl ToString) -> ApiError {
+    ApiError::new(ErrorCode::Internal, error.to_string())
+}
+
+fn refused(error: impl ToString) -> ApiError {
+    ApiError::new(ErrorCode::BadData, error.to_string())
+}
+
+impl Recovery {
+    fn identity(&self) -> Result<Identity, ApiError> {
+        self.binding
+            .identity()
+            .ok_or_else(|| internal("this node belongs to no cluster"))
+    }
+
+    /// The open replicas. Fails while one with a log is still to be opened: its group would look as if it had lost that one too.
+    fn replicas(&self) -> Result<Vec<ReplicaSurvey>, ApiError> {
+        let Parts {
+            view,
+            replicas,
+            shards,
+            ..
+        } = &self.parts;
+        let (open, own) = (replicas.with_successors(), self.peers.own());
+        let view = view.get();
+        for &LogKey { group, replica } in self.logs_at_start.iter().filter(|log| log.group != META_GROUP) {
+            // Without a view, it is unknown which logs are left over.
+            let is_held = view.as_ref().is_none_or(|view| {
+                let info = view.groups.get(&group);
+                info.and_then(|info| info.held_by(own))
+                    .is_some_and(|(held, _)| held == replica)
+            });
+            let is_open = open.iter().any(|open| open.replica() == replica);
+            if is_held && !is_open && shards.damage(group, replica).is_none() {
+                let name = replicas.describe(group);
+                let what = format!("node {own} has not opened {name} yet; its /-/ready says why");
+                return Err(ApiError::new(ErrorCode::Starting, what));
+            }
+        }
+        let surveys = open.iter().map(|open| {
+            let shard = shards.replica(open.id(), open.replica());
+            ReplicaSurvey {
+                group: open.id(),
+                replica: open.replica(),
+                last: open.group().last_position(),
+                voters: open.group().status().voters,
+                time_ms: shard
+                    .map(|shard| shard.storage().now_ms())
+                    .filter(|time_ms| *time_ms > 0),
+            }
+        });
+        Ok(surveys.collect())
+    }
+
+    /// The newest backup, if the cluster has a store with one.
+    async fn newest_backup(&self, assessment: &Assessment<'_>) -> Result<Option<Manifest>, ApiError> {
+        let (config, Some(url)) = (self.config.store.clone(), self.config.store.url.clone()) else {
+            return Ok(None);
+        };
+        let found = background::run(async move {
+            let store = BackupStore::open(&config, &url).await?;
+            let newest = store.find(Choice::Newest).await?;
+            Ok::<_, StoreError>((store.inventory(&[newest.id]).await?.problems, newest))
+        });
+        let why = match found.await {
+            Ok((_, newest)) if !assessment.is_own(&newest) => {
+                format!("backup {} is of another cluster", newest.id)
+            }
+            Ok((problems, newest)) => match problems.into_iter().next() {
+                Some(problem) => problem.what,
+                None => return Ok(Some(newest)),
+            },
+            Err(error) => error.to_string(),
+        };
+        Err(refused(format!(
+            "some groups have no surviving replica, and the newest backup can't be used for them: {why}. With \
+             --no-backup, they begin empty"
+        )))
+    }
+
+    async fn make_plan(
+        &self,
+        request: PlanRecoveryRequest,
+        record: Change,
+    ) -> Result<RecoveryPlan, ApiError> {
+        let surveys = request
+            .surveys
+            .iter()
+            .map(|bytes| framed::decode(survey::MAGIC, VERSION, bytes));
+        let surveys: Result<Vec<Survey>, String> = surveys.collect();
+        let mut surveys = surveys.map_err(|why| refused(format!("a survey can't be read: {why}")))?;
+        surveys.sort_by_key(|survey| survey.node);
+        surveys.dedup_by_key(|survey| survey.node);
+        let encode = |plan: &Plan| framed::encode(plan::MAGIC, VERSION, plan).map_err(internal);
+        if let Some((plan, nodes)) = plan::unfinished(&surveys) {
+            return Ok(RecoveryPlan {
+                plan: encode(&plan)?,
+                nodes,
+                has_begun: true,
+                groups: Vec::new(),
+            });
+        }
+        let lost: BTreeSet<u64> = request.lost.into_iter().collect();
+        let assessment = Assessment::new(&lost, &surveys).map_err(refused)?;
+        let backup = match request.without_backup || assessment.lost_groups().is_empty() {
+            true => None,
+            false => self.newest_backup(&assessment).await?,
+        };
+        let Change {
+            time_ms,
+            who,
+            from,
+            what,
+        } = record;
+        let record = StoredChange {
+            time_ms,
+            who,
+            from,
+            what,
+        };
+        let plan = assessment
+            .plan(backup.as_ref(), record, rand::random())
+            .map_err(refused)?;
+        let mut groups = assessment.describe(backup.as_ref());
+        for group in &mut groups {
+            group.name = self.parts.replicas.describe(group.group);
+        }
+        Ok(RecoveryPlan {
+            plan: encode(&plan)?,
+            nodes: plan.nodes,
+            has_begun: false,
+            groups,
+        })
+    }
+
+    /// Refuses a plan that is for other nodes, or that events have overtaken.
+    fn check(&self, plan: &Plan, identity: &Identity) -> Result<(), ApiError> {
+        let own = identity.node_id;
+        let is_open = |LogKey { group, replica }: LogKey| self.log.group(group, replica).is_ok();
+        let has_chosen = plan
+            .forced
+            .iter()
+            .all(|(node, replica)| *node != own || is_open(*replica));
+        let has_meta = plan.forces_meta()
+            || plan.roster.meta_replicas.get(&own).is_some_and(|&replica| {
+                let group = META_GROUP;
+                is_open(LogKey { group, replica })
+            });
+        if !identity.is_of(&plan.cluster_id, &plan.former_origin)
+            || !plan.nodes.contains(&own)
+            || !has_chosen
+            || !has_meta
+        {
+            return Err(refused(format!(
+                "the plan is not for node {own} as it is now; run the command again"
+            )));
+        }
+        // Once the first node has applied the plan, the others have to follow, whoever returns.
+        let has_returned = |node: &u64| !plan.nodes.contains(node) && self.peers.reachable(*node);
+        match self.peers.others().into_iter().find(has_returned) {
+            Some(node) if plan.nodes.first() == Some(&own) => Err(refused(PlanError::Alive(node))),
+            _ => Ok(()),
+        }
+    }
+
+    async fn apply_plan(&self, plan: &[u8]) -> Result<(), ApiError> {
+        let plan: Result<Plan, String> = framed::decode(plan::MAGIC, VERSION, plan);
+        let plan = plan.map_err(|why| refused(format!("the plan can't be read: {why}")))?;
+        if pending::applied(self.binding.dir()).map_err(internal)?.as_ref() == Some(&plan) {
+            return Ok(());
+        }
+        let identity = self.identity()?;
+        self.check(&plan, &identity)?;
+        let command = decode_command(&plan.command).map_err(refused)?;
+        if !plan.forces_meta()
+            && plan.nodes.first() == Some(&identity.node_id)
+            && let Reply::Refused(why) = self.meta.command(&self.peers, &command).await?
+        {
+            return Err(refused(why));
+        }
+        // The next start forces the logs as they are on the disk.
+        self.log.write_rider(Vec::new()).await.map_err(internal)?;
+        let binding = self.binding.clone();
+        let restart = self.restart;
+        // A task of its own, so that a client that goes away can't come between the file and the restart.
+        let stored = tokio::spawn(async move {
+            tokio::task::spawn_blocking(move || pending::store(binding.dir(), &plan, &identity))
+                .await
+                .map_err(internal)?
+                .map_err(internal)?;
+            tokio::spawn(async move {
+                tokio::time::sleep(RESTART_DELAY).await;
+                tracing::warn!("restarting to apply the plan of a recovery");
+                restart();
+            });
+            Ok(())
+        });
+        stored.await.map_err(internal)?
+    }
+}
+
+impl RecoveryApi for Recovery {
+    fn survey(&self) -> Result<SurveyResponse, ApiError> {
+        let (identity, peers) = (self.identity()?, &self.peers);
+        let survey = Survey {
+            node: identity.node_id,
+            cluster_id: identity.cluster_id,
+            origin: identity.origin,
+            reachable: peers
+                .others()
+                .into_iter()
+                .filter(|node| peers.reachable(*node))
+                .collect(),
+            placement: self
+                .meta
+                .machine
+                .read(|index, state| Some(Placement::of(index, state.cluster.as_ref()?))),
+            replicas: self.replicas()?,
+            applied: pending::applied(self.binding.dir()).map_err(internal)?,
+        };
+        Ok(SurveyResponse {
+            node: survey.node,
+            members: peers
+                .nodes()
+                .into_iter()
+                .map(|node| (node.id, node.grpc))
+                .collect(),
+            survey: framed::encode(survey::MAGIC, VERSION, &survey).map_err(internal)?,
+        })
+    }
+
+    fn plan(
+        &self,
+        request: PlanRecoveryRequest,
+        record: Change,
+    ) -> BoxFuture<'_, Result<RecoveryPlan, ApiError>> {
+        Box::pin(self.make_plan(request, record))
+    }
+
+    fn apply(&self, plan: Vec<u8>) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async move { self.apply_plan(&plan).await })
+    }
+}

@@ -1,0 +1,146 @@
+//! Installs the state of one group from a backup in an empty state machine.
+
+use std::io;
+
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use quorate_backup_store::{BackupStore, GroupEntry, GroupIndex, ObjectRef, Rows, StoreError};
+use quorate_raft_log::{LogPosition, ReplicaId, SnapshotWriter, StateMachine, seed_of};
+use quorate_storage::{Needed, Seed};
+use tokio_util::sync::CancellationToken;
+
+use super::RestoreError;
+use crate::background;
+use crate::pinned::LAST_PIECE;
+
+/// One group of a backup, and what becomes of it.
+pub struct Download<'a> {
+    /// Where it is.
+    pub store: &'a BackupStore,
+    /// What the manifest says of it.
+    pub entry: &'a GroupEntry,
+    /// The voters of the new group.
+    pub voters: &'a [ReplicaId],
+    /// Until then, samples that pass their retention are only hidden.
+    pub held_until_ms: i64,
+    /// Generations without samples in this inclusive window are left out.
+    pub window_ms: (i64, i64),
+    /// Ends the download early.
+    pub stop: &'a CancellationToken,
+    /// Is told the share that is done, from 0 to 1.
+    pub progress: &'a dyn Fn(f64),
+}
+
+/// What a seed needs of one section.
+struct Part<'a> {
+    prefix: &'a [u8],
+    /// Stands for the rows that are staged.
+    skip_frame: Option<Bytes>,
+    /// The objects with the other rows, and how many rows of the first are staged.
+    objects: &'a [ObjectRef],
+    skipped_rows: usize,
+}
+
+impl Download<'_> {
+    /// Installs the state, durably. It blocks. A shard keeps what has arrived, and another call goes on from there.
+    pub fn install(&self, machine: &dyn StateMachine) -> Result<(), RestoreError> {
+        let (position, membership) = seed_of(self.entry.log_index, self.voters).map_err(io::Error::other)?;
+        let (staged, mut writer) = (machine.staged()?.description, machine.begin_install()?);
+        match self.entry.samples {
+            Some(_) => self.write_shard(position, &staged, &mut *writer)?,
+            None => self.read_chunks(|chunk| Ok(writer.write(chunk)?))?,
+        }
+        Ok(writer.finish(position, membership)?)
+    }
+
+    fn wait<T>(&self, work: impl Future<Output = Result<T, StoreError>>) -> Result<T, StoreError> {
+        let ended = background::runtime()?.block_on(self.stop.run_until_cancelled(work));
+        ended.unwrap_or(Err(StoreError::Interrupted))
+    }
+
+    fn index(&self) -> Result<GroupIndex, StoreError> {
+        self.wait(self.store.index(&self.entry.index))
+    }
+
+    /// A function that returns the rows of `objects`, one object at each call.
+    fn reader(&self, objects: Vec<ObjectRef>) -> impl FnMut() -> Result<Rows, StoreError> {
+        let mut left_bytes: u64 = objects.iter().map(|object| object.bytes).sum();
+        let mut objects = Box::pin(self.store.read_all(objects));
+        move || {
+            (self.progress)(1.0 - left_bytes as f64 / self.entry.bytes.max(1) as f64);
+            let (object, rows) =
+                self.wait(async { objects.next().await.unwrap_or(Err(StoreError::Interrupted)) })?;
+            left_bytes -= object.bytes;
+            Ok(rows)
+        }
+    }
+
+    /// Passes on the chunks of the snapshot of a group that is no shard.
+    pub(super) fn read_chunks(
+        &self,
+        mut take: impl FnMut(Bytes) -> Result<(), RestoreError>,
+    ) -> Result<(), RestoreError> {
+        let objects: Vec<ObjectRef> = self.index()?.objects().copied().collect();
+        let (count, mut next_rows, mut chunk) = (objects.len(), self.reader(objects), Vec::new());
+        for _ in 0..count {
+            for (key, piece) in next_rows()?.iter() {
+                chunk.extend_from_slice(piece);
+                if key == LAST_PIECE {
+                    take(std::mem::take(&mut chunk).into())?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn write_shard(
+        &self,
+        position: LogPosition,
+        staged: &[u8],
+        writer: &mut dyn SnapshotWriter,
+    ) -> Result<(), RestoreError> {
+        let LogPosition { term, index } = position;
+        let (position, index) = (quorate_storage::LogPosition { term, index }, self.index()?);
+        let mut seed = Seed::new(self.entry.group, &index.head, position, staged)?;
+        seed.hold_retention(self.held_until_ms);
+        seed.keep_only(self.window_ms.0, self.window_ms.1);
+        writer.write(seed.first_frame())?;
+        let parts = needed_parts(&mut seed, &index);
+        let mut next_rows = self.reader(parts.iter().flat_map(|part| part.objects).copied().collect());
+        for mut part in parts {
+            part.skip_frame.map_or(Ok(()), |frame| writer.write(frame))?;
+            for _ in part.objects {
+                let frame = seed.rows_frame(
+                    part.prefix,
+                    next_rows()?.iter().skip(std::mem::take(&mut part.skipped_rows)),
+                );
+                writer.write(frame)?;
+            }
+        }
+        Ok(writer.write(seed.last_frame())?)
+    }
+}
+
+fn needed_parts<'a>(seed: &mut Seed, index: &'a GroupIndex) -> Vec<Part<'a>> {
+    let mut parts = Vec::new();
+    for section in &index.sections {
+        let (skip_frame, mut staged_rows) = match seed.begin_section(&section.prefix) {
+            Needed::All => (None, 0),
+            Needed::After { rows, frame } => (Some(frame), rows),
+            Needed::Nothing => continue,
+        };
+        let mut objects = &section.objects[..];
+        while let [first, rest @ ..] = objects
+            && first.rows <= staged_rows
+        {
+            (objects, staged_rows) = (rest, staged_rows - first.rows);
+        }
+        parts.push(Part {
+            prefix: &section.prefix,
+            skip_frame,
+            objects,
+            skipped_rows: staged_rows as usize,
+        });
+    }
+    parts
+}

@@ -1,0 +1,179 @@
+//! Chooses and checks the backup, and makes the meta state of the new cluster from it.
+
+use std::io;
+
+use quorate_backup_store::{BackupStore, Choice, Manifest, StoreError};
+use quorate_cluster::level;
+use quorate_cluster::meta::{
+    Cluster, Command, META_GROUP, MetaState, cluster_of_snapshot, is_shard, snapshot_of_cluster,
+};
+use quorate_config::{StoreConfig, StoreUrl};
+use quorate_raft_log::{StateMachine, seed_of};
+use quorate_series::show_time_ms;
+use tokio_util::sync::CancellationToken;
+
+use super::{Download, HOLD_MS, RestoreError};
+use crate::background;
+use crate::documents::{Document as _, Progress, Queue, Quiet, Seeds};
+
+/// The retention has passed this much of any recent backup, which is not worth a warning.
+const UNREMARKABLE_MS: i64 = 2 * 3_600_000;
+
+/// A backup whose objects exist, and that this version can restore.
+pub struct Restore {
+    manifest: Manifest,
+    state: Cluster,
+}
+
+fn unusable(manifest: &Manifest, why: String) -> RestoreError {
+    RestoreError::Unusable {
+        backup: manifest.id.to_string(),
+        why,
+    }
+}
+
+impl Restore {
+    /// Finds the backup. It changes nothing.
+    pub async fn prepare(
+        config: StoreConfig,
+        url: StoreUrl,
+        choice: Choice,
+    ) -> Result<Restore, RestoreError> {
+        background::run(async move {
+            let store = BackupStore::open(&config, &url).await?;
+            let manifest = store.find(choice).await?;
+            if manifest.level > level::HIGHEST {
+                return Err(StoreError::Newer(format!("backup {}", manifest.id)).into());
+            }
+            let problems = store.inventory(&[manifest.id]).await?.problems;
+            if let Some(first) = problems.first() {
+                let why = format!(
+                    "{}; `quorate backup verify` shows which backups are whole",
+                    first.what
+                );
+                return Err(unusable(&manifest, why));
+            }
+            let read = tokio::task::spawn_blocking(move || {
+                let state = read_state(&store, &manifest)?;
+                Ok(Restore { manifest, state })
+            });
+            read.await.map_err(StoreError::from)?
+        })
+        .await
+    }
+
+    /// The manifest of the backup.
+    pub fn manifest(&self) -> &Manifest {
+        &self.manifest
+    }
+
+    /// The encoded ring, which the new cluster must have too.
+    pub fn ring(&self) -> &[u8] {
+        &self.state.ring
+    }
+
+    /// Installs the first state of the meta group in the founder's empty replica. `new` has the nodes, the meta group and
+    /// the shards of the new cluster, whose id and origin are `founding`. It blocks.
+    pub fn seed_meta(
+        self,
+        new: Cluster,
+        founding: String,
+        now_ms: i64,
+        machine: &dyn StateMachine,
+    ) -> io::Result<()> {
+        let meta = new
+            .groups
+            .get(&META_GROUP)
+            .into_iter()
+            .flat_map(|meta| &meta.founders);
+        let voters: Vec<_> = meta.map(|founder| founder.replica).collect();
+        let cluster = self
+            .restored(new, founding, now_ms)
+            .ok_or_else(|| io::Error::other("the cluster has no shards"))?;
+        let (position, membership) = seed_of(1, &voters).map_err(io::Error::other)?;
+        let mut writer = machine.begin_install()?;
+        writer.write(snapshot_of_cluster(cluster).map_err(io::Error::other)?.into())?;
+        writer.finish(position, membership)
+    }
+
+    fn restored(self, new: Cluster, founding: String, now_ms: i64) -> Option<Cluster> {
+        let Restore { manifest, state } = self;
+        let (_, first_shard) = new.groups.iter().find(|(group, _)| is_shard(**group))?;
+        let nodes: Vec<u64> = first_shard.replicas.iter().map(|voter| voter.node).collect();
+        let visible_ms = now_ms.saturating_sub_unsigned(state.limits.retention_ms);
+        let oldest_ms = manifest
+            .groups
+            .iter()
+            .filter_map(|entry| entry.samples?.oldest_ms)
+            .min();
+        let quiet = Quiet {
+            backup: manifest.id,
+            hidden_until_ms: oldest_ms
+                .filter(|oldest_ms| *oldest_ms < visible_ms.saturating_sub(UNREMARKABLE_MS))
+                .map(|_| now_ms + HOLD_MS),
+        };
+        if let Some(until_ms) = quiet.hidden_until_ms {
+            tracing::warn!(
+                "the samples of the backup before {} are older than the retention, so they are hidden. To keep them, raise \
+                 it before {} with `quorate cluster limits set retention=...`",
+                show_time_ms(visible_ms),
+                show_time_ms(until_ms),
+            );
+        }
+        let groups = manifest
+            .groups
+            .iter()
+            .map(|entry| entry.group)
+            .filter(|group| *group != META_GROUP);
+        let seeds = Seeds {
+            founding,
+            is_in_own_store: false,
+            held_until_ms: now_ms + HOLD_MS,
+            groups: groups.clone().map(|group| (group, Some(manifest.id))).collect(),
+        };
+        let mut restored = MetaState {
+            cluster: Some(new.restored_from(state)),
+        };
+        // The shards are there already, so this adds the groups of other kinds.
+        for group in groups {
+            let nodes = nodes.clone();
+            restored.apply(Command::AddGroup { group, nodes });
+        }
+        for change in [
+            Queue::change(None),
+            Progress::change(None),
+            Quiet::change(Some(&quiet)),
+            Seeds::change(Some(&seeds)),
+        ] {
+            restored.apply(Command::SetDocument(change));
+        }
+        restored.cluster
+    }
+}
+
+fn read_state(store: &BackupStore, manifest: &Manifest) -> Result<Cluster, RestoreError> {
+    let entry = manifest.group(META_GROUP);
+    let download = Download {
+        store,
+        entry: entry.ok_or_else(|| unusable(manifest, "it has no meta group".into()))?,
+        voters: &[],
+        held_until_ms: 0,
+        window_ms: (i64::MIN, i64::MAX),
+        stop: &CancellationToken::new(),
+        progress: &|_| {},
+    };
+    let mut row = Vec::new();
+    download.read_chunks(|chunk| {
+        row.extend_from_slice(&chunk);
+        Ok(())
+    })?;
+    let state = cluster_of_snapshot(&row).map_err(|why| unusable(manifest, why))?;
+    match state
+        .groups
+        .keys()
+        .find(|group| is_shard(**group) && manifest.group(**group).is_none())
+    {
+        Some(shard) => Err(unusable(manifest, format!("it lacks shard {shard}"))),
+        None => Ok(state),
+    }
+}

@@ -1,0 +1,40 @@
+//! Restores a backup into empty nodes.
+//!
+//! The founder makes the new cluster's meta state from the backup's, and installs it in its replica of the meta group.
+//! Then the founders of every other group download the same state, their *seed*, before they take part in the group.
+
+mod download;
+mod founder;
+mod seeded;
+
+use quorate_backup_store::StoreError;
+use quorate_storage::StorageError;
+
+pub use download::Download;
+pub use founder::Restore;
+pub use seeded::Seeder;
+
+/// How long samples of a backup that are older than the retention are only hidden.
+pub(crate) const HOLD_MS: i64 = 24 * 3_600_000;
+
+/// Why a backup, or one of its groups, can't be restored.
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError {
+    /// The store doesn't give it.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The meta row of a shard can't be read.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    /// The state can't be installed on this node.
+    #[error(transparent)]
+    Install(#[from] std::io::Error),
+    /// The backup is incomplete, or not for this version.
+    #[error("backup {backup} can't be restored: {why}")]
+    Unusable {
+        /// Its name.
+        backup: String,
+        /// The reason, and what to do.
+        why: String,
+    },
+}

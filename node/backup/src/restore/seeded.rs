@@ -1,0 +1,180 @@
+//! Gives the founders of a restored group their seed when they are opened, whatever the kind of the group.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use quorate_api::Readiness;
+use quorate_backup_store::{BackupId, BackupStore, StoreError};
+use quorate_cluster::groups::{GroupKind, KindSpec, Loaded};
+use quorate_cluster::{CurrentView, View, is_recovered_from};
+use quorate_config::Config;
+use quorate_raft_log::{GroupId, LogKey, ReplicaId, StateMachine};
+use tokio_util::sync::CancellationToken;
+
+use super::{Download, RestoreError};
+use crate::background;
+use crate::documents::{Document as _, Seeds};
+
+/// The progress is logged whenever it changes, so it is shown in steps of this many percent.
+const PERCENT_STEP: u32 = 10;
+
+/// What a node needs to download seeds.
+pub struct Seeder {
+    config: Arc<Config>,
+    view: Arc<CurrentView>,
+    founding: String,
+    readiness: Arc<Readiness>,
+    stop: CancellationToken,
+    /// The percent of each running download, by the name of its group.
+    running: Mutex<BTreeMap<String, u32>>,
+}
+
+impl Seeder {
+    /// `founding` is the node's cluster id and origin. `stop` ends all downloads.
+    pub fn new(
+        config: Arc<Config>,
+        view: Arc<CurrentView>,
+        founding: String,
+        readiness: Arc<Readiness>,
+        stop: CancellationToken,
+    ) -> Arc<Seeder> {
+        Arc::new(Seeder {
+            config,
+            view,
+            founding,
+            readiness,
+            stop,
+            running: Mutex::default(),
+        })
+    }
+
+    /// `kind`, but a replica that needs a seed gets it before it is opened.
+    pub fn wrap(self: &Arc<Self>, kind: Arc<dyn GroupKind>) -> Arc<dyn GroupKind> {
+        let seeder = self.clone();
+        Arc::new(Seeded { kind, seeder })
+    }
+
+    fn seed(&self, replica: LogKey, name: &str, machine: &dyn StateMachine) -> io::Result<()> {
+        let Some(view) = self.view.get() else {
+            return Ok(());
+        };
+        let Some(info) = view.groups.get(&replica.group) else {
+            return Ok(());
+        };
+        let founders: Vec<ReplicaId> = info.founders.iter().map(|founder| founder.replica).collect();
+        let is_member = info.members().any(|(held, _)| held.replica == replica.replica);
+        // Any other replica is filled by its leader.
+        if !is_member || !founders.contains(&replica.replica) || machine.durable()?.position.is_some() {
+            return Ok(());
+        }
+        let seeds = Seeds::read(&view.documents).map_err(io::Error::other)?;
+        let Some(seeds) = seeds.filter(|seeds| seeds.groups.contains_key(&replica.group)) else {
+            return Ok(());
+        };
+        // Nodes that haven't restarted still know the series of the lost shard by ids that the new one gives to others.
+        if self.founding != seeds.founding && !is_recovered_from(&self.founding, &seeds.founding) {
+            return Err(io::Error::other(
+                "it waits for this node to apply the plan of `quorate cluster recover`",
+            ));
+        }
+        let Some(&Some(backup)) = seeds.groups.get(&replica.group) else {
+            return Ok(());
+        };
+        let downloaded = self.download((&seeds, backup), (replica.group, name), &founders, machine);
+        self.show(name, None);
+        downloaded.map_err(|error| {
+            io::Error::other(format!(
+                "restoring it from backup {backup} has failed: {error}. If the other nodes have restored it, you can give this \
+                 node an empty data directory, without restore_from"))
+        })?;
+        tracing::info!(%backup, "restored {name}");
+        Ok(())
+    }
+
+    fn download(
+        &self,
+        (seeds, backup): (&Seeds, BackupId),
+        (group, name): (GroupId, &str),
+        voters: &[ReplicaId],
+        machine: &dyn StateMachine,
+    ) -> Result<(), RestoreError> {
+        let (key, url) = match seeds.is_in_own_store {
+            true => ("store.url", &self.config.store.url),
+            false => ("restore_from", &self.config.restore_from),
+        };
+        let unset = || {
+            StoreError::Config(format!(
+                "this node has no {key}; start it with that of the other nodes"
+            ))
+        };
+        let open = async {
+            let store = BackupStore::open(&self.config.store, url.as_ref().ok_or_else(unset)?).await?;
+            store.manifest(backup).await.map(|manifest| (store, manifest))
+        };
+        let opened = background::runtime()?.block_on(self.stop.run_until_cancelled(open));
+        let (store, manifest) = opened.ok_or(StoreError::Interrupted)??;
+        let download = Download {
+            store: &store,
+            entry: manifest
+                .group(group)
+                .ok_or_else(|| StoreError::Missing(format!("{name} of that backup")))?,
+            voters,
+            held_until_ms: seeds.held_until_ms,
+            window_ms: (i64::MIN, i64::MAX),
+            stop: &self.stop,
+            progress: &|share| self.show(name, Some((share * 100.0) as u32 / PERCENT_STEP * PERCENT_STEP)),
+        };
+        download.install(machine)
+    }
+
+    fn show(&self, name: &str, percent: Option<u32>) {
+        let mut running = self.running.lock();
+        match percent {
+            Some(percent) => running.insert(name.to_owned(), percent),
+            None => running.remove(name),
+        };
+        let each: Vec<String> = running
+            .iter()
+            .map(|(name, percent)| format!("{name} ({percent} %)"))
+            .collect();
+        match each.is_empty() {
+            true => self.readiness.done("restore"),
+            false => self
+                .readiness
+                .wait_for("restore", format!("the download of {}", each.join(", "))),
+        }
+    }
+}
+
+struct Seeded {
+    kind: Arc<dyn GroupKind>,
+    seeder: Arc<Seeder>,
+}
+
+impl GroupKind for Seeded {
+    fn spec(&self) -> &KindSpec {
+        self.kind.spec()
+    }
+
+    fn wanted_groups(&self, view: &View) -> Vec<GroupId> {
+        self.kind.wanted_groups(view)
+    }
+
+    fn open(&self, replica: LogKey) -> io::Result<Loaded> {
+        let loaded = self.kind.open(replica)?;
+        self.seeder
+            .seed(replica, &self.spec().describe(replica.group), &**loaded.machine())?;
+        Ok(loaded)
+    }
+
+    fn stored_replicas(&self) -> io::Result<Vec<LogKey>> {
+        self.kind.stored_replicas()
+    }
+
+    fn erase(&self, replica: LogKey, stop: CancellationToken) -> BoxFuture<'_, io::Result<bool>> {
+        self.kind.erase(replica, stop)
+    }
+}

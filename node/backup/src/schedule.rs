@@ -1,0 +1,271 @@
+//! What the leader of the meta group does: it makes the backups that are requested or due, and thins old ones out.
+
+use std::time::Duration;
+
+use quorate_api::ApiError;
+use quorate_backup_store::{BackupStore, Reason, Recheck, StoreError};
+use quorate_cluster::meta::DocumentKind;
+use quorate_cluster::{WorkKey, level};
+use tokio::time::{sleep, timeout};
+
+use crate::background;
+use crate::coordinator::{BackupError, Order, back_up};
+use crate::documents::{Document as _, Outcome, Progress, Queue, shortened};
+use crate::node::Node;
+use crate::uploads::Uploads;
+
+/// The longest pause after a scheduled backup has failed.
+const RETRY_MS: i64 = 5 * 60_000;
+/// The clock and the format level are looked at this often.
+const MAX_SLEEP: Duration = Duration::from_secs(10);
+/// The pause after the meta group hasn't answered.
+const PAUSE: Duration = Duration::from_secs(1);
+/// Scheduled backups together read every object back once in this time.
+const RECHECK_MS: i64 = 30 * 86_400_000;
+
+/// Makes backups whenever this node leads the meta group. It never returns.
+pub(crate) async fn run(node: &Node, local: &Uploads) {
+    let ownership = &node.context.ownership;
+    loop {
+        let mut changes = ownership.subscribe();
+        let term = ownership.acquired(WorkKey::Singleton).await;
+        let deposed = async {
+            while ownership.term(WorkKey::Singleton) == Some(term) && changes.changed().await.is_ok() {}
+        };
+        tokio::select! {
+            () = deposed => {}
+            () = lead(node, local) => {}
+        }
+    }
+}
+
+async fn lead(node: &Node, local: &Uploads) {
+    let mut documents = node.context.documents.subscribe(DocumentKind::Backups);
+    loop {
+        match step(node, local).await {
+            Ok(idle) => drop(timeout(idle.min(MAX_SLEEP), documents.changed()).await),
+            Err(error) => {
+                tracing::warn!(%error, "the state of backups can't be read or stored; it is tried again");
+                sleep(PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Makes a backup if one is requested or due. Returns how long there is nothing to do.
+async fn step(node: &Node, local: &Uploads) -> Result<Duration, ApiError> {
+    let documents = &node.context.documents;
+    if Progress::read(&documents.local())?.is_some() {
+        documents.compare_and_set(Progress::change(None), None).await?;
+    }
+    let queue = Queue::read(&documents.local())?.unwrap_or_default();
+    if !documents.supports(level::BACKUPS) {
+        return Ok(MAX_SLEEP);
+    }
+    let (order, requests) = match next_order(&queue, node.own_store(), node.interval_ms(), node.now_ms()) {
+        Ok(next) => next,
+        Err(idle) => return Ok(idle),
+    };
+    let is_own_store = node.own_store().as_ref() == Some(&order.store);
+    let (mut outcome, is_store_open) = attempt(node, local, &order).await;
+    Queue::update(documents, None, |queue| {
+        queue.finish(&requests, &outcome, is_own_store);
+        Ok(())
+    })
+    .await?;
+    // Also after a failure, which may be that the store is full.
+    if is_own_store
+        && is_store_open
+        && let Err(error) = remove_old(node).await
+    {
+        outcome.warn(&format!(
+            "old backups take space, because they can't be removed: {error}"
+        ));
+        Queue::update(documents, None, |queue| {
+            queue.finish(&[], &outcome, is_own_store);
+            Ok(())
+        })
+        .await?;
+    }
+    Ok(Duration::ZERO)
+}
+
+/// The next backup with the requests that it answers, or the time until one is due.
+fn next_order(
+    queue: &Queue,
+    own: Option<String>,
+    interval_ms: i64,
+    now_ms: i64,
+) -> Result<(Order, Vec<u64>), Duration> {
+    let newest = |store: &str| queue.newest.as_ref().filter(|newest| newest.store == store);
+    if let Some(first) = queue.requests.first() {
+        let requests = queue
+            .requests
+            .iter()
+            .filter(|request| request.store == first.store);
+        let mut reasons = requests.clone().map(|request| &request.reason);
+        let order = Order {
+            store: first.store.clone(),
+            reason: reasons
+                .find(|reason| **reason != Reason::Request)
+                .unwrap_or(&first.reason)
+                .clone(),
+            take_over: requests.clone().any(|request| request.take_over),
+            was_used: newest(&first.store).is_some(),
+            recheck: match requests.clone().any(|request| request.repair) {
+                true => Recheck::ALL,
+                false => Recheck::NONE,
+            },
+        };
+        return Ok((order, requests.map(|request| request.number).collect()));
+    }
+    let store = own.filter(|_| interval_ms > 0).ok_or(Duration::MAX)?;
+    // A time far ahead is from a clock that was wrong.
+    let left_ms =
+        |since_ms: i64, pause_ms: i64| pause_ms.unsigned_abs().saturating_sub(now_ms.abs_diff(since_ms));
+    let failed = queue.failed.as_ref().filter(|failed| failed.store == store);
+    let idle_ms = [
+        newest(&store).map(|newest| left_ms(newest.started_ms, interval_ms)),
+        failed.map(|failed| left_ms(failed.finished_ms, interval_ms.min(RETRY_MS))),
+    ];
+    if let Some(idle_ms @ 1..) = idle_ms.into_iter().flatten().max() {
+        return Err(Duration::from_millis(idle_ms));
+    }
+    let parts = (RECHECK_MS / interval_ms).max(1);
+    let order = Order {
+        was_used: newest(&store).is_some(),
+        store,
+        reason: Reason::Schedule,
+        take_over: false,
+        recheck: Recheck {
+            parts: parts.unsigned_abs(),
+            part: (now_ms / interval_ms).rem_euclid(parts).unsigned_abs(),
+        },
+    };
+    Ok((order, Vec::new()))
+}
+
+/// The outcome, and whether the store could be opened and claimed.
+async fn attempt(node: &Node, local: &Uploads, order: &Order) -> (Outcome, bool) {
+    let started_ms = node.now_ms();
+    let finished = back_up(node, local, order).await;
+    let manifest = finished.as_ref().map(|finished| &finished.manifest);
+    let mut outcome = Outcome {
+        store: order.store.clone(),
+        started_ms,
+        finished_ms: node.now_ms(),
+        result: manifest
+            .map(|manifest| manifest.id)
+            .map_err(|error| shortened(&error.to_string())),
+        bytes: manifest.map_or(0, |manifest| manifest.bytes()),
+        uploaded_bytes: manifest.map_or(0, |manifest| manifest.uploaded_bytes()),
+        warnings: Vec::new(),
+    };
+    match finished {
+        Ok(finished) => {
+            let (backup, bytes, uploaded_bytes) =
+                (finished.manifest.id, outcome.bytes, outcome.uploaded_bytes);
+            tracing::info!(%backup, store = order.store, bytes, uploaded_bytes, "made a backup");
+            finished.warnings.iter().for_each(|warning| outcome.warn(warning));
+            (outcome, true)
+        }
+        Err(error) => {
+            tracing::error!(store = order.store, %error, "a backup has failed");
+            (outcome, matches!(error, BackupError::Group { .. }))
+        }
+    }
+}
+
+/// It runs between backups, so no upload relies on an object that it deletes (BAK-3).
+async fn remove_old(node: &Node) -> Result<(), StoreError> {
+    let (config, own, now_ms) = (
+        node.context.config.clone(),
+        node.parts.founding.clone(),
+        node.now_ms(),
+    );
+    background::run(async move {
+        let Some(url) = &config.store.url else {
+            return Ok(());
+        };
+        let store = BackupStore::open(&config.store, url).await?;
+        store.claim(&own, |_| false).await?;
+        for backup in store.thin_out(&config.backup).await? {
+            tracing::info!(%backup, "removed an old backup");
+        }
+        let collected = store.collect(now_ms).await?;
+        if collected.objects > 0 {
+            tracing::info!(
+                collected.objects,
+                collected.bytes,
+                "deleted objects that no backup needs"
+            );
+        }
+        Ok(())
+    })
+    .await
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_backup_store::BackupId;
+
+    use super::*;
+    use crate::documents::Request;
+
+    const HOUR_MS: i64 = 3_600_000;
+
+    fn ended(queue: &mut Queue, at_ms: i64, result: Result<BackupId, String>) {
+        let outcome = Outcome {
+            store: "/own".into(),
+            started_ms: at_ms,
+            finished_ms: at_ms,
+            result,
+            bytes: 0,
+            uploaded_bytes: 0,
+            warnings: Vec::new(),
+        };
+        queue.finish(&[], &outcome, true);
+    }
+
+    #[test]
+    fn a_backup_is_due_after_the_interval_and_sooner_after_a_failure() {
+        let idle_ms = |queue: &Queue, store: &str, now_ms| {
+            let next = next_order(queue, Some(store.into()), HOUR_MS, now_ms);
+            next.err().map(|idle| idle.as_millis() as i64)
+        };
+        let (mut queue, start_ms) = (Queue::default(), 100 * HOUR_MS);
+        assert_eq!(idle_ms(&queue, "/own", start_ms), None);
+        ended(&mut queue, start_ms, Ok(BackupId(0)));
+        assert_eq!(idle_ms(&queue, "/own", start_ms + 1), Some(HOUR_MS - 1));
+        assert_eq!(idle_ms(&queue, "/other", start_ms + 1), None);
+        assert_eq!(idle_ms(&queue, "/own", start_ms - 2 * HOUR_MS), None);
+        ended(&mut queue, start_ms + HOUR_MS, Err("full".into()));
+        assert_eq!(idle_ms(&queue, "/own", start_ms + HOUR_MS), Some(RETRY_MS));
+        assert_eq!(next_order(&queue, None, 0, 0).err(), Some(Duration::MAX));
+    }
+
+    #[test]
+    fn one_backup_answers_all_waiting_requests_for_its_store() {
+        let request = |number, store: &str, reason| Request {
+            number,
+            store: store.into(),
+            reason,
+            take_over: store == "/b",
+            repair: number == 3,
+        };
+        let before = Reason::Before("delete".into());
+        let queue = Queue {
+            requests: vec![
+                request(1, "/a", Reason::Request),
+                request(2, "/b", Reason::Request),
+                request(3, "/a", before.clone()),
+            ],
+            ..Queue::default()
+        };
+        let (order, requests) = next_order(&queue, None, 0, 0).unwrap();
+        assert_eq!(
+            (order.reason, order.take_over, order.recheck, requests),
+            (before, false, Recheck::ALL, vec![1, 3])
+        );
+    }
+}

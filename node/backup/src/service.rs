@@ -1,0 +1,247 @@
+//! Implements [`BackupApi`]. Requests go through the meta group, so any node takes them, and they outlive a leader.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use quorate_api::{ApiError, BackupApi, Change};
+use quorate_backup_store::Reason;
+use quorate_cluster::groups::GroupHandler;
+use quorate_cluster::level;
+use quorate_cluster::meta::{DocumentKind, DocumentOutcome};
+use quorate_config::StoreUrl;
+use quorate_context::Context;
+use quorate_proto::ErrorCode;
+use quorate_proto::v1::{BackupOutcome, BackupProgress, BackupStatus, QuietCluster, StartBackupRequest};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::documents::{Document as _, Outcome, Progress, Queue, Quiet, Request, shortened};
+use crate::metrics::BackupMetrics;
+use crate::node::{Node, Parts};
+use crate::schedule;
+use crate::uploads::Uploads;
+
+/// How long a deletion waits for its backup.
+const MAX_WAIT: Duration = Duration::from_secs(600);
+/// For so long after its last backup, a cluster is taken to have a store.
+const STORE_IN_USE: Duration = Duration::from_secs(86_400);
+const WITHOUT_BACKUP: &str =
+    "To go on without a backup, add --no-backup to the command, or no_backup=true to the request";
+
+/// Backups on this node.
+pub struct Backups {
+    node: Arc<Node>,
+    uploads: Uploads,
+}
+
+/// Starts to make backups whenever this node leads the meta group.
+pub fn start(context: &Context, parts: Parts) -> Arc<Backups> {
+    let node = Arc::new(Node {
+        metrics: BackupMetrics::new(&context.metrics),
+        context: context.clone(),
+        parts,
+    });
+    let uploads = Uploads::new(node.clone());
+    let backups = Arc::new(Backups { node, uploads });
+    let running = backups.clone();
+    let work = async move {
+        tokio::join!(
+            schedule::run(&running.node, &running.uploads),
+            running.update_metrics()
+        );
+    };
+    context.tasks.essential("backups", Box::pin(work));
+    backups
+}
+
+impl Backups {
+    /// Answers the requests of a coordinator on another node.
+    pub fn handler(&self) -> Arc<dyn GroupHandler> {
+        Arc::new(self.uploads.clone())
+    }
+
+    async fn update_metrics(&self) {
+        let mut documents = self.node.context.documents.subscribe(DocumentKind::Backups);
+        loop {
+            documents.changed().await;
+            if let Ok(status) = self.status(0) {
+                self.node.metrics.show(&status);
+            }
+        }
+    }
+
+    /// Makes a backup, and returns the error of the backup if it fails. A client that has given up waiting and repeats its
+    /// change gets the backup of its first attempt. Otherwise it could never outwait a slow one.
+    async fn back_up_now(&self, store: String, change: &str) -> Result<Result<(), String>, ApiError> {
+        let documents = &self.node.context.documents;
+        documents.require_level(level::BACKUPS, "a backup")?;
+        let request = Request {
+            number: xxh3_64(change.as_bytes()),
+            store,
+            reason: Reason::Before(shortened(change)),
+            take_over: false,
+            repair: false,
+        };
+        let mut has_waited = false;
+        loop {
+            let is_recent = |outcome: &Outcome| self.age(outcome) < MAX_WAIT && outcome.result.is_ok();
+            let take_or_add = |queue: &mut Queue| match queue.take_outcome(request.number) {
+                Some(outcome) if has_waited || is_recent(&outcome) => Ok(Some(outcome)),
+                _ => queue.add(&request).map(|()| None),
+            };
+            if let Some(outcome) = Queue::update(documents, None, take_or_add).await? {
+                return Ok(outcome.result.map(drop));
+            }
+            let mut changes = documents.subscribe(DocumentKind::Backups);
+            while Queue::read(&*changes.changed().await)?
+                .is_some_and(|queue| queue.is_waiting(request.number))
+            {}
+            has_waited = true;
+        }
+    }
+
+    fn age(&self, outcome: &Outcome) -> Duration {
+        Duration::from_millis(self.node.now_ms().abs_diff(outcome.finished_ms))
+    }
+
+    /// Refuses a change on a node without a store, if the other nodes make backups.
+    fn check_no_store(&self) -> Result<(), ApiError> {
+        let queue = Queue::read(&self.node.context.documents.local())?;
+        match queue.and_then(|queue| queue.newest) {
+            Some(newest) if self.age(&newest) < STORE_IN_USE => {
+                let what = format!(
+                    "nothing was changed, because this node has no store.url, and the cluster has made a backup within \
+                     the last day. {WITHOUT_BACKUP}"
+                );
+                Err(ApiError::new(ErrorCode::Disabled, what))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn describe(outcome: &Outcome) -> BackupOutcome {
+    BackupOutcome {
+        backup: outcome
+            .result
+            .as_ref()
+            .map(ToString::to_string)
+            .unwrap_or_default(),
+        error: outcome.result.clone().err().unwrap_or_default(),
+        started_ms: outcome.started_ms,
+        finished_ms: outcome.finished_ms,
+        bytes: outcome.bytes,
+        uploaded_bytes: outcome.uploaded_bytes,
+        warnings: outcome.warnings.clone(),
+    }
+}
+
+impl BackupApi for Backups {
+    fn status(&self, request: u64) -> Result<BackupStatus, ApiError> {
+        let documents = self.node.parts.view.known()?.documents.clone();
+        let (queue, store) = (
+            Queue::read(&documents)?.unwrap_or_default(),
+            self.node.own_store().unwrap_or_default(),
+        );
+        let in_store = |outcome: &Option<Outcome>| {
+            outcome
+                .as_ref()
+                .filter(|outcome| outcome.store == store)
+                .map(describe)
+        };
+        let running = Progress::read(&documents)?.map(|progress| BackupProgress {
+            started_ms: progress.started_ms,
+            groups: progress.groups,
+            finished_groups: progress.finished_groups,
+            uploaded_bytes: progress.uploaded_bytes,
+            share: progress.share,
+        });
+        let quiet = Quiet::read(&documents)?.map(|quiet| QuietCluster {
+            backup: quiet.backup.to_string(),
+            hidden_until_ms: quiet.hidden_until_ms,
+        });
+        Ok(BackupStatus {
+            interval_ms: self.node.interval_ms().unsigned_abs(),
+            newest: in_store(&queue.newest),
+            failed: in_store(&queue.failed),
+            running,
+            is_requested: queue.is_waiting(request),
+            requested: queue.outcome(request).map(describe),
+            quiet,
+            store,
+        })
+    }
+
+    fn start(&self, asked: StartBackupRequest, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async move {
+            let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
+            if asked.request == 0 {
+                return Err(bad("expected a random number as `request`, found 0".into()));
+            }
+            let store = match asked.store.as_str() {
+                "" => self.node.own_store().ok_or_else(|| {
+                    let what =
+                        "this node has no store; set store.url on all nodes, or name a store with --to";
+                    ApiError::new(ErrorCode::Disabled, what)
+                })?,
+                given => given.parse::<StoreUrl>().map_err(bad)?.to_string(),
+            };
+            if self.node.parts.view.known()?.is_quiet() {
+                let what = "a restored cluster makes no backups while it is quiet; run `quorate cluster resume` first";
+                return Err(ApiError::new(ErrorCode::Disabled, what));
+            }
+            let request = Request {
+                number: asked.request,
+                store,
+                reason: Reason::Request,
+                take_over: asked.take_over,
+                repair: asked.repair,
+            };
+            let documents = &self.node.context.documents;
+            documents.require_level(level::BACKUPS, "a backup")?;
+            Queue::update(documents, Some(record), |queue| queue.add(&request)).await
+        })
+    }
+
+    fn before(&self, change: String) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async move {
+            let Some(store) = self.node.own_store() else {
+                return self.check_no_store();
+            };
+            // A quiet cluster has its backup: it was restored from it.
+            if self.node.parts.view.known()?.is_quiet() {
+                return Ok(());
+            }
+            let (code, why) = match tokio::time::timeout(MAX_WAIT, self.back_up_now(store, &change)).await {
+                Ok(Ok(Ok(()))) => return Ok(()),
+                // A client would retry other codes, and each retry would fail as slowly.
+                Ok(Ok(Err(why))) => (ErrorCode::Disabled, why),
+                Ok(Err(error)) => (error.code, error.message),
+                Err(_) => (
+                    ErrorCode::Timeout,
+                    "it is still running; retry when it is done".into(),
+                ),
+            };
+            let what = format!(
+                "nothing was changed, because the backup before this change wasn't made: {why}. {WITHOUT_BACKUP}"
+            );
+            Err(ApiError::new(code, what))
+        })
+    }
+
+    fn resume(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>> {
+        Box::pin(async move {
+            let documents = &self.node.context.documents;
+            if Quiet::read(&*documents.latest().await?)?.is_none() {
+                return Ok(false);
+            }
+            if let DocumentOutcome::Stored(revision) = documents
+                .compare_and_set(Quiet::change(None), Some(record))
+                .await?
+            {
+                documents.catch_up(revision).await;
+            }
+            Ok(true)
+        })
+    }
+}

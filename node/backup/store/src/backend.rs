@@ -1,0 +1,169 @@
+//! Whole objects by path, in a directory or a bucket. Every request has a time limit.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::prefix::PrefixStore;
+use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode};
+use quorate_config::{StoreConfig, StoreUrl};
+
+use crate::bucket;
+use crate::error::StoreError;
+use crate::object::MAX_OBJECT_BYTES;
+
+/// For a request with all its retries. It also ends the wait for a file system that hangs.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
+/// A server may respond with a whole page.
+const MAX_DETAIL_CHARS: usize = 600;
+
+#[derive(Clone)]
+pub(crate) struct Backend {
+    objects: Arc<dyn ObjectStore>,
+    url: Arc<str>,
+    #[cfg(test)]
+    pub(crate) faults: Arc<crate::tests::Faults>,
+}
+
+impl Backend {
+    /// It reads files, and sends nothing.
+    pub(crate) fn connect(config: &StoreConfig, url: &StoreUrl) -> Result<Backend, StoreError> {
+        let wrong = |error: &dyn std::fmt::Display| StoreError::Config(format!("can't use {url}: {error}"));
+        let objects: Arc<dyn ObjectStore> = match url {
+            StoreUrl::Directory(path) => {
+                // It isn't created: that would hide a volume that isn't mounted.
+                std::fs::read_dir(path)
+                    .map_err(|error| wrong(&format!("{error}; create or mount this directory")))?;
+                let directory = LocalFileSystem::new_with_prefix(path).map_err(|error| wrong(&error))?;
+                Arc::new(directory.with_fsync(true))
+            }
+            StoreUrl::Bucket {
+                provider,
+                bucket,
+                prefix,
+            } => {
+                let client = bucket::connect(config, (*provider, bucket), &|name| std::env::var(name).ok())?;
+                Arc::new(PrefixStore::new(
+                    client,
+                    Path::parse(prefix).map_err(|error| wrong(&error))?,
+                ))
+            }
+        };
+        Ok(Backend {
+            objects,
+            url: url.to_string().into(),
+            #[cfg(test)]
+            faults: Arc::default(),
+        })
+    }
+
+    pub(crate) fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// What messages call an object.
+    pub(crate) fn place(&self, path: &str) -> String {
+        format!("{}/{path}", self.url)
+    }
+
+    async fn request<T>(
+        &self,
+        (action, path): (&'static str, &str),
+        request: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, StoreError> {
+        #[cfg(test)]
+        let request = self.faults.around(request);
+        let detail = match tokio::time::timeout(TIMEOUT, request).await {
+            Ok(Ok(response)) => return Ok(response),
+            Ok(Err(error)) => without_secrets(&error.to_string()),
+            Err(_) => format!("there is no response within {} s", TIMEOUT.as_secs()),
+        };
+        let place = self.place(path);
+        Err(StoreError::Request {
+            action,
+            place,
+            detail,
+        })
+    }
+
+    /// `None` if the object doesn't exist.
+    pub(crate) async fn find(&self, path: &str) -> Result<Option<Bytes>, StoreError> {
+        let get = async {
+            match self.objects.get(&path.into()).await {
+                // The caller finds it damaged.
+                Ok(found) if found.meta.size > MAX_OBJECT_BYTES as u64 => Ok(Some(Bytes::new())),
+                Ok(found) => found.bytes().await.map(Some),
+                Err(Error::NotFound { .. }) => Ok(None),
+                Err(error) => Err(error),
+            }
+        };
+        self.request(("read", path), get).await
+    }
+
+    pub(crate) async fn get(&self, path: &str) -> Result<Bytes, StoreError> {
+        self.find(path)
+            .await?
+            .ok_or_else(|| StoreError::Missing(self.place(path)))
+    }
+
+    /// Writes an object unless it exists, and says whether it didn't. `false` may also mean that a first try has arrived.
+    pub(crate) async fn create(&self, path: &str, bytes: Bytes) -> Result<bool, StoreError> {
+        let put = async {
+            match self
+                .objects
+                .put_opts(&path.into(), bytes.into(), PutMode::Create.into())
+                .await
+            {
+                Err(Error::AlreadyExists { .. }) => Ok(false),
+                written => written.map(|_| true),
+            }
+        };
+        self.request(("write", path), put).await
+    }
+
+    pub(crate) async fn put(&self, path: &str, bytes: Bytes) -> Result<(), StoreError> {
+        let put = async { self.objects.put(&path.into(), bytes.into()).await.map(drop) };
+        self.request(("write", path), put).await
+    }
+
+    pub(crate) async fn delete(&self, path: &str) -> Result<(), StoreError> {
+        let delete = async {
+            match self.objects.delete(&path.into()).await {
+                Err(Error::NotFound { .. }) => Ok(()),
+                deleted => deleted,
+            }
+        };
+        self.request(("delete", path), delete).await
+    }
+
+    /// The sizes of all objects below a folder, by their paths.
+    pub(crate) async fn list(&self, folder: &str) -> Result<BTreeMap<String, u64>, StoreError> {
+        let (mut objects, mut sizes) = (self.objects.list(Some(&folder.into())), BTreeMap::new());
+        while let Some(object) = self
+            .request(("list", folder), async { objects.next().await.transpose() })
+            .await?
+        {
+            sizes.insert(object.location.into(), object.size);
+        }
+        Ok(sizes)
+    }
+}
+
+/// The text on one line. Azure's credentials may be in the parameters of URLs, and S3 repeats them after its message.
+fn without_secrets(text: &str) -> String {
+    let text = text.split_once("</Message>").map_or(text, |(said, _)| said);
+    let words = text.split_whitespace().map(|word| match word.split_once('?') {
+        Some((url, _)) if url.contains("://") => url,
+        _ => word,
+    });
+    words
+        .collect::<Vec<_>>()
+        .join(" ")
+        .chars()
+        .take(MAX_DETAIL_CHARS)
+        .collect()
+}

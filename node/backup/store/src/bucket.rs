@@ -1,0 +1,243 @@
+//! The clients of buckets, and their credentials.
+//!
+//! Without credentials, `object_store` asks the cloud's metadata service. So no client is built without them, unless
+//! `store.instance_credentials` allows that.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
+use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
+use object_store::gcp::GoogleCloudStorageBuilder;
+use object_store::{ObjectStore, RetryConfig};
+use quorate_config::{Provider, StoreConfig};
+
+use crate::connector::Connector;
+use crate::error::StoreError;
+
+const S3_KEY: &str = "AWS_ACCESS_KEY_ID";
+const S3_SECRET: &str = "AWS_SECRET_ACCESS_KEY";
+const S3_TOKEN: &str = "AWS_SESSION_TOKEN";
+const S3_ENDPOINTS: [&str; 2] = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
+const GCS_FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
+const AZURE_ACCOUNT: &str = "AZURE_STORAGE_ACCOUNT_NAME";
+const AZURE_KEY: &str = "AZURE_STORAGE_ACCOUNT_KEY";
+const AZURE_SAS: &str = "AZURE_STORAGE_SAS_TOKEN";
+
+/// Reads an environment variable.
+pub(crate) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+struct Settings<'a> {
+    config: &'a StoreConfig,
+    environment: Environment<'a>,
+    bucket: &'a str,
+    connector: Connector,
+    retry: RetryConfig,
+}
+
+/// The client of a bucket. It sends nothing yet.
+pub(crate) fn connect(
+    config: &StoreConfig,
+    (provider, bucket): (Provider, &str),
+    environment: Environment<'_>,
+) -> Result<Arc<dyn ObjectStore>, StoreError> {
+    // Messages repeat the URLs of requests.
+    if config.endpoint.contains('@') {
+        let what =
+            "the endpoint of the store must have no user or password; store.credentials_file takes them";
+        return Err(StoreError::Config(what.into()));
+    }
+    let settings = Settings {
+        config,
+        environment,
+        bucket,
+        connector: Connector::new(config.http_config_file.as_deref())?,
+        retry: RetryConfig {
+            max_retries: 4,
+            retry_timeout: Duration::from_secs(90),
+            ..RetryConfig::default()
+        },
+    };
+    match provider {
+        Provider::S3 => settings.s3(),
+        Provider::Gcs => settings.gcs(),
+        Provider::Azure => settings.azure(),
+    }
+}
+
+fn built(client: object_store::Result<impl ObjectStore>) -> Result<Arc<dyn ObjectStore>, StoreError> {
+    match client {
+        Ok(client) => Ok(Arc::new(client)),
+        Err(error) => Err(StoreError::Config(format!(
+            "the settings of the store can't be used: {error}"
+        ))),
+    }
+}
+
+fn lacks(what: &str) -> StoreError {
+    StoreError::Config(format!(
+        "the store has no credentials; give {what}. To use those of this machine or pod, set store.instance_credentials"
+    ))
+}
+
+impl Settings<'_> {
+    fn variable(&self, name: &str) -> Option<String> {
+        (self.environment)(name).filter(|value| !value.is_empty())
+    }
+
+    /// The values of `names`, from the file if there is one, and else from the environment.
+    fn credentials(&self, names: &[&'static str]) -> Result<BTreeMap<&'static str, String>, StoreError> {
+        let Some(file) = &self.config.credentials_file else {
+            return Ok(names
+                .iter()
+                .filter_map(|name| Some((*name, self.variable(name)?)))
+                .collect());
+        };
+        let wrong = |what: String| StoreError::Config(format!("store.credentials_file: {what}"));
+        let text = quorate_config::read_file(file).map_err(|error| wrong(format!("{error:#}")))?;
+        let mut found = BTreeMap::new();
+        for (number, line) in (1..).zip(text.lines().map(str::trim)) {
+            // The credentials file of AWS begins with the name of its profile.
+            if line.is_empty() || line.starts_with(['#', ';', '[']) {
+                continue;
+            }
+            let (name, value) = line.split_once('=').unwrap_or_default();
+            let name = name.trim_start_matches("export ").trim();
+            let name = names.iter().find(|known| known.eq_ignore_ascii_case(name));
+            let value = value.trim().trim_matches(['"', '\'']).to_owned();
+            if name.is_none_or(|name| found.insert(*name, value).is_some()) {
+                let (file, names) = (file.display(), names.join(", "));
+                return Err(wrong(format!(
+                    "{file}:{number}: expected NAME=VALUE, once at most for each of {names}"
+                )));
+            }
+        }
+        Ok(found)
+    }
+
+    fn s3(self) -> Result<Arc<dyn ObjectStore>, StoreError> {
+        let mut given = self.credentials(&[S3_KEY, S3_SECRET, S3_TOKEN])?;
+        let mut client = match (given.remove(S3_KEY), given.remove(S3_SECRET)) {
+            (Some(key), Some(secret)) => AmazonS3Builder::new()
+                .with_access_key_id(key)
+                .with_secret_access_key(secret),
+            (None, None) if self.config.instance_credentials => AmazonS3Builder::from_env(),
+            _ => {
+                return Err(lacks(&format!(
+                    "{S3_KEY} and {S3_SECRET} in store.credentials_file or the environment"
+                )));
+            }
+        };
+        if let Some(token) = given.remove(S3_TOKEN) {
+            client = client.with_token(token);
+        }
+        let region = Some(self.config.region.clone()).filter(|region| !region.is_empty());
+        if let Some(region) = region.or_else(|| self.variable("AWS_REGION")) {
+            client = client.with_region(region);
+        }
+        let endpoint = Some(self.config.endpoint.clone()).filter(|endpoint| !endpoint.is_empty());
+        if let Some(endpoint) = endpoint.or_else(|| S3_ENDPOINTS.iter().find_map(|name| self.variable(name)))
+        {
+            client = client.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
+        }
+        // A bucket with Object Lock takes no object without a checksum.
+        let client = client.with_checksum_algorithm(Checksum::SHA256);
+        let client = client.with_bucket_name(self.bucket).with_retry(self.retry);
+        built(client.with_http_connector(self.connector).build())
+    }
+
+    fn gcs(self) -> Result<Arc<dyn ObjectStore>, StoreError> {
+        let file = self.config.credentials_file.as_ref();
+        let file = file
+            .map(|file| file.display().to_string())
+            .or_else(|| self.variable(GCS_FILE));
+        let mut client = match file {
+            Some(file) => GoogleCloudStorageBuilder::new().with_service_account_path(file),
+            None if self.config.instance_credentials => GoogleCloudStorageBuilder::new(),
+            None => {
+                return Err(lacks(&format!(
+                    "the key of a service account as store.credentials_file or {GCS_FILE}"
+                )));
+            }
+        };
+        if !self.config.endpoint.is_empty() {
+            client = client.with_base_url(self.config.endpoint.trim_end_matches('/'));
+        }
+        let client = client.with_bucket_name(self.bucket).with_retry(self.retry);
+        built(client.with_http_connector(self.connector).build())
+    }
+
+    fn azure(self) -> Result<Arc<dyn ObjectStore>, StoreError> {
+        let mut given = self.credentials(&[AZURE_ACCOUNT, AZURE_KEY, AZURE_SAS])?;
+        let lacks = || {
+            lacks(&format!(
+                "{AZURE_ACCOUNT}, and {AZURE_KEY} or {AZURE_SAS}, in store.credentials_file or the environment"
+            ))
+        };
+        let account = given.remove(AZURE_ACCOUNT).ok_or_else(lacks)?;
+        let mut client = match (given.remove(AZURE_KEY), given.remove(AZURE_SAS)) {
+            (Some(key), _) => MicrosoftAzureBuilder::new().with_access_key(key),
+            (None, Some(token)) => MicrosoftAzureBuilder::new().with_config(AzureConfigKey::SasKey, token),
+            (None, None) if self.config.instance_credentials => MicrosoftAzureBuilder::from_env(),
+            (None, None) => return Err(lacks()),
+        };
+        if !self.config.endpoint.is_empty() {
+            client = client.with_endpoint(self.config.endpoint.clone());
+        }
+        let client = client.with_account(account).with_container_name(self.bucket);
+        built(
+            client
+                .with_retry(self.retry)
+                .with_http_connector(self.connector)
+                .build(),
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refusal(config: &StoreConfig, provider: Provider) -> Option<String> {
+        connect(config, (provider, "b"), &|_| None)
+            .err()
+            .map(|error| error.to_string())
+    }
+
+    #[test]
+    fn no_client_is_built_that_would_ask_for_instance_credentials() {
+        for provider in [Provider::S3, Provider::Gcs, Provider::Azure] {
+            let refusal = refusal(&StoreConfig::default(), provider).unwrap();
+            assert!(refusal.contains("store.instance_credentials"), "{refusal}");
+        }
+    }
+
+    #[test]
+    fn a_credentials_file_is_used_whole_or_refused_without_its_secrets() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let config = StoreConfig {
+            credentials_file: Some(file.path().into()),
+            ..StoreConfig::default()
+        };
+        let refusal_of = |text: &str, provider| {
+            std::fs::write(file.path(), text).unwrap();
+            refusal(&config, provider)
+        };
+        let profile = "[default]\r\naws_access_key_id = key\r\naws_secret_access_key = hunter2\r\n";
+        assert_eq!(refusal_of(profile, Provider::S3), None);
+        let azure = "export AZURE_STORAGE_ACCOUNT_NAME=a\nAZURE_STORAGE_ACCOUNT_KEY='aHVudGVyMg=='\n";
+        assert_eq!(refusal_of(azure, Provider::Azure), None);
+        for (text, expected) in [
+            (profile.repeat(2), ":5: expected NAME=VALUE"),
+            ("hunter2\n".to_owned(), ":1: expected NAME=VALUE"),
+            ("AWS_SECRET_ACCESS_KEY=hunter2\n".to_owned(), "has no credentials"),
+        ] {
+            let refusal = refusal_of(&text, Provider::S3).unwrap();
+            assert!(
+                refusal.contains(expected) && !refusal.contains("hunter2"),
+                "{refusal}"
+            );
+        }
+    }
+}

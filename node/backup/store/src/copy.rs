@@ -1,0 +1,74 @@
+//! Copies backups to another store.
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_config::{StoreConfig, StoreUrl};
+
+use crate::error::StoreError;
+use crate::manifest::{BackupId, OBJECTS, ObjectRef};
+use crate::store::{BackupStore, Place};
+
+/// How many objects are in memory at a time.
+const IN_FLIGHT: usize = 4;
+
+/// How far a copy is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Copied {
+    /// The size of the objects that the target lacked.
+    pub missing_bytes: u64,
+    /// The size of those that it has got.
+    pub copied_bytes: u64,
+}
+
+impl BackupStore {
+    /// Copies `backups`, which need `objects`, to the store at `url`. That is an empty place, or an earlier copy of this
+    /// store. Only what it lacks is sent, and only after it was checked.
+    pub async fn copy_to(
+        &self,
+        (config, url): (&StoreConfig, &StoreUrl),
+        (backups, mut objects): (&[BackupId], Vec<ObjectRef>),
+        mut progress: impl FnMut(Copied),
+    ) -> Result<Copied, StoreError> {
+        let place = Place::connect(config, url).await?;
+        if place
+            .open()
+            .await?
+            .is_some_and(|(target, _)| target.id() != self.id())
+        {
+            return Err(StoreError::OtherStore(url.to_string()));
+        }
+        let target = place.open_for_writing(Some(&self.keys)).await?;
+        // The cluster may thin a backup out meanwhile. Its objects stay for a day.
+        let mut manifests = Vec::new();
+        for id in backups {
+            manifests.push((id.path(), self.get_intact(&id.path()).await?));
+        }
+        let listed = target.backend.list(OBJECTS).await?;
+        objects.retain(|object| listed.get(&object.path()) != Some(&object.bytes));
+        let mut copied = Copied {
+            missing_bytes: objects.iter().map(|object| object.bytes).sum(),
+            copied_bytes: 0,
+        };
+        let target = &target;
+        let copies = stream::iter(objects).map(|object| async move {
+            let path = object.path();
+            target.backend.put(&path, self.get_intact(&path).await?).await?;
+            Ok::<_, StoreError>(object.bytes)
+        });
+        let mut copies = copies.buffer_unordered(IN_FLIGHT);
+        while let Some(bytes) = copies.try_next().await? {
+            copied.copied_bytes += bytes;
+            progress(copied);
+        }
+        for (path, manifest) in manifests {
+            target.backend.put(&path, manifest).await?;
+        }
+        Ok(copied)
+    }
+
+    async fn get_intact(&self, path: &str) -> Result<Bytes, StoreError> {
+        let object = self.backend.get(path).await?;
+        self.decode(path, object.clone()).await?;
+        Ok(object)
+    }
+}

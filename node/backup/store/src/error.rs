@@ -1,0 +1,112 @@
+//! Why the store can't be used.
+
+/// An error of the store. Its text says what to do.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum StoreError {
+    /// A setting is wrong, or a file that it names.
+    #[error("{0}")]
+    Config(String),
+    /// The directory or the bucket has refused a request, or hasn't answered.
+    #[error(
+        "can't {action} {place}: {detail}; check that the store is reachable, has space and allows this access"
+    )]
+    Request {
+        /// What was tried.
+        action: &'static str,
+        /// The store or its object.
+        place: String,
+        /// What the store or the system says.
+        detail: String,
+    },
+    /// An object that a backup needs doesn't exist.
+    #[error("{0} is missing")]
+    Missing(String),
+    /// An object doesn't have the bytes that were written.
+    #[error("{place} is damaged: {why}")]
+    Damaged {
+        /// The object.
+        place: String,
+        /// What doesn't fit.
+        why: &'static str,
+    },
+    /// A newer version has written it.
+    #[error("{0} was written by a newer version of Quorate; use that version")]
+    Newer(String),
+    /// The place has no store.
+    #[error("{0} holds no backups; check the path, and that it is mounted")]
+    Empty(String),
+    /// The place has objects, but not the key to them.
+    #[error(
+        "{0} has backups, but its objects `store` and `store.copy` are missing; bring one of them back, or use another place"
+    )]
+    KeyLost(String),
+    /// No key in the file opens the store.
+    #[error("no key in {file} opens {store}; give the key file that the backups were made with")]
+    WrongKey {
+        /// The store.
+        store: String,
+        /// The key file.
+        file: String,
+    },
+    /// The store is encrypted, and no key was given.
+    #[error("{0} is encrypted; give its key with store.key_file or --store-key-file")]
+    NeedsKey(String),
+    /// A key was given, and the store needs none. Whoever could write to it may have replaced it.
+    #[error(
+        "{0} is not encrypted, and a key file was given; leave the key out if that is expected. To encrypt backups, \
+         use an empty store"
+    )]
+    NotEncrypted(String),
+    /// The store overwrites an object although it was told not to.
+    #[error(
+        "{0} ignores conditional writes (If-None-Match), which keep two clusters from damaging each other's backups; \
+         use another server or a directory"
+    )]
+    Unconditional(String),
+    /// Another cluster writes to the store.
+    #[error(
+        "{store} belongs to cluster {owner}; use another store. If that cluster is gone for good, run \
+         `quorate backup create --take-over`"
+    )]
+    OtherOwner {
+        /// The store.
+        store: String,
+        /// The cluster's id and origin.
+        owner: String,
+    },
+    /// The store isn't a copy of the one that is expected.
+    #[error("{0} holds the backups of another store; use an empty place")]
+    OtherStore(String),
+    /// No backup is the one that was asked for.
+    #[error("{store} has no {wanted}; `quorate backup list` shows its backups")]
+    NoBackup {
+        /// The store.
+        store: String,
+        /// What was asked for.
+        wanted: String,
+    },
+    /// An object would be larger than readers accept.
+    #[error("{place} would have {bytes} bytes, which is more than an object may have")]
+    TooLarge {
+        /// The object.
+        place: String,
+        /// Its size.
+        bytes: usize,
+    },
+    /// The process is ending.
+    #[error("the work was interrupted")]
+    Interrupted,
+}
+
+impl StoreError {
+    /// Whether an object is missing or damaged, so that trying again won't help.
+    pub fn is_damage(&self) -> bool {
+        matches!(self, StoreError::Missing(_) | StoreError::Damaged { .. })
+    }
+}
+
+impl From<tokio::task::JoinError> for StoreError {
+    fn from(_: tokio::task::JoinError) -> StoreError {
+        StoreError::Interrupted
+    }
+}

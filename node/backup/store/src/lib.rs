@@ -1,0 +1,30 @@
+//! The store of backups: a directory or a bucket with encrypted objects, and the manifests that name them.
+//!
+//! It knows rows of bytes, and nothing of what they mean. `docs/reference/formats.md` describes the bytes.
+
+mod backend;
+mod bucket;
+mod collector;
+mod connector;
+mod copy;
+mod error;
+mod keys;
+mod manifest;
+mod object;
+mod retention;
+mod store;
+#[cfg(test)]
+mod tests;
+mod verify;
+mod writer;
+
+pub use collector::Collected;
+pub use copy::Copied;
+pub use error::StoreError;
+pub use manifest::{
+    BackupId, Choice, GroupEntry, GroupIndex, Manifest, ObjectRef, Reason, Samples, SectionEntry,
+};
+pub use object::Rows;
+pub use store::BackupStore;
+pub use verify::{Inventory, Problem};
+pub use writer::{GroupWriter, Recheck, Written};

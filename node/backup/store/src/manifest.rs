@@ -1,0 +1,225 @@
+//! What a backup consists of: a manifest names an index for each Raft group, and an index names the objects of its rows.
+//!
+//! All of these are stored by the position of their fields.
+
+use std::fmt;
+use std::str::FromStr;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::keys::Name;
+
+pub(crate) const MANIFESTS: &str = "backups";
+pub(crate) const OBJECTS: &str = "objects";
+
+/// The name of a backup: the time at which it began, in Unix milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct BackupId(pub i64);
+
+impl BackupId {
+    pub(crate) fn path(self) -> String {
+        format!("{MANIFESTS}/{self}")
+    }
+}
+
+impl fmt::Display for BackupId {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let time = Timestamp::from_millisecond(self.0).unwrap_or_default();
+        time.strftime("%Y%m%dT%H%M%S%.3fZ").fmt(out)
+    }
+}
+
+impl FromStr for BackupId {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<BackupId, ()> {
+        let id = BackupId(text.parse::<Timestamp>().map_err(drop)?.as_millisecond());
+        (id.to_string() == text).then_some(id).ok_or(())
+    }
+}
+
+/// Which backup of a store is meant.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Choice {
+    /// The one that began last.
+    #[default]
+    Newest,
+    /// The one with this name.
+    Named(BackupId),
+    /// The last one that was finished at this time, in Unix milliseconds. It has nothing that happened later.
+    Before(i64),
+}
+
+impl FromStr for Choice {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Choice, &'static str> {
+        match (text, text.parse(), text.parse::<Timestamp>()) {
+            ("", ..) => Ok(Choice::Newest),
+            (_, Ok(id), _) => Ok(Choice::Named(id)),
+            (_, _, Ok(time)) => Ok(Choice::Before(time.as_millisecond())),
+            _ => Err(
+                "expected the name of a backup like 20261121T120000.000Z, or a time like 2026-11-21T12:30:00Z",
+            ),
+        }
+    }
+}
+
+impl fmt::Display for Choice {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Choice::Newest => out.write_str("finished backup"),
+            Choice::Named(id) => write!(out, "backup {id}"),
+            Choice::Before(ms) => {
+                let time = Timestamp::from_millisecond(*ms).unwrap_or_default();
+                write!(out, "backup that was finished by {time}")
+            }
+        }
+    }
+}
+
+/// Why a backup was made.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reason {
+    /// It was due.
+    Schedule,
+    /// An operator asked for it.
+    Request,
+    /// The change that is described here was about to delete samples.
+    Before(String),
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Reason::Schedule => out.write_str("schedule"),
+            Reason::Request => out.write_str("request"),
+            Reason::Before(change) => write!(out, "before: {change}"),
+        }
+    }
+}
+
+/// An object of rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ObjectRef {
+    /// The group that has written it.
+    pub group: u32,
+    pub(crate) name: Name,
+    /// Its size in the store.
+    pub bytes: u64,
+    /// The number of its rows.
+    pub rows: u64,
+}
+
+pub(crate) fn folder_of(group: u32) -> String {
+    format!("{OBJECTS}/{group}")
+}
+
+pub(crate) fn path_of(group: u32, name: Name) -> String {
+    format!("{}/{:032x}", folder_of(group), u128::from_be_bytes(name))
+}
+
+/// The group and the name of the object at `path`; `None` if no writer would have chosen that path.
+pub(crate) fn object_at(path: &str) -> Option<(u32, Name)> {
+    let mut parts = path.split('/').skip(1);
+    let group = parts.next()?.parse().ok()?;
+    let name = u128::from_str_radix(parts.next()?, 16).ok()?.to_be_bytes();
+    (path_of(group, name) == path).then_some((group, name))
+}
+
+impl ObjectRef {
+    /// Its path in the store.
+    pub fn path(&self) -> String {
+        path_of(self.group, self.name)
+    }
+}
+
+/// Rows that belong together, such as those of one generation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SectionEntry {
+    /// What the section is, in the terms of its group.
+    pub prefix: Vec<u8>,
+    /// For rows that never change: a later section with the same prefix and source has the same objects.
+    pub source: Option<u64>,
+    /// The objects, in the order of their rows.
+    pub objects: Vec<ObjectRef>,
+}
+
+/// The state of one group in a backup.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupIndex {
+    /// What the group needs before its rows, such as the meta row of a shard.
+    pub head: Vec<u8>,
+    /// Its rows.
+    pub sections: Vec<SectionEntry>,
+}
+
+impl GroupIndex {
+    /// The objects of all sections.
+    pub fn objects(&self) -> impl Iterator<Item = &ObjectRef> {
+        self.sections.iter().flat_map(|section| &section.objects)
+    }
+}
+
+/// The samples of a shard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Samples {
+    /// How many there are, with deleted ones that aren't compacted yet.
+    pub count: u64,
+    /// The time of the oldest, in Unix milliseconds.
+    pub oldest_ms: Option<i64>,
+}
+
+/// What a manifest says of one group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupEntry {
+    /// Its id.
+    pub group: u32,
+    /// The node whose replica was read.
+    pub node: u64,
+    /// The last entry of its log that the state contains.
+    pub log_index: u64,
+    /// The object with its [`GroupIndex`].
+    pub index: ObjectRef,
+    /// The size of all its objects.
+    pub bytes: u64,
+    /// The size of those that the store didn't have.
+    pub uploaded_bytes: u64,
+    /// `None` unless it is a shard.
+    pub samples: Option<Samples>,
+}
+
+/// A finished backup. It is written after all objects that it names.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    /// Its name, and when it began. It has all that was acknowledged before.
+    pub id: BackupId,
+    /// When its last object was written, in Unix milliseconds.
+    pub finished_ms: i64,
+    /// The format level of the cluster.
+    pub level: u32,
+    /// The cluster's id and origin.
+    pub cluster: String,
+    /// Why it was made.
+    pub reason: Reason,
+    /// All groups, by id.
+    pub groups: Vec<GroupEntry>,
+}
+
+impl Manifest {
+    /// The entry of a group.
+    pub fn group(&self, group: u32) -> Option<&GroupEntry> {
+        self.groups.iter().find(|entry| entry.group == group)
+    }
+
+    /// The size of all its objects.
+    pub fn bytes(&self) -> u64 {
+        self.groups.iter().map(|entry| entry.bytes).sum()
+    }
+
+    /// The size of the objects that the store didn't have.
+    pub fn uploaded_bytes(&self) -> u64 {
+        self.groups.iter().map(|entry| entry.uploaded_bytes).sum()
+    }
+}

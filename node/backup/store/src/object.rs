@@ -1,0 +1,178 @@
+//! An object: rows in blocks, each compressed and encrypted on its own.
+//!
+//! The footer lists the first key of each block, so that a reader could fetch single blocks by their range.
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::StoreError;
+use crate::keys::{Keys, Name, Salt};
+
+const MAGIC: &[u8; 4] = b"QBO\x01";
+const BLOCK_BYTES: usize = 256 << 10;
+/// An object is written with one request, so that it can be conditional and leaves no parts behind.
+const FULL_BYTES: usize = 8 << 20;
+/// The most bytes of rows. Only the index of a very large shard comes near it.
+const MAX_ROWS_BYTES: usize = 64 << 20;
+/// The same after encryption, for rows that can't be compressed.
+pub(crate) const MAX_OBJECT_BYTES: usize = MAX_ROWS_BYTES + (1 << 20);
+/// The number under which the footer is sealed.
+const FOOTER: u64 = u64::MAX;
+/// Samples are packed already, so higher levels gain little.
+const ZSTD_LEVEL: i32 = 1;
+
+/// What the footer says of a block.
+#[derive(Serialize, Deserialize)]
+struct Block {
+    sealed_bytes: usize,
+    rows_bytes: usize,
+    first_key: Vec<u8>,
+}
+
+/// Keys with their values, in the order in which they were added.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Rows {
+    /// For each row, the key and the value, each after its length as `u32`.
+    bytes: Vec<u8>,
+    block_starts: Vec<usize>,
+}
+
+/// A key and its value.
+type Row<'a> = (&'a [u8], &'a [u8]);
+
+/// The first row, and the bytes after it.
+fn take_row(bytes: &[u8]) -> Option<(Row<'_>, &[u8])> {
+    fn field(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+        let (length, rest) = bytes.split_first_chunk()?;
+        rest.split_at_checked(u32::from_le_bytes(*length) as usize)
+    }
+    let (key, rest) = field(bytes)?;
+    let (value, rest) = field(rest)?;
+    Some(((key, value), rest))
+}
+
+impl Rows {
+    /// Adds a row.
+    pub fn push(&mut self, key: &[u8], value: &[u8]) {
+        if self
+            .block_starts
+            .last()
+            .is_none_or(|start| self.bytes.len() - start >= BLOCK_BYTES)
+        {
+            self.block_starts.push(self.bytes.len());
+        }
+        for field in [key, value] {
+            // A longer field makes the object too large to be sealed.
+            self.bytes.extend_from_slice(&(field.len() as u32).to_le_bytes());
+            self.bytes.extend_from_slice(field);
+        }
+    }
+
+    /// Whether further rows belong into the next object.
+    pub fn is_full(&self) -> bool {
+        self.bytes.len() >= FULL_BYTES
+    }
+
+    /// Their size, before compression.
+    pub fn bytes(&self) -> u64 {
+        self.bytes.len() as u64
+    }
+
+    /// The keys and values.
+    pub fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        let mut rest = &self.bytes[..];
+        std::iter::from_fn(move || {
+            let row;
+            (row, rest) = take_row(rest)?;
+            Some(row)
+        })
+    }
+
+    pub(crate) fn name(&self, keys: &Keys) -> Name {
+        keys.name(&self.bytes)
+    }
+
+    /// The object for these rows. It can be opened only under this `path`.
+    pub(crate) fn seal(&self, keys: &Keys, path: &str, salt: Salt) -> Result<Vec<u8>, StoreError> {
+        let too_large = || StoreError::TooLarge {
+            place: path.into(),
+            bytes: self.bytes.len(),
+        };
+        if self.bytes.len() > MAX_ROWS_BYTES {
+            return Err(too_large());
+        }
+        let (cipher, mut object) = (
+            keys.cipher(&salt)?,
+            Vec::with_capacity(self.bytes.len() + BLOCK_BYTES),
+        );
+        object.extend_from_slice(MAGIC);
+        object.extend_from_slice(&salt);
+        let ends = self
+            .block_starts
+            .iter()
+            .copied()
+            .skip(1)
+            .chain([self.bytes.len()]);
+        let (mut blocks, mut packed) = (Vec::new(), Vec::new());
+        for (start, end) in self.block_starts.iter().copied().zip(ends) {
+            let rows = &self.bytes[start..end];
+            packed.resize(zstd_safe::compress_bound(rows.len()), 0);
+            let length = zstd_safe::compress(&mut packed[..], rows, ZSTD_LEVEL).map_err(|_| too_large())?;
+            packed.truncate(length);
+            cipher.seal((path, blocks.len() as u64), &mut packed)?;
+            object.extend_from_slice(&packed);
+            blocks.push(Block {
+                sealed_bytes: packed.len(),
+                rows_bytes: rows.len(),
+                first_key: take_row(rows)
+                    .map(|((key, _), _)| key.to_vec())
+                    .unwrap_or_default(),
+            });
+        }
+        let mut footer = postcard::to_allocvec(&blocks).map_err(|_| too_large())?;
+        cipher.seal((path, FOOTER), &mut footer)?;
+        object.extend_from_slice(&footer);
+        object.extend_from_slice(&(footer.len() as u32).to_le_bytes());
+        Ok(object)
+    }
+
+    /// Reads an object. Every byte of it is checked. The error says what is damaged.
+    pub(crate) fn open(keys: &Keys, path: &str, object: &[u8]) -> Result<Rows, &'static str> {
+        const CUT: &str = "it is cut off, or its end has changed";
+        let rest = object
+            .strip_prefix(MAGIC)
+            .ok_or("it doesn't begin like an object")?;
+        let (salt, rest) = rest.split_first_chunk().ok_or(CUT)?;
+        let (rest, length) = rest.split_last_chunk().ok_or(CUT)?;
+        let footer_at = rest.len().checked_sub(u32::from_le_bytes(*length) as usize);
+        let (mut rest, footer) = rest.split_at(footer_at.ok_or(CUT)?);
+        let cipher = keys.cipher(salt).map_err(|_| "its key can't be derived")?;
+        let footer = cipher
+            .open((path, FOOTER), footer)
+            .ok_or("its footer fails authentication")?;
+        let blocks: Vec<Block> = postcard::from_bytes(&footer).map_err(|_| "its footer is malformed")?;
+        let bytes = blocks
+            .iter()
+            .try_fold(0_usize, |sum, block| sum.checked_add(block.rows_bytes));
+        let bytes = bytes
+            .filter(|bytes| *bytes <= MAX_ROWS_BYTES)
+            .ok_or("it is too large")?;
+        let (mut rows, mut start) = (Rows::default(), 0);
+        rows.bytes = vec![0; bytes];
+        for (number, block) in (0..).zip(blocks) {
+            let sealed;
+            (sealed, rest) = rest.split_at_checked(block.sealed_bytes).ok_or(CUT)?;
+            let packed = cipher
+                .open((path, number), sealed)
+                .ok_or("a block fails authentication")?;
+            let room = &mut rows.bytes[start..start + block.rows_bytes];
+            if zstd_safe::decompress(room, &packed) != Ok(block.rows_bytes) {
+                return Err("a block can't be decompressed");
+            }
+            rows.block_starts.push(start);
+            start += block.rows_bytes;
+        }
+        rest.is_empty()
+            .then_some(rows)
+            .ok_or("it has bytes that belong to no block")
+    }
+}

@@ -1,0 +1,321 @@
+//! An open store: its key, its owner, its manifests, and the reading of objects.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt as _, stream};
+use quorate_config::{StoreConfig, StoreUrl};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::task::spawn_blocking;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::backend::{Backend, TIMEOUT};
+use crate::error::StoreError;
+use crate::keys::{HeaderError, Keys, Secret};
+use crate::manifest::{BackupId, Choice, GroupIndex, MANIFESTS, Manifest, ObjectRef};
+use crate::object::Rows;
+
+/// The header is stored twice, because no backup can be read without it.
+pub(crate) const HEADERS: [&str; 2] = ["store", "store.copy"];
+pub(crate) const OWNER: &str = "owner";
+/// The key of the one row of an object that holds a value. It is the version of that value.
+const VALUE_V1: &[u8] = &[1];
+/// How many objects a reader has in memory besides the one that it works on.
+const READ_AHEAD: usize = 2;
+/// How many small objects are requested at a time.
+pub(crate) const CONCURRENT_REQUESTS: usize = 8;
+
+/// A store whose key is known. Clones share its connections.
+#[derive(Clone)]
+pub struct BackupStore {
+    pub(crate) backend: Backend,
+    pub(crate) keys: Arc<Keys>,
+}
+
+/// A place that may hold a store, and the keys that may open it.
+pub(crate) struct Place {
+    pub(crate) backend: Backend,
+    secrets: Vec<Secret>,
+    key_file: String,
+    may_be_plain: bool,
+}
+
+impl Place {
+    pub(crate) async fn connect(config: &StoreConfig, url: &StoreUrl) -> Result<Place, StoreError> {
+        let hangs = StoreError::Request {
+            action: "open",
+            place: url.to_string(),
+            detail: "the file system doesn't respond".into(),
+        };
+        let (config, url) = (config.clone(), url.clone());
+        let connect = move || {
+            let file = config.key_file.as_deref();
+            Ok(Place {
+                secrets: file.map(Secret::read).transpose()?.unwrap_or_default(),
+                key_file: file.map(|file| file.display().to_string()).unwrap_or_default(),
+                backend: Backend::connect(&config, &url)?,
+                may_be_plain: !config.encrypt,
+            })
+        };
+        tokio::time::timeout(TIMEOUT, spawn_blocking(connect))
+            .await
+            .map_err(|_| hangs)??
+    }
+
+    /// The store, and whether its headers are intact and under the first key. `None` if there is no header.
+    pub(crate) async fn open(&self) -> Result<Option<(BackupStore, bool)>, StoreError> {
+        let mut found = Vec::new();
+        for path in HEADERS {
+            let header = self.backend.find(path).await?;
+            found.extend(header.map(|header| Keys::of_header(&header, &self.secrets)));
+        }
+        let is_current = found.iter().filter(|keys| matches!(keys, Ok((_, 0)))).count() == HEADERS.len();
+        let telling = found.into_iter().min_by_key(|keys| match keys {
+            Ok(_) => 0,
+            Err(HeaderError::Damaged) => 2,
+            Err(_) => 1,
+        });
+        let Some(keys) = telling else { return Ok(None) };
+        let (keys, _) = keys.map_err(|error| self.explain(error))?;
+        let store = BackupStore {
+            backend: self.backend.clone(),
+            keys: Arc::new(keys),
+        };
+        Ok(Some((store, is_current)))
+    }
+
+    fn explain(&self, error: HeaderError) -> StoreError {
+        let store = self.backend.url().to_owned();
+        match error {
+            HeaderError::Damaged => damaged_header(&self.backend, HEADERS[0]),
+            HeaderError::Newer => StoreError::Newer(store),
+            HeaderError::NeedsKey => StoreError::NeedsKey(store),
+            HeaderError::NotEncrypted => StoreError::NotEncrypted(store),
+            HeaderError::WrongKey => StoreError::WrongKey {
+                store,
+                file: self.key_file.clone(),
+            },
+        }
+    }
+
+    /// Opens the store, and writes its headers again if one is damaged or under an earlier key. If there is none and
+    /// `new_keys` are given, it is created.
+    pub(crate) async fn open_for_writing(&self, new_keys: Option<&Keys>) -> Result<BackupStore, StoreError> {
+        let empty = || StoreError::Empty(self.backend.url().into());
+        let (store, is_current) = match self.open().await? {
+            Some(opened) => opened,
+            None => {
+                self.create(new_keys.ok_or_else(empty)?).await?;
+                // Another cluster may have been faster.
+                self.open().await?.ok_or_else(empty)?
+            }
+        };
+        for path in HEADERS.into_iter().rev().filter(|_| !is_current) {
+            let header = store.keys.header(self.secrets.first(), rand::random())?;
+            self.backend.put(path, header.into()).await?;
+        }
+        Ok(store)
+    }
+
+    async fn create(&self, keys: &Keys) -> Result<(), StoreError> {
+        let (backend, url) = (&self.backend, self.backend.url().to_owned());
+        if self.secrets.is_empty() && !self.may_be_plain {
+            return Err(StoreError::Config(
+                "a backup holds passwords, so set store.key_file on all nodes, or else store.encrypt to false".into(),
+            ));
+        }
+        if !backend.list(MANIFESTS).await?.is_empty() {
+            return Err(StoreError::KeyLost(url));
+        }
+        let probe = format!("probe-{:016x}", rand::random::<u64>());
+        let first = backend.create(&probe, Bytes::from_static(b"first")).await;
+        first.map_err(|error| match url.starts_with('/') {
+            true => StoreError::Config(format!("{error}, and that its file system has hard links")),
+            false => error,
+        })?;
+        let has_overwritten = backend.create(&probe, Bytes::from_static(b"second")).await;
+        backend.delete(&probe).await?;
+        if has_overwritten? {
+            return Err(StoreError::Unconditional(url));
+        }
+        let header = keys.header(self.secrets.first(), rand::random())?;
+        backend.create(HEADERS[0], header.into()).await.map(drop)
+    }
+}
+
+pub(crate) fn damaged_header(backend: &Backend, path: &str) -> StoreError {
+    StoreError::Damaged {
+        place: backend.place(path),
+        why: "its checksum doesn't match",
+    }
+}
+
+/// An object that holds one value.
+pub(crate) fn rows_of(value: &impl Serialize) -> Rows {
+    let mut rows = Rows::default();
+    // Numbers, texts and lists can always be encoded.
+    rows.push(VALUE_V1, &postcard::to_allocvec(value).unwrap_or_default());
+    rows
+}
+
+impl BackupStore {
+    /// Opens the store at `url` with the other settings of `config`. It writes nothing.
+    pub async fn open(config: &StoreConfig, url: &StoreUrl) -> Result<BackupStore, StoreError> {
+        let opened = Place::connect(config, url).await?.open().await?;
+        opened
+            .map(|(store, _)| store)
+            .ok_or_else(|| StoreError::Empty(url.to_string()))
+    }
+
+    /// Opens a store for the one writer of its manifests. An empty place becomes a store if `may_create`.
+    pub async fn open_for_writing(
+        config: &StoreConfig,
+        url: &StoreUrl,
+        may_create: bool,
+    ) -> Result<BackupStore, StoreError> {
+        let keys = may_create.then(|| Keys::new(rand::random()));
+        Place::connect(config, url)
+            .await?
+            .open_for_writing(keys.as_ref())
+            .await
+    }
+
+    /// Where it is.
+    pub fn url(&self) -> &str {
+        self.backend.url()
+    }
+
+    /// Tells it from all other stores but its copies.
+    pub fn id(&self) -> u128 {
+        u128::from_be_bytes(self.keys.name(b"id"))
+    }
+
+    /// Makes the cluster `own` the store's owner, if there is none, or one that it `may_replace`. Two clusters must not
+    /// write to one store: each would delete the objects that the other is uploading.
+    pub async fn claim(&self, own: &str, may_replace: impl Fn(&str) -> bool) -> Result<(), StoreError> {
+        let claim = self.seal(OWNER, &rows_of(&own))?;
+        let owner = match self.read_value::<String>(OWNER).await {
+            Err(StoreError::Missing(_)) => {
+                self.backend.create(OWNER, claim.clone()).await?;
+                self.read_value(OWNER).await?
+            }
+            // The owner has written the newest manifest too.
+            Err(StoreError::Damaged { .. }) => match self.find(Choice::Newest).await {
+                Ok(newest) if newest.cluster != own => newest.cluster,
+                Ok(_) | Err(StoreError::NoBackup { .. }) => return self.backend.put(OWNER, claim).await,
+                Err(error) => return Err(error),
+            },
+            owner => owner?,
+        };
+        match owner {
+            owner if owner == own => Ok(()),
+            owner if may_replace(&owner) => self.backend.put(OWNER, claim).await,
+            owner => Err(StoreError::OtherOwner {
+                store: self.url().into(),
+                owner,
+            }),
+        }
+    }
+
+    /// The names of all backups, the oldest first.
+    pub async fn backups(&self) -> Result<Vec<BackupId>, StoreError> {
+        let paths = self.backend.list(MANIFESTS).await?.into_keys();
+        Ok(paths
+            .filter_map(|path| path.split_once('/')?.1.parse().ok())
+            .collect())
+    }
+
+    /// Reads the manifest of one backup.
+    pub async fn manifest(&self, id: BackupId) -> Result<Manifest, StoreError> {
+        self.read_value(&id.path()).await
+    }
+
+    /// Reads all manifests, the oldest first. One that is deleted meanwhile is left out.
+    pub async fn manifests(&self) -> Result<Vec<(BackupId, Result<Manifest, StoreError>)>, StoreError> {
+        let reads =
+            stream::iter(self.backups().await?).map(|id| async move { (id, self.manifest(id).await) });
+        let mut manifests: Vec<_> = reads.buffered(CONCURRENT_REQUESTS).collect().await;
+        manifests.retain(|(_, manifest)| !matches!(manifest, Err(StoreError::Missing(_))));
+        Ok(manifests)
+    }
+
+    /// The manifest of the chosen backup. If it is damaged, no older one is taken in its place.
+    pub async fn find(&self, choice: Choice) -> Result<Manifest, StoreError> {
+        for id in self.backups().await?.into_iter().rev() {
+            let until_ms = match choice {
+                Choice::Named(named) if named != id => continue,
+                Choice::Before(until_ms) => until_ms,
+                Choice::Newest | Choice::Named(_) => i64::MAX,
+            };
+            // A name is later than its backup if a clock was ahead, so it decides only when nothing else can.
+            match self.manifest(id).await {
+                Ok(manifest) if manifest.finished_ms > until_ms => {}
+                Err(error) if error.is_damage() && id.0 > until_ms => {}
+                found => return found,
+            }
+        }
+        Err(StoreError::NoBackup {
+            store: self.url().into(),
+            wanted: choice.to_string(),
+        })
+    }
+
+    /// Finishes a backup whose objects are all written.
+    pub async fn commit(&self, manifest: &Manifest) -> Result<(), StoreError> {
+        let path = manifest.id.path();
+        let is_new = self
+            .backend
+            .create(&path, self.seal(&path, &rows_of(manifest))?)
+            .await?;
+        if is_new || self.manifest(manifest.id).await? == *manifest {
+            return Ok(());
+        }
+        Err(StoreError::Request {
+            action: "write",
+            place: self.backend.place(&path),
+            detail: "another backup has this name".into(),
+        })
+    }
+
+    /// Reads the index of a group.
+    pub async fn index(&self, object: &ObjectRef) -> Result<GroupIndex, StoreError> {
+        self.read_value(&object.path()).await
+    }
+
+    /// Reads objects in their order, a few ahead of the caller.
+    pub fn read_all(
+        &self,
+        objects: Vec<ObjectRef>,
+    ) -> impl Stream<Item = Result<(ObjectRef, Rows), StoreError>> + use<> {
+        let store = self.clone();
+        let reads = stream::iter(objects).map(move |object| {
+            let store = store.clone();
+            let read = async move { Ok((object, store.read(&object.path()).await?)) };
+            AbortOnDropHandle::new(tokio::spawn(read))
+        });
+        reads.buffered(READ_AHEAD).map(|joined| joined?)
+    }
+
+    pub(crate) async fn read(&self, path: &str) -> Result<Rows, StoreError> {
+        self.decode(path, self.backend.get(path).await?).await
+    }
+
+    pub(crate) async fn decode(&self, path: &str, object: Bytes) -> Result<Rows, StoreError> {
+        let (keys, place, path) = (self.keys.clone(), self.backend.place(path), path.to_owned());
+        let rows = spawn_blocking(move || Rows::open(&keys, &path, &object)).await?;
+        rows.map_err(|why| StoreError::Damaged { place, why })
+    }
+
+    pub(crate) async fn read_value<T: DeserializeOwned>(&self, path: &str) -> Result<T, StoreError> {
+        let rows = self.read(path).await?;
+        let row = rows.iter().next().filter(|(version, _)| *version == VALUE_V1);
+        // It is authentic, so only another version can have written something else.
+        row.and_then(|(_, value)| postcard::from_bytes(value).ok())
+            .ok_or_else(|| StoreError::Newer(self.backend.place(path)))
+    }
+
+    pub(crate) fn seal(&self, path: &str, rows: &Rows) -> Result<Bytes, StoreError> {
+        rows.seal(&self.keys, path, rand::random()).map(Bytes::from)
+    }
+}

@@ -1,0 +1,112 @@
+//! Finds the objects of backups that are missing or damaged.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::collector::GARBAGE;
+use crate::error::StoreError;
+use crate::keys::{HeaderError, Keys};
+use crate::manifest::{BackupId, OBJECTS, ObjectRef};
+use crate::store::{BackupStore, HEADERS, OWNER, damaged_header};
+
+/// An object that is missing or damaged.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    /// Which object it is, and what is wrong.
+    pub what: String,
+    /// The backups that can't be restored without it.
+    pub backups: BTreeSet<BackupId>,
+}
+
+/// The objects of some backups.
+#[derive(Debug, Default)]
+pub struct Inventory {
+    /// The objects that exist, with the backups that need each.
+    pub objects: BTreeMap<ObjectRef, BTreeSet<BackupId>>,
+    /// What is wrong, as far as that shows without reading the objects of rows.
+    pub problems: Vec<Problem>,
+}
+
+impl Inventory {
+    /// The value, or `None` after noting that it is damaged.
+    fn sound<T>(
+        &mut self,
+        read: Result<T, StoreError>,
+        backups: &BTreeSet<BackupId>,
+    ) -> Result<Option<T>, StoreError> {
+        match read {
+            Err(error) if error.is_damage() => {
+                self.problems.push(Problem {
+                    what: error.to_string(),
+                    backups: backups.clone(),
+                });
+                Ok(None)
+            }
+            read => read.map(Some),
+        }
+    }
+}
+
+impl BackupStore {
+    /// Reads the manifests and indexes of `backups`, and checks that their objects exist and have their size.
+    pub async fn inventory(&self, backups: &[BackupId]) -> Result<Inventory, StoreError> {
+        let mut inventory = Inventory::default();
+        let mut indexes: BTreeMap<ObjectRef, BTreeSet<BackupId>> = BTreeMap::new();
+        for &id in backups {
+            let manifest = inventory.sound(self.manifest(id).await, &BTreeSet::from([id]))?;
+            for entry in manifest.into_iter().flat_map(|manifest| manifest.groups) {
+                indexes.entry(entry.index).or_default().insert(id);
+            }
+        }
+        let mut named: BTreeMap<ObjectRef, BTreeSet<BackupId>> = BTreeMap::new();
+        for (object, backups) in indexes {
+            if let Some(index) = inventory.sound(self.index(&object).await, &backups)? {
+                for object in index.objects().chain([&object]) {
+                    named.entry(*object).or_default().extend(&backups);
+                }
+            }
+        }
+        let listed = self.backend.list(OBJECTS).await?;
+        for (object, backups) in named {
+            let found = match listed.get(&object.path()) {
+                None => Err(StoreError::Missing(self.backend.place(&object.path()))),
+                Some(bytes) if *bytes == object.bytes => Ok(()),
+                // A repair by another version may have compressed it differently.
+                Some(_) => self.check(&object).await,
+            };
+            if inventory.sound(found, &backups)?.is_some() {
+                inventory.objects.insert(object, backups);
+            }
+        }
+        Ok(inventory)
+    }
+
+    /// Reads an object, and decrypts and decompresses all of it.
+    pub async fn check(&self, object: &ObjectRef) -> Result<(), StoreError> {
+        self.read(&object.path()).await.map(drop)
+    }
+
+    /// Checks the objects that belong to no backup. The cluster writes damaged ones again.
+    pub async fn check_bookkeeping(&self) -> Result<Vec<Problem>, StoreError> {
+        let mut inventory = Inventory::default();
+        for path in HEADERS {
+            let header =
+                self.backend
+                    .get(path)
+                    .await
+                    .and_then(|header| match Keys::of_header(&header, &[]) {
+                        Err(HeaderError::Damaged) => Err(damaged_header(&self.backend, path)),
+                        _ => Ok(()),
+                    });
+            inventory.sound(header, &BTreeSet::new())?;
+        }
+        for path in [OWNER, GARBAGE] {
+            // A copy has neither.
+            if let Some(object) = self.backend.find(path).await? {
+                inventory.sound(self.decode(path, object).await, &BTreeSet::new())?;
+            }
+        }
+        Ok(inventory.problems)
+    }
+}

@@ -1,0 +1,117 @@
+//! How the meta state changes when a cluster is restored from a backup, or goes on without a lost majority.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use quorate_raft_log::{GroupId, ReplicaId};
+use serde::{Deserialize, Serialize};
+
+use super::cluster::Cluster;
+use super::documents::DocumentChange;
+use super::placement::{GroupInfo, META_GROUP, MoveStep, ReplicaInfo};
+
+/// Removes all nodes but the survivors, and gives new replicas to the groups that have lost their majority.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Recovery {
+    /// The nodes that stay.
+    pub survivors: BTreeSet<u64>,
+    /// The groups that have lost their majority.
+    pub groups: BTreeMap<GroupId, Revival>,
+    /// Above every replica id that the lost nodes may know. A state that has reached it has applied this command.
+    pub next_replica: ReplicaId,
+    /// Says where the groups that are founded again get their state from.
+    pub seeds: DocumentChange,
+}
+
+/// How a group goes on that has lost its majority.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Revival {
+    /// One surviving replica has made itself the only voter.
+    Forced {
+        /// That replica.
+        voter: ReplicaInfo,
+        /// New replicas.
+        learners: Vec<ReplicaInfo>,
+    },
+    /// No replica has survived, so these new ones found the group again.
+    Founded(Vec<ReplicaInfo>),
+}
+
+impl Cluster {
+    /// This new cluster, with all that users have stored in `backed_up`. Nodes, replicas and invitations stay as they are.
+    pub fn restored_from(mut self, backed_up: Cluster) -> Cluster {
+        Arc::make_mut(&mut self.members).settings = backed_up.members.settings;
+        let mut restored = Cluster {
+            limits: backed_up.limits,
+            tenants: backed_up.tenants,
+            level: crate::level::HIGHEST,
+            access: backed_up.access,
+            scraping: backed_up.scraping,
+            documents: backed_up.documents,
+            ..self
+        };
+        restored.tenants.begin_distant_epoch();
+        restored
+    }
+
+    pub(super) fn recover(&mut self, recovery: Recovery) {
+        if self.next_replica >= recovery.next_replica {
+            return;
+        }
+        self.next_replica = recovery.next_replica;
+        let survives = |node: &u64| recovery.survivors.contains(node);
+        let members = Arc::make_mut(&mut self.members);
+        members
+            .removed
+            .extend(self.nodes.keys().filter(|node| !survives(node)));
+        members.nodes.retain(|node, _| survives(node));
+        members.balance_requested = true;
+        self.nodes.retain(|node, _| survives(node));
+        self.joins.retain(|node, _| survives(node));
+        for (&group, info) in &mut self.groups {
+            drop_lost(group, info, &recovery.survivors);
+        }
+        for (group, revival) in recovery.groups {
+            let info = match revival {
+                Revival::Forced { voter, learners } => GroupInfo {
+                    founders: Vec::new(),
+                    learners,
+                    ..GroupInfo::founded(vec![voter], voter.node)
+                },
+                Revival::Founded(founders) => {
+                    let first = founders.first().map_or(0, |founder| founder.node);
+                    GroupInfo::founded(founders, first)
+                }
+            };
+            self.groups.insert(group, info);
+        }
+        self.tenants.begin_distant_epoch();
+        Arc::make_mut(&mut self.documents).change(recovery.seeds);
+    }
+}
+
+/// Takes the replicas on lost nodes out of a group's placement. Its leader then changes the membership as usual.
+fn drop_lost(group: GroupId, info: &mut GroupInfo, survivors: &BTreeSet<u64>) {
+    let survives = |held: &ReplicaInfo| survivors.contains(&held.node);
+    info.replicas.retain(survives);
+    match info.moving.as_mut().map(|moving| &mut moving.step) {
+        Some(MoveStep::CatchingUp { joining, .. }) => {
+            // Every node keeps its replica of the meta group.
+            info.learners
+                .extend(joining.drain(..).filter(|_| group == META_GROUP));
+            info.moving = None;
+        }
+        Some(MoveStep::Switching { leaving }) => {
+            leaving.retain(survives);
+            if info.replicas.is_empty() {
+                info.replicas = std::mem::take(leaving);
+                info.moving = None;
+            }
+        }
+        None => {}
+    }
+    info.learners.retain(survives);
+    if let (None, Some(first)) = (info.on(info.preferred_leader), info.replicas.first()) {
+        info.preferred_leader = first.node;
+    }
+}

@@ -1,0 +1,64 @@
+//! Checks the keys of the store, of backups and of a restore.
+
+use std::time::Duration;
+
+use super::checker::Checker;
+use crate::sections::Config;
+use crate::values::ByteSize;
+
+impl Checker<'_> {
+    pub(super) fn store(&mut self, config: &Config) {
+        let (store, restores) = (&config.store, config.restore_from.is_some());
+        let is_secured = store.url.is_none() || store.key_file.is_some() || !store.encrypt;
+        self.require(&["store.url", "store.key_file"], is_secured, || {
+            "expected store.key_file as well, because a backup holds passwords; `openssl rand -base64 32` makes a key. \
+             To do without one, set store.encrypt to false"
+                .into()
+        });
+        let is_used = store.encrypt || store.key_file.is_none();
+        self.require(&["store.encrypt", "store.key_file"], is_used, || {
+            "expected store.key_file or store.encrypt: false, found both".into()
+        });
+        let is_url = ["https://", "http://"].map(|scheme| store.endpoint.starts_with(scheme));
+        self.require(
+            &["store.endpoint"],
+            store.endpoint.is_empty() || is_url.contains(&true),
+            || "expected a URL that begins with https:// or http://".into(),
+        );
+        if store.bytes_per_second.0 != 0 {
+            self.at_least(
+                "store.bytes_per_second",
+                &store.bytes_per_second,
+                ByteSize::mib(1),
+            );
+        }
+        if !config.backup.interval.is_zero() {
+            self.at_least("backup.interval", &config.backup.interval, Duration::from_secs(1));
+        }
+        for key in [
+            "backup.interval",
+            "backup.keep_hourly",
+            "backup.keep_daily",
+            "backup.keep_weekly",
+        ] {
+            self.advise(
+                &[key],
+                store.url.is_some() || !self.origins.contains_key(key),
+                || "it has no effect without store.url".into(),
+            );
+        }
+        self.require(
+            &["restore_at", "restore_from"],
+            restores || config.restore_at.is_empty(),
+            || "expected restore_from as well, with the store of the backup".into(),
+        );
+        self.require(&["restore_from", "join"], !restores || config.join.0.is_empty(), || {
+            "expected restore_from or join, found both: a restore forms a new cluster of the nodes in peers".into()
+        });
+        for key in ["shards", "spread"] {
+            self.advise(&[key], !restores || !self.origins.contains_key(key), || {
+                "it has no effect with restore_from, because the backup has its value".into()
+            });
+        }
+    }
+}

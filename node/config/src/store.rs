@@ -1,0 +1,195 @@
+//! The keys of the store and of backups.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::time::Duration;
+
+use crate::slot::{Slot, leaf, section, wrong};
+use crate::values::ByteSize;
+
+const EXPECTED: &str = "an absolute path, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azure://CONTAINER/PREFIX";
+/// The cluster's state holds the URLs of waiting backups.
+const MAX_URL_BYTES: usize = 1_024;
+
+section! {
+    /// The store of backups.
+    pub struct StoreConfig {
+        /// A directory that all nodes share, or a bucket: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or
+        /// `azure://CONTAINER/PREFIX`. It must exist. If empty, the cluster makes no backups on its own.
+        pub url: Option<StoreUrl> = None,
+        /// A file with the key that encrypts the backups: a line of at least 32 random characters, as
+        /// `openssl rand -base64 32` prints it. Without this key, no backup can be restored. To change the
+        /// key, put the new one in a line above it.
+        pub key_file: Option<PathBuf> = None,
+        /// With false, a store needs no `key_file`. Whoever can read the store can then read all samples,
+        /// and the passwords of receivers and scrape jobs.
+        pub encrypt: bool = true,
+        /// The URL of the bucket's server, such as `https://minio.example.com:9000`. If empty, it is that of
+        /// Amazon, Google or Microsoft.
+        pub endpoint: String = String::new(),
+        /// The region of an S3 bucket. If empty, it is `AWS_REGION`, or else `us-east-1`.
+        pub region: String = String::new(),
+        /// A file with the bucket's credentials. For S3 and Azure it has lines like
+        /// `AWS_ACCESS_KEY_ID=...`, and for GCS the JSON key of a service account. If empty, the provider's
+        /// usual environment variables are read.
+        pub credentials_file: Option<PathBuf> = None,
+        /// Allows asking the cloud for the credentials of this machine or pod.
+        pub instance_credentials: bool = false,
+        /// A file with the keys of Prometheus's `http_config`, for the certificate authority of the bucket's
+        /// server or a proxy.
+        pub http_config_file: Option<PathBuf> = None,
+        /// The rate at which this node reads its data for a backup. With 0, there is no limit.
+        pub bytes_per_second: ByteSize = ByteSize::mib(128),
+    }
+}
+
+section! {
+    /// The schedule of backups.
+    pub struct BackupConfig {
+        /// The time between two backups. With 0, they are made only on request and before deletions.
+        pub interval: Duration = Duration::from_secs(3_600),
+        /// The last backup of each hour is kept, for this many hours that have one.
+        pub keep_hourly: u32 = 48,
+        /// The last backup of each day is kept, for this many days that have one. Backups that were made on
+        /// request or before a deletion are kept for this many days too.
+        pub keep_daily: u32 = 14,
+        /// The last backup of each week is kept, for this many weeks that have one.
+        pub keep_weekly: u32 = 8,
+    }
+}
+
+/// Where a store is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum StoreUrl {
+    /// An absolute path.
+    Directory(PathBuf),
+    /// A bucket, or a container of Azure.
+    Bucket {
+        /// Whose API it has.
+        provider: Provider,
+        /// Its name.
+        bucket: String,
+        /// What the names of all objects begin with, without a slash at either end. It may be empty.
+        prefix: String,
+    },
+}
+
+/// The API of a bucket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Provider {
+    /// Amazon S3, or a server with its API.
+    S3,
+    /// Google Cloud Storage.
+    Gcs,
+    /// Azure Blob Storage.
+    Azure,
+}
+
+impl Provider {
+    const ALL: [Provider; 3] = [Provider::S3, Provider::Gcs, Provider::Azure];
+
+    fn scheme(self) -> &'static str {
+        match self {
+            Provider::S3 => "s3",
+            Provider::Gcs => "gs",
+            Provider::Azure => "azure",
+        }
+    }
+}
+
+impl FromStr for StoreUrl {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<StoreUrl, String> {
+        if text.contains("://") && text.contains(['@', '?']) {
+            // It isn't repeated, because it may hold a secret.
+            return Err(format!(
+                "expected {EXPECTED}, without credentials or parameters; other keys of the store take those"
+            ));
+        }
+        let wrong = || wrong(EXPECTED, text);
+        if text.len() > MAX_URL_BYTES || text.contains(char::is_control) {
+            return Err(wrong());
+        }
+        let path = text.strip_prefix("file://").unwrap_or(text);
+        if path.starts_with('/') {
+            return Ok(StoreUrl::Directory(PathBuf::from(path).components().collect()));
+        }
+        let (scheme, rest) = text.split_once("://").ok_or_else(wrong)?;
+        let provider = Provider::ALL.into_iter().find(|known| known.scheme() == scheme);
+        let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+        let prefix = prefix.trim_end_matches('/');
+        let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        let is_plain = prefix.is_empty() || prefix.split('/').all(|part| !["", ".", ".."].contains(&part));
+        if bucket.is_empty() || !bucket.bytes().all(is_name) || !is_plain {
+            return Err(wrong());
+        }
+        Ok(StoreUrl::Bucket {
+            provider: provider.ok_or_else(wrong)?,
+            bucket: bucket.into(),
+            prefix: prefix.into(),
+        })
+    }
+}
+
+impl fmt::Display for StoreUrl {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            StoreUrl::Directory(path) => path.display().fmt(out),
+            StoreUrl::Bucket {
+                provider,
+                bucket,
+                prefix,
+            } => {
+                let slash = if prefix.is_empty() { "" } else { "/" };
+                write!(out, "{}://{bucket}{slash}{prefix}", provider.scheme())
+            }
+        }
+    }
+}
+
+leaf!(Option<StoreUrl>);
+
+impl Slot for Option<StoreUrl> {
+    fn set(&mut self, text: &str) -> Result<(), String> {
+        *self = (!text.is_empty()).then(|| text.parse()).transpose()?;
+        Ok(())
+    }
+    fn show(&self) -> String {
+        self.as_ref().map(ToString::to_string).unwrap_or_default()
+    }
+    fn expected(&self) -> &'static str {
+        EXPECTED
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_store_has_one_spelling_and_no_secret_is_repeated() {
+        for (given, shown) in [
+            ("/mnt//backups/", "/mnt/backups"),
+            ("file:///mnt/backups", "/mnt/backups"),
+            ("s3://bucket/", "s3://bucket"),
+            ("gs://bucket/a/b/", "gs://bucket/a/b"),
+            ("azure://container/a", "azure://container/a"),
+        ] {
+            assert_eq!(given.parse::<StoreUrl>().unwrap().to_string(), shown);
+        }
+        for refused in [
+            "backups",
+            "s3://",
+            "s3://b/a/../c",
+            "s3://b//a",
+            "https://b/a",
+            "s3://host:9000/b",
+        ] {
+            assert!(refused.parse::<StoreUrl>().is_err(), "{refused}");
+        }
+        let error = "s3://user:hunter2@b".parse::<StoreUrl>().unwrap_err();
+        assert!(!error.contains("hunter2"), "{error}");
+    }
+}

@@ -1,0 +1,90 @@
+//! `quorate.v1.Backups` and `quorate.v1.Recovery`.
+
+use quorate_proto::v1::backups_server::Backups;
+use quorate_proto::v1::recovery_server::Recovery;
+use quorate_proto::v1::{
+    ApplyRecoveryRequest, ApplyRecoveryResponse, BackupStatus, GetBackupStatusRequest, PlanRecoveryRequest,
+    RecoveryPlan, ResumeClusterRequest, ResumeClusterResponse, StartBackupRequest, StartBackupResponse,
+    SurveyRequest, SurveyResponse,
+};
+use tonic::{Request, Response, Status};
+
+use super::Frontend;
+use super::caller::grant;
+
+/// A request for a plan has a survey of each node.
+pub(super) const MAX_RECOVERY_BYTES: usize = 32 << 20;
+
+/// Both services.
+pub(super) struct BackupService(pub(super) Frontend);
+
+#[tonic::async_trait]
+impl Backups for BackupService {
+    async fn start_backup(
+        &self,
+        request: Request<StartBackupRequest>,
+    ) -> Result<Response<StartBackupResponse>, Status> {
+        let asked = request.get_ref();
+        let what = [
+            (true, "make a backup".to_owned()),
+            (!asked.store.is_empty(), format!(" in {}", asked.store)),
+            (asked.take_over, ", taking the store over".to_owned()),
+        ];
+        let what = what
+            .into_iter()
+            .filter_map(|(applies, words)| applies.then_some(words));
+        let record = grant(&request)?.asks(what.collect());
+        self.0.apis()?.backups.start(request.into_inner(), record).await?;
+        Ok(Response::new(StartBackupResponse {}))
+    }
+
+    async fn get_backup_status(
+        &self,
+        request: Request<GetBackupStatusRequest>,
+    ) -> Result<Response<BackupStatus>, Status> {
+        Ok(Response::new(
+            self.0.apis()?.backups.status(request.get_ref().request)?,
+        ))
+    }
+
+    async fn resume_cluster(
+        &self,
+        request: Request<ResumeClusterRequest>,
+    ) -> Result<Response<ResumeClusterResponse>, Status> {
+        let record = grant(&request)?.asks("resume the restored cluster".into());
+        let was_quiet = self.0.apis()?.backups.resume(record).await?;
+        Ok(Response::new(ResumeClusterResponse { was_quiet }))
+    }
+}
+
+#[tonic::async_trait]
+impl Recovery for BackupService {
+    async fn survey(&self, _: Request<SurveyRequest>) -> Result<Response<SurveyResponse>, Status> {
+        Ok(Response::new(self.0.apis()?.recovery.survey()?))
+    }
+
+    async fn plan_recovery(
+        &self,
+        request: Request<PlanRecoveryRequest>,
+    ) -> Result<Response<RecoveryPlan>, Status> {
+        let lost: Vec<String> = request
+            .get_ref()
+            .lost
+            .iter()
+            .take(100)
+            .map(u64::to_string)
+            .collect();
+        let record = grant(&request)?.asks(format!("recover without the lost nodes {}", lost.join(" ")));
+        Ok(Response::new(
+            self.0.apis()?.recovery.plan(request.into_inner(), record).await?,
+        ))
+    }
+
+    async fn apply_recovery(
+        &self,
+        request: Request<ApplyRecoveryRequest>,
+    ) -> Result<Response<ApplyRecoveryResponse>, Status> {
+        self.0.apis()?.recovery.apply(request.into_inner().plan).await?;
+        Ok(Response::new(ApplyRecoveryResponse {}))
+    }
+}

@@ -1,0 +1,76 @@
+//! Reads series from one shard of a backup, by restoring the shard into a temporary database.
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use futures_util::future::BoxFuture;
+use quorate_backup::restore::Download;
+use quorate_cli::ShardSelection;
+use quorate_cluster::Db;
+use quorate_replica::{ShardMachine, Unflushed};
+use quorate_series::{Labels, SampleColumns};
+use quorate_storage::{SelectLimits, Store, StoreOptions};
+use tokio::sync::mpsc::Sender;
+use tokio_util::sync::CancellationToken;
+
+use super::database;
+
+const REPLICA: u64 = 1;
+/// There is no other query to protect.
+const UNLIMITED: SelectLimits = SelectLimits {
+    max_series: u64::MAX,
+    max_head_bytes: u64::MAX,
+};
+
+/// Implements [`quorate_cli::ReadShard`].
+pub(crate) fn read_shard(
+    selection: ShardSelection,
+    out: Sender<(Labels, SampleColumns)>,
+) -> BoxFuture<'static, anyhow::Result<()>> {
+    Box::pin(database::run(move || read(&selection, &out)))
+}
+
+fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> anyhow::Result<()> {
+    let scratch = &selection.scratch_dir;
+    let dir = tempfile::Builder::new()
+        .prefix("quorate-export-")
+        .tempdir_in(scratch);
+    let dir = dir.with_context(|| {
+        format!(
+            "can't write to {}; choose another directory with --scratch-dir",
+            scratch.display()
+        )
+    })?;
+    let mut options = rocksdb::Options::default();
+    options.create_if_missing(true);
+    options.create_missing_column_families(true);
+    options.set_max_open_files(256);
+    let db = Db::open_cf_descriptors(&options, dir.path().join("db"), Store::column_families())?;
+    let store = Store::open(Arc::new(db), &dir.path().join("scratch"), StoreOptions::default())?;
+    let shard = store.open_shard(selection.entry.group, REPLICA)?;
+    let download = Download {
+        store: &selection.store,
+        entry: &selection.entry,
+        voters: &[REPLICA],
+        held_until_ms: 0,
+        window_ms: selection.window_ms,
+        stop: &CancellationToken::new(),
+        progress: &|_| {},
+    };
+    download.install(&ShardMachine::new(shard.clone(), Arc::new(Unflushed::default())))?;
+    let ((start_ms, end_ms), mut all) = (selection.window_ms, Vec::new());
+    for matchers in &selection.selectors {
+        all.extend(shard.select(&selection.tenant, matchers, start_ms, end_ms, &UNLIMITED)?);
+    }
+    all.sort_by(|one, other| one.labels.cmp(&other.labels));
+    all.dedup_by(|one, other| one.labels == other.labels);
+    for series in all {
+        let mut samples = SampleColumns::new();
+        series.samples(&mut samples)?;
+        // The receiver has failed, and says why.
+        if !samples.is_empty() && out.blocking_send((series.labels, samples)).is_err() {
+            break;
+        }
+    }
+    Ok(())
+}

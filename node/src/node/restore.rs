@@ -1,0 +1,110 @@
+//! What the start of a node does for `restore_from`.
+
+use std::sync::Arc;
+
+use anyhow::{Context as _, anyhow, ensure};
+use quorate_api::Readiness;
+use quorate_backup::restore::Restore;
+use quorate_cluster::groups::GroupHost;
+use quorate_cluster::meta::{FIRST_RESTORED_REPLICA, META_GROUP};
+use quorate_cluster::{Identity, founding_name};
+use quorate_config::Config;
+use quorate_raft_log::LogKey;
+use quorate_ring::Ring;
+use quorate_runtime::{Clock as _, SystemClock};
+
+use crate::{bootstrap, settings};
+
+/// Finds and checks the backup, if this node is empty and is to restore one. So a wrong key or a missing object stops it
+/// before it is bound to a cluster.
+pub(super) async fn prepare(config: &Config, readiness: &Readiness) -> anyhow::Result<Option<Restore>> {
+    if config.restore_from.is_none() {
+        return Ok(None);
+    }
+    if let Some(identity) = Identity::read(&config.data_dir, config.node_id)? {
+        ensure!(
+            identity
+                .meta_replicas
+                .iter()
+                .all(|(_, replica)| *replica >= FIRST_RESTORED_REPLICA),
+            "restore_from is set, and data_dir {} belongs to a cluster already; a restore needs empty data directories \
+             on all nodes. To go on with this data, remove restore_from",
+            config.data_dir.display()
+        );
+        tracing::warn!(
+            "this node has data already, so restore_from only finishes the restore that it belongs to"
+        );
+        return Ok(None);
+    }
+    readiness.wait_for("restore", "the store to show the backup");
+    let restore = find(config).await?;
+    check_space(config, restore.manifest().bytes())?;
+    readiness.done("restore");
+    Ok(Some(restore))
+}
+
+async fn find(config: &Config) -> anyhow::Result<Restore> {
+    let url = config.restore_from.clone();
+    let url =
+        url.context("this node has begun a restore; start it with restore_from until that is finished")?;
+    let choice = config
+        .restore_at
+        .parse()
+        .map_err(|expected| anyhow!("restore_at: {expected}"))?;
+    let restore = Restore::prepare(config.store.clone(), url, choice)
+        .await
+        .context("restore_from")?;
+    let manifest = restore.manifest();
+    tracing::info!(backup = %manifest.id, bytes = manifest.bytes(), "found the backup to restore");
+    Ok(restore)
+}
+
+fn check_space(config: &Config, backup_bytes: u64) -> anyhow::Result<()> {
+    let weights: f64 = settings::nodes(config).iter().map(|node| node.weight).sum();
+    let share = (f64::from(config.replication_factor) * config.weight() / weights).min(1.0);
+    let needed_bytes = (backup_bytes as f64 * share) as u64;
+    let dir = std::path::absolute(&config.data_dir)?;
+    let Some(disk) = dir.ancestors().find_map(|dir| rustix::fs::statvfs(dir).ok()) else {
+        return Ok(());
+    };
+    let free_bytes = disk
+        .f_bavail
+        .saturating_mul(disk.f_frsize)
+        .saturating_sub(config.disk_reserve_bytes.0);
+    ensure!(
+        needed_bytes <= free_bytes,
+        "this node's share of the backup takes about {needed_bytes} bytes, and {} has {free_bytes} free beyond \
+         disk_reserve_bytes; use a larger disk or more nodes",
+        dir.display()
+    );
+    Ok(())
+}
+
+/// If this node founds a restored cluster, gives its meta replica the restored state, unless that has one.
+pub(super) async fn seed_meta(
+    (config, identity): (&Config, &Identity),
+    host: &GroupHost,
+    prepared: Option<Restore>,
+) -> anyhow::Result<()> {
+    let kind = host.replicas.kind(META_GROUP).map(Arc::clone);
+    let Some(kind) = kind.filter(|_| identity.meta_replica == Some(FIRST_RESTORED_REPLICA)) else {
+        return Ok(());
+    };
+    let (group, replica) = (META_GROUP, FIRST_RESTORED_REPLICA);
+    let machine = kind.open(LogKey { group, replica })?.machine().clone();
+    if machine.durable()?.position.is_some() {
+        return Ok(());
+    }
+    let restore = match prepared {
+        Some(restore) => restore,
+        None => find(config).await?,
+    };
+    let new = bootstrap::describe(config, identity, &Ring::decode(restore.ring())?)?;
+    let founding = founding_name(&identity.cluster_id, &identity.origin);
+    let seeding = tokio::task::spawn_blocking(move || {
+        restore.seed_meta(new, founding, SystemClock.now_ms(), &*machine)
+    });
+    seeding
+        .await?
+        .context("can't store the restored state of the cluster")
+}

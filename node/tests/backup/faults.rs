@@ -1,0 +1,99 @@
+//! A wrong key, damaged objects and a store that doesn't work.
+
+use std::fs;
+
+use super::{KEY, Store, delete, metric, samples, write};
+use crate::support::nodes::Nodes;
+use crate::support::wait_for;
+
+/// Asserts that a restore ends with this reason. Returns the node, which can be started again.
+fn refused_restore(store: &Store, reason: &str) -> Nodes {
+    let mut nodes = store.nodes(&[&format!("--restore-from={}", store.url)]);
+    nodes.start_founders(1, 1, |_| Vec::new());
+    let (status, log) = nodes.await_exit(1);
+    assert!(!status.success() && log.contains(reason), "{log}");
+    nodes
+}
+
+#[test]
+fn damage_is_found_and_repaired_and_a_refused_restore_changes_nothing() {
+    let store = Store::directory();
+    let nodes = store.nodes(&[]).founded(1, 1);
+    write(&nodes, 1, "api", 1_000);
+    nodes.run("backup create");
+    let (object, verify) = (store.largest_object(), format!("backup verify {}", store.flag()));
+
+    fs::write(store.path("key"), KEY.to_uppercase()).unwrap();
+    nodes.assert_refused(&verify, "no key in");
+    nodes.assert_refused("backup create", "no key in");
+    refused_restore(&store, "no key in");
+    fs::write(store.path("key"), KEY).unwrap();
+
+    let mut bytes = fs::read(&object).unwrap();
+    bytes[1_000] ^= 1;
+    fs::write(&object, bytes).unwrap();
+    nodes.run(&verify);
+    nodes.assert_refused(&format!("{verify} --read"), "found 1 problem");
+    nodes.run("backup create --repair");
+    nodes.run(&format!("{verify} --read"));
+
+    fs::remove_file(&object).unwrap();
+    nodes.assert_refused(&verify, "found 1 problem");
+    let mut restored = refused_restore(&store, "is missing");
+    nodes.run("backup create");
+    restored.restart(1);
+    assert_eq!(samples(&restored, 1, "api"), 1_000.0);
+
+    let (copy, file) = (store.path("copy"), store.path("export.txt"));
+    fs::create_dir(&copy).unwrap();
+    let (copy, flag) = (copy.display(), store.flag());
+    nodes.run(&format!("backup copy {flag} --to {copy}"));
+    assert!(
+        nodes
+            .run(&format!("backup copy {flag} --to {copy}"))
+            .contains("lacked 0")
+    );
+    nodes.run(&format!(
+        "backup export {copy} {flag} --match noise --openmetrics {}",
+        file.display()
+    ));
+    assert_eq!(
+        fs::read_to_string(file).unwrap().matches("noise{").count(),
+        32_000
+    );
+}
+
+#[test]
+fn a_store_that_is_gone_stops_deletions_and_no_writes() {
+    let store = Store::directory();
+    let nodes = store.nodes(&["--backup-interval=1s"]).founded(1, 1);
+    let await_failing = |failing: f64| {
+        wait_for("the metric", || {
+            (metric(&nodes, 1, "quorate_backup_failing") == failing).then_some(())
+        });
+    };
+    wait_for("a backup", || {
+        (metric(&nodes, 1, "quorate_backup_last_success_timestamp_seconds") > 0.0).then_some(())
+    });
+    fs::rename(&store.url, store.path("unmounted")).unwrap();
+    await_failing(1.0);
+    nodes.assert_refused("backup create", "create or mount this directory");
+    fs::create_dir(&store.url).unwrap();
+    nodes.assert_refused("backup create", "check that it is mounted");
+    nodes.assert_refused("backup status", "the last backup has failed");
+
+    write(&nodes, 1, "api", 10);
+    let (status, text) = delete(&nodes, "api", false);
+    assert!(
+        status >= 400 && text.contains("nothing was changed"),
+        "{status} {text}"
+    );
+    nodes.assert_refused("cluster limits set retention=1d --yes", "--no-backup");
+    assert_eq!(samples(&nodes, 1, "api"), 10.0);
+    nodes.run("cluster limits set retention=1d --yes --no-backup");
+    assert_eq!(delete(&nodes, "api", true).0, 204);
+
+    fs::rename(store.path("unmounted"), &store.url).unwrap();
+    await_failing(0.0);
+    nodes.run(&format!("backup verify --read {}", store.flag()));
+}

@@ -1,0 +1,157 @@
+//! Backups, restores and recoveries, with real processes.
+
+mod buckets;
+mod faults;
+mod restore;
+mod runbooks;
+
+use std::path::{Path, PathBuf};
+
+use quorate_proto::v1::Sample;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::support::load::TARGETS;
+use crate::support::nodes::Nodes;
+use crate::support::{agent, data, get, now_ms, remote_write, series, wait_for};
+
+const KEY: &str = "only for tests: 0123456789abcdefghij\n";
+/// Enough series for every shard to get some.
+const SERIES: u64 = 32;
+
+/// A store, its key, and a configuration file that names both.
+struct Store {
+    dir: TempDir,
+    url: String,
+}
+
+impl Store {
+    /// A directory. Backups are made only on request.
+    fn directory() -> Store {
+        let dir = tempfile::tempdir().unwrap();
+        let url = dir.path().join("store").display().to_string();
+        std::fs::create_dir(&url).unwrap();
+        Store::with(dir, url, json!({}))
+    }
+
+    /// `keys` are further ones of the section `store`.
+    fn with(dir: TempDir, url: String, mut keys: Value) -> Store {
+        let store = Store { dir, url };
+        std::fs::write(store.path("key"), KEY).unwrap();
+        (keys["url"], keys["key_file"]) = (json!(store.url), json!(store.path("key")));
+        let config = json!({"store": keys, "backup": {"interval": "0s"}, "enable_admin_api": true});
+        std::fs::write(store.path("quorate.yaml"), config.to_string()).unwrap();
+        store
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
+    /// The flag with which a node or a command finds the store.
+    fn flag(&self) -> String {
+        format!("--config={}", self.path("quorate.yaml").display())
+    }
+
+    /// Nodes that use the store, and don't run yet.
+    fn nodes(&self, flags: &[&str]) -> Nodes {
+        let flags = flags.iter().map(ToString::to_string);
+        Nodes::new(&Vec::from_iter(flags.chain([self.flag()])))
+    }
+
+    /// A new cluster with the content of a backup.
+    fn restore(&self, backup: &str, count: u64) -> Nodes {
+        let flags = [format!("--restore-from={}", self.url), format!("--at={backup}")];
+        self.nodes(&[&flags[0], &flags[1]]).founded(count, count.min(3))
+    }
+
+    /// What `quorate backup list` shows, the oldest first.
+    fn backups(&self, nodes: &Nodes) -> Vec<Value> {
+        serde_json::from_str(&nodes.run(&format!("backup list --json {}", self.flag()))).unwrap()
+    }
+
+    fn newest(&self, nodes: &Nodes) -> String {
+        let newest = self.backups(nodes).pop().unwrap();
+        newest["backup"].as_str().unwrap().to_owned()
+    }
+
+    /// The largest object of a directory.
+    fn largest_object(&self) -> PathBuf {
+        let entries = |dir: &Path| std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+        let objects = entries(&self.path("store/objects")).flat_map(|group| entries(&group));
+        objects.max_by_key(|path| path.metadata().unwrap().len()).unwrap()
+    }
+}
+
+/// Gives each of the series of a job this many samples, which can't be compressed.
+fn write(nodes: &Nodes, node: u64, job: &str, samples: i64) {
+    let end_ms = now_ms();
+    for instance in 0..SERIES {
+        let samples = (end_ms - samples..end_ms).map(|timestamp| Sample {
+            timestamp,
+            value: rand::random(),
+        });
+        let labels = [
+            ("__name__", "noise"),
+            ("job", job),
+            ("instance", &instance.to_string()),
+        ];
+        let one = series(&labels, samples.collect(), Vec::new());
+        // A sender repeats a write that meets a change of leaders.
+        wait_for("a write", || {
+            (remote_write(nodes.http(node), vec![one.clone()]).0 == 204).then_some(())
+        });
+    }
+}
+
+/// The value of a query with one series, or 0 if it has none.
+fn value(nodes: &Nodes, node: u64, query: &str) -> f64 {
+    let found = data(
+        nodes.http(node),
+        "/api/v1/query",
+        &[("query", query), ("read", "linearizable")],
+    );
+    found["result"][0]["value"][1]
+        .as_str()
+        .map_or(0.0, |text| text.parse().unwrap())
+}
+
+/// How many samples each series of a job has, on average.
+fn samples(nodes: &Nodes, node: u64, job: &str) -> f64 {
+    value(
+        nodes,
+        node,
+        &format!("sum(count_over_time(noise{{job='{job}'}}[1h]))"),
+    ) / SERIES as f64
+}
+
+/// Asserts that each series of a [load](crate::support::load::Load) has all rounds up to this one, and no gap after it.
+fn assert_rounds(nodes: &Nodes, node: u64, acknowledged: u32) {
+    let whole = format!("count(count_over_time(rounds[1h]) == max_over_time(rounds[1h]) >= {acknowledged})");
+    assert_eq!(value(nodes, node, &whole), TARGETS as f64, "{whole}");
+}
+
+/// Status and text of the response to the deletion of a job's series.
+fn delete(nodes: &Nodes, job: &str, no_backup: bool) -> (u16, String) {
+    let request = agent().post(format!(
+        "http://{}/api/v1/admin/tsdb/delete_series",
+        nodes.http(1)
+    ));
+    let form = [
+        ("match[]", format!("{{job='{job}'}}")),
+        ("no_backup", no_backup.to_string()),
+    ];
+    let mut response = request.send_form(form).unwrap();
+    (
+        response.status().as_u16(),
+        response.body_mut().read_to_string().unwrap(),
+    )
+}
+
+fn metric(nodes: &Nodes, node: u64, name: &str) -> f64 {
+    let text = get(nodes.http(node), "/metrics", &[]).1;
+    let found = text
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    found.unwrap().parse().unwrap()
+}

@@ -1,0 +1,154 @@
+//! What a backup has, whatever happens while it is made, and what a restored cluster does with it.
+
+use serde_json::{Value, json};
+
+use super::{Store, assert_rounds, delete, metric, samples, value, write};
+use crate::alerts::Hook;
+use crate::scraping::serve;
+use crate::support::load::Load;
+use crate::support::nodes::{Nodes, Running};
+use crate::support::{data, wait_for};
+
+/// With it, a few megabytes take seconds to upload.
+const SLOW: &str = "--store-bytes-per-second=1MiB";
+const SAMPLES: i64 = 30_000;
+
+/// A scrape job, two alerts for the series of the job `later`, and a silence for one of them.
+fn configure(nodes: &Nodes, hook: &Hook) {
+    let alert = |name: &str| json!({"alert": name, "expr": "count(noise{job='later'}) > 0"});
+    let rules =
+        json!({"groups": [{"name": "g", "interval": "1s", "rules": [alert("Heard"), alert("Muted")]}]});
+    nodes.apply("rules apply", &rules.to_string());
+    let alerting = json!({
+        "route": {"receiver": "hook", "group_by": ["alertname"], "group_wait": "0s"},
+        "receivers": [{"name": "hook", "webhook_configs": [{"url": format!("http://{}/", hook.address)}]}],
+    });
+    nodes.apply("alerts config apply", &alerting.to_string());
+    nodes.run("silence add Muted --comment planned --author test");
+    let targets = json!([{"targets": [serve(|_, _| (200, "text/plain", "answer 42\n".into()))]}]);
+    let job = json!({"job_name": "job", "scrape_interval": "1s", "static_configs": targets});
+    nodes.apply("scrape apply", &json!({"scrape_configs": [job]}).to_string());
+}
+
+/// Makes a backup while replicas leave one node and the leader of the meta group is killed. Returns the killed node.
+fn back_up_in_trouble(nodes: &mut Nodes) -> u64 {
+    let mut create = Running(nodes.command("backup create").spawn().unwrap());
+    wait_for("the first upload", || {
+        (1..=3).find(|&node| metric(nodes, node, "quorate_backup_uploaded_bytes_total") > 0.0)
+    });
+    let leader = wait_for("a leader", || {
+        nodes.membership()["groups"][0]["leaderNode"].as_u64()
+    });
+    nodes.run(&format!("cluster drain {} --no-wait", leader % 3 + 1));
+    nodes.kill(leader);
+    assert!(wait_for("the backup", || create.0.try_wait().unwrap()).success());
+    leader
+}
+
+fn is_quiet_until_resumed(nodes: &Nodes, hook: &Hook) {
+    let scrapes = || value(nodes, 1, "count_over_time(answer[1h])");
+    let restored = scrapes();
+    assert!(nodes.run("cluster status").contains("is quiet"));
+    nodes.assert_refused("backup create", "quorate cluster resume");
+    write(nodes, 2, "later", 1);
+    // Rules and scrapes would have had two turns by then.
+    let quiet_until = value(nodes, 1, "vector(time())") + 2.5;
+    wait_for("the clock", || {
+        (value(nodes, 1, "vector(time())") > quiet_until).then_some(())
+    });
+    assert_eq!((scrapes(), value(nodes, 1, "count(ALERTS)")), (restored, 0.0));
+    assert_eq!(hook.told(), []);
+
+    nodes.run("cluster resume");
+    wait_for("a scrape", || (scrapes() > restored).then_some(()));
+    wait_for("a notification", || (!hook.told().is_empty()).then_some(()));
+    let silenced = data(nodes.http(3), "/api/v1/alerts", &[]);
+    assert_eq!(silenced["alerts"].as_array().unwrap().len(), 2, "{silenced}");
+    assert!(nodes.run("silence list").contains("planned"));
+    assert_eq!(hook.told(), [("firing".to_owned(), 1, "Heard".to_owned())]);
+    assert!(nodes.run("audit").contains("applied.yml"));
+}
+
+/// Checks BAK-1.
+pub(super) fn outlasts_trouble_and_is_restored_into_one_node_and_five(store: &Store) {
+    let (mut nodes, hook) = (store.nodes(&[SLOW]).founded(3, 3), Hook::start());
+    nodes.run("cluster set rebalance=false");
+    nodes.join(4);
+    configure(&nodes, &hook);
+    write(&nodes, 1, "kept", SAMPLES);
+    write(&nodes, 1, "deleted", 10);
+    assert_eq!(delete(&nodes, "deleted", true).0, 204);
+    let load = Load::start(nodes.endpoints());
+    let acknowledged = wait_for("some rounds", || {
+        Some(load.acknowledged()).filter(|rounds| *rounds > 3)
+    });
+    let killed = back_up_in_trouble(&mut nodes);
+    let troubled = store.newest(&nodes);
+    nodes.restart(killed);
+    nodes.await_voters(&Vec::from_iter((1..=4).filter(|node| *node != killed % 3 + 1)));
+    load.finish();
+
+    // Without writes, the checksums of the source and of its copy can be compared.
+    nodes.run("scrape delete");
+    let token = nodes.run("access token add restored --role admin@*");
+    nodes.token = Some(token.trim().to_owned());
+    let checksums = wait_for("a backup between equal checksums", || {
+        let before = nodes.equal_checksums(3);
+        nodes.run("backup create");
+        Some(before).filter(|before| *before == nodes.equal_checksums(3))
+    });
+    nodes.run(&format!("backup verify --read {}", store.flag()));
+    let (last, token) = (store.newest(&nodes), nodes.token.clone());
+    drop(nodes);
+
+    let mut one = store.restore(&last, 1);
+    one.assert_refused("cluster checksums", "token");
+    one.token = token;
+    assert_eq!(one.equal_checksums(1), checksums);
+    drop(one);
+
+    let five = store.restore(&troubled, 5);
+    five.equal_checksums(3);
+    assert_rounds(&five, 5, acknowledged);
+    assert_eq!(
+        [samples(&five, 4, "kept"), samples(&five, 4, "deleted")],
+        [SAMPLES as f64, 0.0]
+    );
+    is_quiet_until_resumed(&five, &hook);
+    assert_eq!(five.logged_errors(), [""; 0]);
+}
+
+#[test]
+fn a_backup_in_a_directory_outlasts_a_kill_and_a_move() {
+    outlasts_trouble_and_is_restored_into_one_node_and_five(&Store::directory());
+}
+
+/// Checks BAK-1. A limit stands for what a consumer notes in another group after its samples are acknowledged.
+#[test]
+fn no_group_of_a_backup_is_ahead_of_its_samples() {
+    let store = Store::directory();
+    let nodes = store.nodes(&[SLOW]).founded(1, 1);
+    write(&nodes, 1, "kept", SAMPLES / 2);
+    let load = Load::start(nodes.endpoints());
+    wait_for("a round", || (load.acknowledged() > 0).then_some(()));
+    let note = || {
+        nodes.run(&format!(
+            "cluster limits set --for other max_series={}",
+            load.acknowledged()
+        ))
+    };
+    note();
+    let mut create = Running(nodes.command("backup create").spawn().unwrap());
+    let ended = wait_for("the backup", || {
+        note();
+        create.0.try_wait().unwrap()
+    });
+    assert!(ended.success());
+    load.finish();
+
+    let restored = store.restore(&store.newest(&nodes), 1);
+    let shown: Value = serde_json::from_str(&restored.run("cluster limits show --for other --json")).unwrap();
+    let mut limits = shown["limits"].as_array().unwrap().iter();
+    let noted = &limits.find(|limit| limit["name"] == "max_series").unwrap()["value"];
+    assert_rounds(&restored, 1, noted.as_u64().unwrap() as u32);
+}

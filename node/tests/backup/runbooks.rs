@@ -1,0 +1,216 @@
+//! Runs the commands of `docs/operate/recover.md` as they are written.
+
+use std::collections::VecDeque;
+
+use super::{Store, delete, samples, write};
+use crate::support::nodes::Nodes;
+use crate::support::wait_for;
+
+/// The `quorate` commands in the code blocks of one section, without the program's name.
+struct Runbook(VecDeque<String>);
+
+impl Runbook {
+    fn read(heading: &str, store: &Store) -> Runbook {
+        let page = include_str!("../../../docs/operate/recover.md");
+        let (_, rest) = page.split_once(&format!("\n## {heading}\n")).unwrap();
+        let blocks = rest
+            .split("\n## ")
+            .next()
+            .unwrap()
+            .split("```")
+            .skip(1)
+            .step_by(2);
+        let lines = blocks
+            .flat_map(str::lines)
+            .filter_map(|line| line.trim().strip_prefix("quorate "));
+        let local = |line: &str| {
+            line.replace("--config /etc/quorate/quorate.yaml", &store.flag())
+                .replace("/mnt/backups", &store.url)
+                .replace('\'', "")
+        };
+        Runbook(lines.map(local).collect())
+    }
+
+    fn next(&mut self) -> String {
+        self.0.pop_front().unwrap()
+    }
+
+    fn run_rest(self, nodes: &Nodes) {
+        assert!(!self.0.is_empty());
+        self.0.iter().for_each(|line| drop(nodes.run(line)));
+    }
+}
+
+#[test]
+fn a_lost_node_is_replaced() {
+    let store = Store::directory();
+    let mut runbook = Runbook::read("Replace a disk or a machine", &store);
+    let mut nodes = store.nodes(&[]).founded(3, 3);
+    write(&nodes, 1, "api", 10);
+    nodes.kill(3);
+    let status = runbook.next();
+    wait_for("a leader of each group", || {
+        let said = nodes.try_run(&status).stdout;
+        (said.contains("Backups go to") && !said.contains("no leader")).then_some(())
+    });
+    std::fs::remove_dir_all(nodes.data_dir(3)).unwrap();
+    nodes.restart(3);
+    runbook.run_rest(&nodes);
+    assert_eq!(samples(&nodes, 3, "api"), 10.0);
+}
+
+#[test]
+fn the_nodes_of_a_lost_zone_are_removed() {
+    let store = Store::directory();
+    let runbook = Runbook::read("A zone is lost", &store);
+    let mut nodes = store.nodes(&[]);
+    nodes.start_founders(5, 3, |id| vec![format!("--zone={}", id / 2)]);
+    nodes.await_all_ready();
+    write(&nodes, 1, "api", 10);
+    nodes.kill(4);
+    nodes.kill(5);
+    write(&nodes, 1, "later", 10);
+    runbook.run_rest(&nodes);
+    nodes.await_voters(&[1, 2, 3]);
+    assert_eq!(
+        [samples(&nodes, 3, "api"), samples(&nodes, 3, "later")],
+        [10.0; 2]
+    );
+}
+
+/// Kills nodes, and runs the dry run of the runbook as soon as the survivors miss them. Returns what it says.
+fn lose_nodes_2_and_3(nodes: &mut Nodes, runbook: &mut Runbook) -> String {
+    let dry_run = runbook.next();
+    nodes.assert_refused(&dry_run, "still answers");
+    nodes.kill(2);
+    nodes.kill(3);
+    wait_for("the dry run", || {
+        let outcome = nodes.try_run(&dry_run);
+        assert!(
+            outcome.is_success || outcome.stderr.contains("still answers"),
+            "{}",
+            outcome.stderr
+        );
+        outcome.is_success.then_some(outcome.stdout)
+    })
+}
+
+/// Checks BAK-4.
+#[test]
+fn one_survivor_recovers_and_the_lost_majority_cannot_return() {
+    let store = Store::directory();
+    let mut runbook = Runbook::read("A majority of the disks is lost", &store);
+    let mut nodes = store.nodes(&[]).founded(3, 3);
+    nodes.await_voters(&[1, 2, 3]);
+    nodes.run("backup create");
+    write(&nodes, 1, "api", 10);
+    nodes.equal_checksums(3);
+    let said = lose_nodes_2_and_3(&mut nodes, &mut runbook);
+    assert!(
+        said.contains("writes and deletions after") && !said.contains("backup"),
+        "{said}"
+    );
+    nodes.assert_refused("cluster recover --lost 2,3", "add --yes");
+    runbook.run_rest(&nodes);
+    write(&nodes, 1, "later", 10);
+
+    // The lost nodes have a majority among themselves.
+    nodes.stop(1);
+    nodes.start_again(2);
+    nodes.restart(3);
+    nodes.assert_refused("backup create", "belongs to cluster");
+    nodes.restart(1);
+    for lost in [2, 3] {
+        let (status, log) = nodes.await_exit(lost);
+        assert!(status.code() == Some(3) && log.contains("was removed"), "{log}");
+    }
+    nodes.stop(1);
+    nodes.start_again(2);
+    assert_eq!(nodes.await_exit(2).0.code(), Some(3));
+
+    nodes.restart(1);
+    nodes.join(4);
+    nodes.join(5);
+    nodes.await_voters(&[1, 4, 5]);
+    nodes.equal_checksums(3);
+    assert_eq!(
+        [samples(&nodes, 4, "api"), samples(&nodes, 5, "later")],
+        [10.0; 2]
+    );
+    assert!(nodes.run("audit").contains("recover"));
+}
+
+#[test]
+fn shards_without_a_survivor_are_recovered_from_the_backup() {
+    let store = Store::directory();
+    let mut runbook = Runbook::read("A majority of the disks is lost", &store);
+    let mut nodes = store.nodes(&[]).founded(5, 1);
+    write(&nodes, 1, "api", 10);
+    nodes.run("backup create");
+    let said = lose_nodes_2_and_3(&mut nodes, &mut runbook);
+    assert!(
+        said.contains(&format!("backup {}", store.newest(&nodes))),
+        "{said}"
+    );
+    runbook.run_rest(&nodes);
+    write(&nodes, 4, "later", 10);
+    assert_eq!(
+        [samples(&nodes, 5, "api"), samples(&nodes, 1, "later")],
+        [10.0; 2]
+    );
+}
+
+#[test]
+fn a_lost_site_is_restored_from_a_scheduled_backup() {
+    let store = Store::directory();
+    let mut runbook = Runbook::read("Restore a backup", &store);
+    let lost = store.nodes(&["--backup-interval=1s"]).founded(1, 1);
+    write(&lost, 1, "api", 10);
+    wait_for("a backup with all samples", || {
+        let listed = lost.try_run(&format!("backup list --json {}", store.flag()));
+        listed.stdout.contains("\"samples\":320").then_some(())
+    });
+    drop(lost);
+
+    let nobody = Nodes::new(&[]);
+    assert!(nobody.run(&runbook.next()).contains("schedule"));
+    nobody.run(&runbook.next());
+    let server = runbook.next();
+    let flags: Vec<String> = server.split(' ').skip(1).map(String::from).collect();
+    let mut nodes = Nodes::new(&flags).founded(3, 3);
+    assert!(nodes.run(&runbook.next()).contains("is quiet"));
+    nodes.run(&runbook.next());
+    nodes.assert_refused("backup create", "--take-over");
+    runbook.run_rest(&nodes);
+    write(&nodes, 1, "later", 10);
+    // The flag does no harm at the next start.
+    nodes.kill(1);
+    nodes.restart(1);
+    assert_eq!(
+        [samples(&nodes, 1, "api"), samples(&nodes, 1, "later")],
+        [10.0; 2]
+    );
+}
+
+#[test]
+fn a_wrong_deletion_is_undone() {
+    let store = Store::directory();
+    let mut runbook = Runbook::read("Undo a deletion", &store);
+    let nodes = store.nodes(&[]).founded(1, 1);
+    write(&nodes, 1, "api", 100);
+    write(&nodes, 1, "other", 10);
+    let checksums = nodes.equal_checksums(1);
+    assert_eq!(delete(&nodes, "api", false).0, 204);
+    let before = store.newest(&nodes);
+    nodes.run("cluster limits set retention=7d --yes");
+    assert_eq!(samples(&nodes, 1, "api"), 0.0);
+
+    let listed = nodes.run(&runbook.next());
+    assert!(
+        listed.contains("{job='api'}") && listed.contains("retention"),
+        "{listed}"
+    );
+    let export = runbook.next().replace("20261228T084500.123Z", &before);
+    assert!(nodes.run(&export).contains("3200 samples"));
+    assert_eq!(nodes.equal_checksums(1), checksums);
+}

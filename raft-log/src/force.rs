@@ -1,0 +1,55 @@
+//! Gives a group voters without asking it: for a restore from a backup, and after a lost majority.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use bytes::Bytes;
+
+use crate::log::{DeviceOp, EntryKind, Record, RecoveredLog, StoredVote};
+use crate::membership::{self, MembershipError};
+use crate::position::{LogKey, LogPosition, ReplicaId};
+use crate::type_config::Membership;
+
+fn of_voters(voters: &[ReplicaId]) -> Result<Membership, MembershipError> {
+    let nodes: BTreeMap<ReplicaId, ()> = voters.iter().map(|voter| (*voter, ())).collect();
+    let voters: BTreeSet<ReplicaId> = voters.iter().copied().collect();
+    Membership::new(vec![voters], nodes).map_err(|error| MembershipError::Invalid(error.to_string()))
+}
+
+/// The position and the membership for a *seed*: a state that is installed in the founders of a group before they are
+/// opened. All must get the same state and `index`. The term is 0, because the group has had no election.
+pub fn seed_of(index: u64, voters: &[ReplicaId]) -> Result<(LogPosition, Bytes), MembershipError> {
+    let position = LogPosition::new(0, index);
+    Ok((position, membership::encode(Some(position), &of_voters(voters)?)))
+}
+
+/// The changes that make a replica the only voter of its group, and append `commands`.
+pub(crate) fn only_voter(
+    log: LogKey,
+    stored: &RecoveredLog,
+    commands: Vec<Bytes>,
+) -> io::Result<Vec<DeviceOp>> {
+    let last = stored.last.max(stored.purged);
+    let last = last.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("{log} has no log")))?;
+    let term = stored.vote.map_or(0, |vote| vote.term).max(last.term) + 1;
+    let voters = of_voters(&[log.replica]).map_err(io::Error::other)?;
+    let payloads = std::iter::once((EntryKind::Membership, membership::encode(None, &voters)))
+        .chain(commands.into_iter().map(|command| (EntryKind::Command, command)));
+    let records = payloads
+        .zip(last.index + 1..)
+        .map(|((kind, payload), index)| Record {
+            position: LogPosition::new(term, index),
+            kind,
+            payload,
+        });
+    let vote = StoredVote {
+        term,
+        voted_for: log.replica,
+        committed: false,
+    };
+    // No entry may have a later term than the vote.
+    Ok(vec![
+        DeviceOp::Vote(log, vote),
+        DeviceOp::Append(log, records.collect()),
+    ])
+}

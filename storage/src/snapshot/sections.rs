@@ -1,0 +1,128 @@
+//! A snapshot as sections of rows, for backups. [`Seed`](super::seed::Seed) makes a snapshot of them again.
+
+use std::ops::ControlFlow;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{FAMILY_CHUNKS, FAMILY_SERIES, PREFIX_BYTES, ShardSnapshot};
+use crate::disk::flushed::RowRange;
+use crate::disk::rows::{
+    CF_CHUNKS, GENERATION_PREFIX_BYTES, KIND_INDEX, KIND_LABELS, generation_of, trailing_u64,
+};
+use crate::disk::staged::fingerprint;
+use crate::error::StorageError;
+
+/// The labels of this many consecutive ids are read together, so that new series change only the last of these runs.
+const LABEL_RUN_IDS: u64 = 8_192;
+
+/// A generation, an index block, or all rows of one other kind.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Section {
+    /// The column family, and what the keys of all its rows begin with after shard and replica.
+    pub prefix: Vec<u8>,
+    /// For rows that never change: they are the same in every snapshot of this replica that has this prefix and
+    /// fingerprint.
+    pub fingerprint: Option<u64>,
+    /// The size of a generation's rows; 0 for the other sections, which are small.
+    pub bytes: u64,
+    range: usize,
+}
+
+/// The flushed samples of a snapshot. Deleted ones count until they are compacted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SampleSummary {
+    /// How many there are.
+    pub samples: u64,
+    /// The time from which they were visible when the snapshot was taken, Unix milliseconds; `None` without samples.
+    pub oldest_ms: Option<i64>,
+}
+
+fn kind_of(range: &RowRange) -> Option<u8> {
+    range.from.get(GENERATION_PREFIX_BYTES).copied()
+}
+
+impl ShardSnapshot {
+    /// The meta row, which describes the sections.
+    pub fn meta_row(&self) -> Vec<u8> {
+        self.meta.encode()
+    }
+
+    /// Counts its samples, without reading them.
+    pub fn summary(&self) -> SampleSummary {
+        let generations = self.meta.generations.iter();
+        let oldest_ms = generations.clone().map(|generation| generation.min_ms).min();
+        SampleSummary {
+            samples: generations.map(|generation| generation.samples).sum(),
+            oldest_ms: oldest_ms.map(|oldest_ms| oldest_ms.max(self.meta.clock.visible_ms())),
+        }
+    }
+
+    /// All sections, in the order in which a seed takes them.
+    pub fn sections(&self) -> Vec<Section> {
+        let mut sections: Vec<Section> = (0..self.ranges.len()).map(|range| self.section(range)).collect();
+        sections.sort_by_key(|section| section.prefix.first() == Some(&FAMILY_SERIES));
+        sections
+    }
+
+    fn section(&self, range: usize) -> Section {
+        let rows = &self.ranges[range];
+        let key = &rows.from[PREFIX_BYTES..];
+        let (family, key, fingerprint, bytes) = if rows.cf == CF_CHUNKS {
+            let generations = &self.meta.generations;
+            let at = generations.binary_search_by_key(&generation_of(&rows.from), |g| Some(g.number));
+            let generation = at.ok().map(|at| &generations[at]);
+            (
+                FAMILY_CHUNKS,
+                key,
+                generation.map(fingerprint),
+                generation.map_or(0, |g| g.bytes),
+            )
+        } else if kind_of(rows) == Some(KIND_INDEX) {
+            let mut blocks = self.meta.ended.blocks.iter();
+            let block = blocks.find(|block| Some(block.number) == trailing_u64(key));
+            let counts = block.map(|b| {
+                [
+                    b.series.into(),
+                    b.label_bytes,
+                    b.rows,
+                    b.min_ms as u64,
+                    b.max_ms as u64,
+                ]
+            });
+            let hash = |counts: [u64; 5]| xxh3_64(counts.map(u64::to_le_bytes).as_flattened());
+            (FAMILY_SERIES, key, counts.map(hash), 0)
+        } else {
+            // The range begins with the number of its first possible row.
+            (FAMILY_SERIES, &key[..key.len() - size_of::<u64>()], None, 0)
+        };
+        Section {
+            prefix: [&[family], key].concat(),
+            fingerprint,
+            bytes,
+            range,
+        }
+    }
+
+    /// Offers `take` the rows of a section from the key `from` on, which is empty at first. Keys are without the prefix.
+    /// Returns the key to go on from if `take` has refused a row, or if a backup should begin a new object there.
+    pub fn read_section(
+        &self,
+        section: &Section,
+        from: &[u8],
+        mut take: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
+    ) -> Result<Option<Vec<u8>>, StorageError> {
+        let range = &self.ranges[section.range];
+        let prefix = &range.from[..PREFIX_BYTES + section.prefix.len() - 1];
+        let (is_labels, mut run) = (range.cf != CF_CHUNKS && kind_of(range) == Some(KIND_LABELS), None);
+        let next = self.read_rows(section.range, &[prefix, from].concat(), |key, value| {
+            let of_row = trailing_u64(key)
+                .filter(|_| is_labels)
+                .map(|id| id / LABEL_RUN_IDS);
+            if *run.get_or_insert(of_row) != of_row {
+                return ControlFlow::Break(());
+            }
+            take(&key[prefix.len()..], value)
+        })?;
+        Ok(next.map(|key| key[prefix.len()..].to_vec()))
+    }
+}

@@ -1,0 +1,135 @@
+//! Makes the frames of a snapshot from the [sections](super::sections) that a backup has kept.
+
+use bytes::Bytes;
+use quorate_fault::mutant;
+use quorate_series::varint::{put_bytes, put_u64};
+
+use super::{FAMILY_CHUNKS, KIND_END, KIND_META, KIND_ROWS, KIND_SKIPPED, VERSION_RESUMABLE, frame};
+use crate::disk::meta_row::ShardMeta;
+use crate::disk::staged::{Staged, fingerprint};
+use crate::disk::tombstones::Tombstones;
+use crate::error::StorageError;
+use crate::shard::LogPosition;
+
+/// The snapshot with which a new replica begins. Install its [first frame](Self::first_frame), the frames of all
+/// sections in their order, and its [last frame](Self::last_frame).
+pub struct Seed {
+    meta: ShardMeta,
+    staged: Staged,
+    rows: u64,
+}
+
+/// Which rows of a section a seed needs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Needed {
+    /// All of them.
+    All,
+    /// Those after the first `rows`, which an earlier attempt has staged.
+    After {
+        /// How many rows are staged.
+        rows: u64,
+        /// The frame that stands for them.
+        frame: Bytes,
+    },
+    /// None, because the section is [left out](Seed::keep_only).
+    Nothing,
+}
+
+impl Seed {
+    /// A seed of `shard` at `position`. `staged` is the description of the replica's
+    /// [staged rows](crate::Shard::staged_rows), which must be from this same seed.
+    pub fn new(
+        shard: u32,
+        meta_row: &[u8],
+        position: LogPosition,
+        staged: &[u8],
+    ) -> Result<Seed, StorageError> {
+        let damaged = |detail| StorageError::corrupt(shard, "the meta row in the backup", detail);
+        let mut meta = ShardMeta::decode(meta_row).map_err(damaged)?;
+        meta.position = position;
+        if mutant!("tombstones_left_out") {
+            meta.tombstones = Tombstones::default();
+        }
+        Ok(Seed {
+            meta,
+            staged: Staged::decode(staged).unwrap_or_default(),
+            rows: 0,
+        })
+    }
+
+    /// Until then, samples that pass their retention are only hidden. Without this, the first entry after the restore of an
+    /// old backup would drop them for good.
+    pub fn hold_retention(&mut self, until_ms: i64) {
+        let ShardMeta {
+            clock, retentions, ..
+        } = &mut self.meta;
+        retentions.hold(until_ms, clock);
+        clock.held_until_ms = clock.held_until_ms.max(until_ms);
+    }
+
+    /// Leaves out the generations without samples in this inclusive window.
+    pub fn keep_only(&mut self, start_ms: i64, end_ms: i64) {
+        let generations = &mut self.meta.generations;
+        generations.retain(|generation| generation.min_ms <= end_ms && generation.max_ms >= start_ms);
+    }
+
+    /// The frame with the meta row.
+    pub fn first_frame(&self) -> Bytes {
+        let mut payload = vec![VERSION_RESUMABLE];
+        put_bytes(&mut payload, &self.meta.encode());
+        (0..self.meta.generations.len() as u64).for_each(|offset| put_u64(&mut payload, offset));
+        frame(KIND_META, &payload)
+    }
+
+    /// Begins the section with this prefix.
+    pub fn begin_section(&mut self, prefix: &[u8]) -> Needed {
+        let number = prefix
+            .strip_prefix(&[FAMILY_CHUNKS])
+            .and_then(|key| key.try_into().ok());
+        let Some(number) = number.map(u64::from_be_bytes) else {
+            return Needed::All;
+        };
+        let generations = &self.meta.generations;
+        let Ok(offset) = generations.binary_search_by_key(&number, |generation| generation.number) else {
+            return Needed::Nothing;
+        };
+        let staged = self.staged.generations.get(&(offset as u64));
+        let Some(staged) = staged.filter(|staged| staged.fingerprint == fingerprint(&generations[offset]))
+        else {
+            return Needed::All;
+        };
+        let mut payload = Vec::new();
+        put_u64(&mut payload, number);
+        staged.digest.encode(&mut payload);
+        self.rows += staged.digest.rows;
+        Needed::After {
+            rows: staged.digest.rows,
+            frame: frame(KIND_SKIPPED, &payload),
+        }
+    }
+
+    /// The frame with the next rows of a section.
+    pub fn rows_frame<'a>(
+        &mut self,
+        prefix: &[u8],
+        rows: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+    ) -> Bytes {
+        let (family, prefix) = prefix.split_at(prefix.len().min(1));
+        let mut payload = family.to_vec();
+        for (key, value) in rows {
+            put_u64(&mut payload, (prefix.len() + key.len()) as u64);
+            payload.extend_from_slice(prefix);
+            payload.extend_from_slice(key);
+            put_bytes(&mut payload, value);
+            self.rows += 1;
+        }
+        frame(KIND_ROWS, &payload)
+    }
+
+    /// The frame that ends the snapshot.
+    pub fn last_frame(&self) -> Bytes {
+        let mut payload = Vec::new();
+        put_u64(&mut payload, self.rows);
+        frame(KIND_END, &payload)
+    }
+}

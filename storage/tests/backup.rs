@@ -1,0 +1,114 @@
+//! A shard that is taken apart into sections, as a backup does, and seeded from them.
+
+use std::ops::ControlFlow;
+
+use proptest::prelude::*;
+use quorate_storage::{LogPosition, Needed, Seed};
+
+use crate::resuming::{assert_copy, delete, noise, three_days, write};
+use crate::support::{Node, Replica};
+
+/// Small, so that sections are read in several pieces.
+const ROWS_PER_PIECE: usize = 3;
+
+type Row = (Vec<u8>, Vec<u8>);
+
+struct Backup {
+    position: LogPosition,
+    meta_row: Vec<u8>,
+    /// With their prefixes and fingerprints.
+    sections: Vec<(Vec<u8>, Option<u64>, Vec<Row>)>,
+}
+
+impl Backup {
+    fn of(node: &Node) -> Backup {
+        node.flush();
+        let snapshot = node.shard.snapshot().unwrap();
+        let sections = snapshot.sections().into_iter().map(|section| {
+            let (mut rows, mut next) = (Vec::new(), Some(Vec::new()));
+            while let Some(from) = next {
+                let full = rows.len() + ROWS_PER_PIECE;
+                let take = |key: &[u8], value: &[u8]| {
+                    if rows.len() == full {
+                        return ControlFlow::Break(());
+                    }
+                    rows.push((key.to_vec(), value.to_vec()));
+                    ControlFlow::Continue(())
+                };
+                next = snapshot.read_section(&section, &from, take).unwrap();
+            }
+            (section.prefix, section.fingerprint, rows)
+        });
+        Backup {
+            position: snapshot.position,
+            meta_row: snapshot.meta_row(),
+            sections: sections.collect(),
+        }
+    }
+
+    /// Installs at most this many frames, and the seed if that is all of it.
+    fn restore(&self, node: &Node, most_frames: usize) {
+        let staged = node.shard.staged_rows().unwrap().description;
+        let mut seed = Seed::new(1, &self.meta_row, self.position, &staged).unwrap();
+        let mut frames = vec![seed.first_frame()];
+        for (prefix, _, rows) in &self.sections {
+            let mut rows = &rows[..];
+            if let Needed::After { rows: staged, frame } = seed.begin_section(prefix) {
+                frames.push(frame);
+                rows = &rows[staged as usize..];
+            }
+            for piece in rows.chunks(ROWS_PER_PIECE) {
+                frames.push(seed.rows_frame(prefix, piece.iter().map(|(key, value)| (&key[..], &value[..]))));
+            }
+        }
+        frames.push(seed.last_frame());
+        let mut install = node.shard.begin_install().unwrap();
+        frames
+            .iter()
+            .take(most_frames)
+            .for_each(|frame| install.write(frame).unwrap());
+        if frames.len() <= most_frames {
+            install.finish(self.position, None).unwrap();
+        }
+    }
+}
+
+#[test]
+fn samples_that_are_deleted_and_not_yet_compacted_stay_deleted() {
+    let (mut source, mut copy) = (three_days(1.5), Replica::new());
+    delete(&mut source, 1);
+    Backup::of(&source.node).restore(&copy.node, usize::MAX);
+    assert_copy(&source, &mut copy);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(12))]
+
+    /// Each backup reuses the rows of the one before wherever prefix and fingerprint are the same.
+    #[test]
+    fn an_incremental_backup_is_restored_as_its_source_after_an_interruption(
+        steps in prop::collection::vec((0u8..4, 0i64..4), 1..12),
+        frames in 1usize..8,
+    ) {
+        let (mut source, mut copy) = (three_days(1.5), Replica::new());
+        let mut backup = Backup::of(&source.node);
+        for (series, (step, day)) in (1..).zip(steps) {
+            match step {
+                0 => delete(&mut source, day),
+                1 => _ = source.node.compact_and_swap(),
+                _ => write(&mut source, series, day, noise(series as u64, 50)),
+            }
+            let last = std::mem::replace(&mut backup, Backup::of(&source.node));
+            for (prefix, fingerprint, rows) in backup.sections.iter().filter(|section| section.1.is_some()) {
+                let same = last.sections.iter().find(|old| (&old.0, &old.1) == (prefix, fingerprint));
+                prop_assert!(same.is_none_or(|same| same.2 == *rows));
+            }
+        }
+        backup.restore(&copy.node, frames);
+        copy.crash();
+        if copy.node.shard.durable().position.is_none() {
+            backup.restore(&copy.node, usize::MAX);
+        }
+        assert_copy(&source, &mut copy);
+    }
+}
