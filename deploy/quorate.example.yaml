@@ -68,6 +68,14 @@ join_token: ""
 # A file that holds the value of `join_token`.
 join_token_file: ""
 
+# A store with backups, written like `store.url`. Empty nodes that all have this key form a new
+# cluster from its newest backup. The other keys of `store` give the key and the credentials.
+restore_from: ""
+
+# With `restore_from`, the name of a backup, or a time in RFC 3339 to take the last backup that was
+# finished by then.
+restore_at: ""
+
 # The number of shards. It is fixed when the cluster is formed.
 shards: 8
 
@@ -410,6 +418,47 @@ flush:
   log_bytes: 256MiB
   # Maximum number of stored bytes that compaction reads per second.
   compaction_rate: 8MiB
+
+# The directory or bucket that holds the backups. Give all nodes the same values.
+store:
+  # A directory that all nodes share, or a bucket: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or
+  # `azure://CONTAINER/PREFIX`. It must exist. If empty, the cluster makes no backups on its own.
+  url: ""
+  # A file with the key that encrypts the backups: a line of at least 32 random characters, as
+  # `openssl rand -base64 32` prints it. Without this key, no backup can be restored. To change the
+  # key, put the new one in a line above it.
+  key_file: ""
+  # With false, a store needs no `key_file`. Whoever can read the store can then read all samples,
+  # and the passwords of receivers and scrape jobs.
+  encrypt: true
+  # The URL of the bucket's server, such as `https://minio.example.com:9000`. If empty, it is that of
+  # Amazon, Google or Microsoft.
+  endpoint: ""
+  # The region of an S3 bucket. If empty, it is `AWS_REGION`, or else `us-east-1`.
+  region: ""
+  # A file with the bucket's credentials. For S3 and Azure it has lines like
+  # `AWS_ACCESS_KEY_ID=...`, and for GCS the JSON key of a service account. If empty, the provider's
+  # usual environment variables are read.
+  credentials_file: ""
+  # Allows asking the cloud for the credentials of this machine or pod.
+  instance_credentials: false
+  # A file with the keys of Prometheus's `http_config`, for the certificate authority of the bucket's
+  # server or a proxy.
+  http_config_file: ""
+  # The rate at which this node reads its data for a backup. With 0, there is no limit.
+  bytes_per_second: 128MiB
+
+# How often backups are made, and which are kept. Give all nodes the same values.
+backup:
+  # The time between two backups. With 0, they are made only on request and before deletions.
+  interval: 1h
+  # The last backup of each hour is kept, for this many hours that have one.
+  keep_hourly: 48
+  # The last backup of each day is kept, for this many days that have one. Backups that were made on
+  # request or before a deletion are kept for this many days too.
+  keep_daily: 14
+  # The last backup of each week is kept, for this many weeks that have one.
+  keep_weekly: 8
 
 # Rules, alerts and notifications.
 alerting:

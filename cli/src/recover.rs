@@ -94,12 +94,15 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
     }
     await_leaders(&client, &args.lost).await?;
     print::line(
-        "The cluster works again. Its groups may have only one replica: add nodes with `quorate cluster invite`, and \
-         erase the disks of the lost ones.",
+        "The cluster works again. Its groups may have only one replica: make a backup, add nodes with \
+         `quorate cluster invite`, and erase the disks of the lost ones.",
     )
 }
 
 fn describe(plan: &RecoveryPlan) -> String {
+    if plan.has_begun && plan.nodes.is_empty() {
+        return "An earlier recovery has removed these nodes, and all survivors have its plan.".into();
+    }
     if plan.has_begun {
         return "An earlier recovery was interrupted. The remaining nodes get its plan.".into();
     }

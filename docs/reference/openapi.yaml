@@ -1453,6 +1453,9 @@ paths:
       x-role: admin@TENANT
   /api/v1/admin/tsdb/delete_series:
     post:
+      description: >-
+        If the cluster has a store, it makes a backup first, and deletes nothing if
+        that fails.
       operationId: post_api_v1_admin_tsdb_delete_series
       parameters:
       - $ref: "#/components/parameters/tenant"
@@ -1469,6 +1472,9 @@ paths:
                   items:
                     type: string
                   type: array
+                no_backup:
+                  description: With `true`, no backup is made first.
+                  type: boolean
                 start:
                   description: "The earliest timestamp. Default: no bound."
                   type: string
@@ -1501,6 +1507,9 @@ paths:
       - Storage
       x-role: admin@TENANT
     put:
+      description: >-
+        If the cluster has a store, it makes a backup first, and deletes nothing if
+        that fails.
       operationId: put_api_v1_admin_tsdb_delete_series
       parameters:
       - $ref: "#/components/parameters/tenant"
@@ -1517,6 +1526,9 @@ paths:
                   items:
                     type: string
                   type: array
+                no_backup:
+                  description: With `true`, no backup is made first.
+                  type: boolean
                 start:
                   description: "The earliest timestamp. Default: no bound."
                   type: string
@@ -4970,7 +4982,8 @@ paths:
         The route works without a majority. For a node that does not respond, `silent`
         gives the reason. A node that is starting returns only `node`, `version` and
         `waitsFor`. `isChanging` is true while a replica moves, or a node is in maintenance
-        or not active.
+        or not active. In `backups`, `error` says why the last attempt has failed, and
+        `quietSince` names the backup of a restored cluster that is not resumed yet.
       operationId: get_api_v1_status_cluster
       responses:
         "200":
@@ -8994,6 +9007,38 @@ components:
       - uptime
       - versionInfo
       type: object
+    Backups:
+      properties:
+        error:
+          anyOf:
+          - type: string
+          - type: "null"
+        intervalMs:
+          type: integer
+        newestStartedMs:
+          anyOf:
+          - type: integer
+          - type: "null"
+        quietSince:
+          anyOf:
+          - type: string
+          - type: "null"
+        store:
+          anyOf:
+          - type: string
+          - type: "null"
+        warnings:
+          items:
+            type: string
+          type: array
+      required:
+      - store
+      - intervalMs
+      - newestStartedMs
+      - error
+      - warnings
+      - quietSince
+      type: object
     Cardinality:
       properties:
         allSeries:
@@ -9071,6 +9116,8 @@ components:
       type: object
     Cluster:
       properties:
+        backups:
+          $ref: "#/components/schemas/Backups"
         clusterId:
           type: string
         formatLevel:

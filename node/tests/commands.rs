@@ -31,6 +31,8 @@ const ONLY_PARSED: &[(&str, &str)] = &[
     ("quorate cluster drain", "membership/mod.rs runs it"),
     ("quorate cluster undrain", "membership/mod.rs runs it"),
     ("quorate cluster remove", "membership/mod.rs runs it"),
+    ("quorate cluster recover", "backup/runbooks.rs runs it"),
+    ("quorate backup", "needs a store; backup/ runs it"),
     ("quorate cluster resize", "membership/mod.rs runs it"),
     ("quorate cluster maintenance", "membership/mod.rs runs it"),
     ("quorate cluster set", "membership/mod.rs runs it"),

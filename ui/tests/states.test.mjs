@@ -132,6 +132,20 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     await page.unrouteAll({ behavior: 'wait' });
   });
 
+  await t.test('a failed backup and a quiet cluster say what to do', async () => {
+    let backups = { error: 'the store is <full>', warnings: [], quietSince: null };
+    await page.route('**/status/cluster*', async (route) => {
+      const json = await (await route.fetch()).json();
+      assert.deepEqual([json.data.backups.error, json.data.backups.quietSince], [null, null]);
+      await route.fulfill({ json: { ...json, data: { ...json.data, backups } } });
+    });
+    const advice = page.getByRole('region', { name: 'What to do' });
+    await advice.getByText('the store is <full>').waitFor();
+    backups = { ...backups, quietSince: '20260101T000000.000Z' };
+    await advice.getByText('quorate cluster resume').waitFor();
+    await page.unrouteAll({ behavior: 'wait' });
+  });
+
   await t.test('the last node says that it is alone, and its charts go on', async () => {
     kill(1);
     await says(/^No shard has a leader: only 1 of 3 nodes is up\./);

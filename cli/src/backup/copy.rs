@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::bail;
 use clap::Args;
-use quorate_backup_store::{Choice, Copied};
+use quorate_backup_store::{Choice, Copied, Recheck};
 use quorate_config::StoreConfig;
 
 use super::store::{StoreArgs, chosen, local_url, parse_choice};
@@ -32,6 +32,9 @@ pub struct CopyArgs {
     /// Only the backup with this name, or the last one that was finished by this time. Default: all.
     #[arg(long, value_parser = parse_choice, allow_hyphen_values = true, value_name = "TIME")]
     at: Option<Choice>,
+    /// Also read the objects that the target has, and send damaged ones again.
+    #[arg(long)]
+    repair: bool,
     #[command(flatten)]
     store: StoreArgs,
 }
@@ -59,7 +62,10 @@ pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
         let share = now.copied_bytes as f64 / now.missing_bytes as f64;
         progress.show_text(Some(share), &format!("{} copied", show_bytes(now.copied_bytes)));
     };
-    let copied = store.copy_to((&target, &url), (&backups, objects), show).await;
+    let recheck = if args.repair { Recheck::ALL } else { Recheck::NONE };
+    let copied = store
+        .copy_to((&target, &url), (&backups, objects), recheck, show)
+        .await;
     progress.end();
     let (sent, backups) = (
         show_bytes(copied?.copied_bytes),

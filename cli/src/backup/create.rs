@@ -178,7 +178,8 @@ pub(crate) async fn resume(client: &Client) -> anyhow::Result<()> {
     }
     print::line(
         "The cluster scrapes, consumes, evaluates rules and notifies again.\n\
-         Tokens and users that were revoked after the backup are valid again; check them with `quorate access`.\n\
+         Tokens and users that were revoked after the backup are valid again; `quorate access token list` and \
+         `quorate access user list` show them.\n\
          To go on with the store of the former cluster, run `quorate backup create --take-over`.",
     )
 }

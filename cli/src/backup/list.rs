@@ -9,7 +9,6 @@ use super::store::StoreArgs;
 use crate::membership::show_bytes;
 use crate::print;
 use crate::table::{counted, table};
-use crate::time::show_second;
 
 /// Flags of `quorate backup list`.
 #[derive(Debug, Args)]
@@ -37,7 +36,7 @@ pub(super) async fn run(args: ListArgs) -> anyhow::Result<()> {
         {
             rows.add_row([
                 manifest.id.to_string(),
-                show_second(manifest.finished_ms),
+                show_time_ms(manifest.finished_ms),
                 samples(manifest).to_string(),
                 show_bytes(manifest.bytes()),
                 show_bytes(manifest.uploaded_bytes()),

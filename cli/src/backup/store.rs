@@ -50,13 +50,7 @@ impl StoreArgs {
             ..ServerArgs::default()
         };
         let file = match self.config {
-            Some(_) => {
-                server
-                    .load()
-                    .context("--config; flags can name the store instead")?
-                    .config
-                    .store
-            }
+            Some(_) => server.load_store()?,
             None => StoreConfig::default(),
         };
         let url = self.store.as_deref().map(local_url).transpose()?.or(file.url);

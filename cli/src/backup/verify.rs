@@ -84,7 +84,8 @@ pub(super) async fn run(args: VerifyArgs) -> anyhow::Result<()> {
         None => print::line("None of the checked backups is whole.")?,
     }
     bail!(
-        "found {}; while the cluster runs, `quorate backup create --repair` makes a whole backup",
+        "found {}; while the cluster runs, `quorate backup create --repair` makes a whole backup. To mend a \
+         copy, copy again with --repair",
         counted(problems.len() as u64, "problem")
     )
 }

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{BufWriter, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use futures_util::future::BoxFuture;
 use quorate_api::{check_tenant, histogram_message};
@@ -98,17 +98,25 @@ struct State {
 }
 
 enum Destination {
-    Text(Writer<BufWriter<File>>, File),
+    /// With the path that the file gets when it is complete.
+    Text(Writer<BufWriter<File>>, File, PathBuf),
     Cluster(Box<Sender>),
 }
 
+/// Where a file is written until it is complete, so that a failed export destroys no earlier one.
+fn partial(path: &Path) -> PathBuf {
+    path.with_added_extension("partial")
+}
+
 impl Destination {
-    fn text(path: &Path, state: &State) -> std::io::Result<Destination> {
+    fn text(path: &Path, state: &State) -> anyhow::Result<Destination> {
+        let is_special = path == "-" || path.symlink_metadata().is_ok_and(|found| !found.is_file());
+        ensure!(!is_special, "--openmetrics must name a regular file");
         let mut file = File::options()
             .write(true)
             .create(true)
             .truncate(false)
-            .open(path)?;
+            .open(partial(path))?;
         file.set_len(state.file_bytes)?;
         file.seek(SeekFrom::End(0))?;
         let writer = Writer::new(
@@ -116,7 +124,7 @@ impl Destination {
             Exemplars::new(),
             state.written.clone(),
         );
-        Ok(Destination::Text(writer, file))
+        Ok(Destination::Text(writer, file, path.into()))
     }
 
     async fn add(&mut self, labels: &Labels, mut samples: SampleColumns) -> anyhow::Result<()> {
@@ -125,7 +133,7 @@ impl Destination {
             .map(|(time_ms, one)| histogram_message::message(time_ms, &one))
             .collect();
         match self {
-            Destination::Text(writer, _) => {
+            Destination::Text(writer, ..) => {
                 let family = Family {
                     name: labels.get("__name__").unwrap_or_default().into(),
                     meta: None,
@@ -158,7 +166,7 @@ impl Destination {
     /// Makes all that was added durable. Returns whether a later run may leave it out.
     async fn sync(&mut self, state: &mut State) -> anyhow::Result<bool> {
         match self {
-            Destination::Text(writer, file) => {
+            Destination::Text(writer, file, _) => {
                 writer
                     .flush()
                     .and_then(|()| file.sync_data())
@@ -172,15 +180,19 @@ impl Destination {
 
     fn finish(self, may_lack_histograms: bool) -> anyhow::Result<()> {
         match self {
-            Destination::Text(mut writer, file) => {
+            Destination::Text(mut writer, file, path) => {
                 writer
                     .end()
                     .and_then(|()| file.sync_data())
+                    .and_then(|()| std::fs::rename(partial(&path), &path))
                     .context("can't write the file")?;
-                report(writer.written.left_out, 0, may_lack_histograms)
+                report(writer.written.left_out, 0, may_lack_histograms, "--to-tenant")
             }
             Destination::Cluster(sender) => {
                 print::line(sender.totals.describe())?;
+                if sender.totals.duplicates > 0 {
+                    print::note("samples that the tenant's cleaning rules drop count as existing too");
+                }
                 sender.totals.advice().for_each(print::note);
                 ensure!(sender.totals.refused() == 0, "the cluster has refused samples");
                 Ok(())
@@ -210,7 +222,7 @@ impl ExportArgs {
         let state_file = StateFile::choose(None, [in_state_dir(Path::new(&name), ".quorate-backup")])?;
         let has = |bytes| {
             file.as_ref()
-                .is_none_or(|file| file.metadata().is_ok_and(|found| found.len() >= bytes))
+                .is_none_or(|file| partial(file).metadata().is_ok_and(|found| found.len() >= bytes))
         };
         let state: Option<State> = state_file.load("an export").ok().flatten();
         Ok((
@@ -303,10 +315,12 @@ pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Resu
         "Read {samples} of {series} series from backup {}.",
         manifest.id
     ))?;
-    destination.finish(args.without_native_histograms)?;
-    ensure!(
-        series > 0,
-        "no series of tenant {tenant} matches in that backup; check --tenant, and choose an earlier one with --at"
-    );
-    Ok(())
+    if series == 0 {
+        // It is empty, and nothing depends on its removal.
+        let _removed = args.openmetrics.map(|path| std::fs::remove_file(partial(&path)));
+        bail!(
+            "no series of tenant {tenant} matches in that backup; check --tenant, and choose an earlier one with --at"
+        );
+    }
+    destination.finish(args.without_native_histograms)
 }

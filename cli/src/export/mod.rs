@@ -197,6 +197,7 @@ impl Export<'_> {
             job.state.position.written.left_out,
             exemplars,
             args.without_native_histograms,
+            "--remote-write",
         )
     }
 
@@ -256,8 +257,13 @@ async fn note_start_timestamps<P: Serialize>(job: &Job<P>, form: &str) {
     }
 }
 
-/// Reports what the text format could not represent.
-fn report(left_out: Skipped, exemplars: u64, may_lack_histograms: bool) -> anyhow::Result<()> {
+/// Reports what the text format could not represent. The flag `lossless` would have sent it.
+fn report(
+    left_out: Skipped,
+    exemplars: u64,
+    may_lack_histograms: bool,
+    lossless: &str,
+) -> anyhow::Result<()> {
     let Skipped {
         stale,
         histograms,
@@ -269,7 +275,7 @@ fn report(left_out: Skipped, exemplars: u64, may_lack_histograms: bool) -> anyho
     if exemplars > 0 {
         print::note(format_args!(
             "{exemplars} exemplars were left out: OpenMetrics has room for one at each later sample of a counter or \
-             a bucket; --remote-write sends them all"
+             a bucket; {lossless} sends them all"
         ));
     }
     if units > 0 {
@@ -282,7 +288,7 @@ fn report(left_out: Skipped, exemplars: u64, may_lack_histograms: bool) -> anyho
             format!("{histograms} native histograms were left out: OpenMetrics text can't represent them");
         ensure!(
             may_lack_histograms,
-            "{fact}; --without-native-histograms allows that, --remote-write sends them"
+            "{fact}; --without-native-histograms allows that, {lossless} sends them"
         );
         print::note(fact);
     }

@@ -45,10 +45,7 @@ pub fn start(context: &Context, parts: Parts) -> Arc<Backups> {
     let backups = Arc::new(Backups { node, uploads });
     let running = backups.clone();
     let work = async move {
-        tokio::join!(
-            schedule::run(&running.node, &running.uploads),
-            running.update_metrics()
-        );
+        tokio::join!(schedule::run(&running.node, &running.uploads), running.report());
     };
     context.tasks.essential("backups", Box::pin(work));
     backups
@@ -60,12 +57,20 @@ impl Backups {
         Arc::new(self.uploads.clone())
     }
 
-    async fn update_metrics(&self) {
+    /// Shows the state of backups in the metrics and in the log.
+    async fn report(&self) {
+        let mut was_quiet = false;
         let mut documents = self.node.context.documents.subscribe(DocumentKind::Backups);
         loop {
             documents.changed().await;
             if let Ok(status) = self.status(0) {
                 self.node.metrics.show(&status);
+                if !std::mem::replace(&mut was_quiet, status.quiet.is_some()) && was_quiet {
+                    tracing::warn!(
+                        "the restored cluster is quiet: it doesn't scrape, consume, evaluate rules, notify or make backups \
+                         until `quorate cluster resume`"
+                    );
+                }
             }
         }
     }

@@ -7,9 +7,10 @@ use anyhow::Context;
 use clap::{Arg, ArgMatches, Command};
 
 use super::diagnostic::Diagnostic;
-use super::load::{Loaded, Sources, environment_variable, flag, load};
+use super::load::{Loaded, Sources, environment_variable, flag, load_keys};
 use super::slot::{Item, Visit};
 use crate::sections::Config;
+use crate::store::StoreConfig;
 use crate::text_input::read_text;
 
 /// What was given on the command line.
@@ -24,6 +25,15 @@ pub struct ServerArgs {
 impl ServerArgs {
     /// Reads the file, the environment and the flags. The error lists every error, a line each.
     pub fn load(&self) -> anyhow::Result<Loaded> {
+        self.load_keys("")
+    }
+
+    /// The section `store`. The other keys may be incomplete, as in a file that several nodes share.
+    pub fn load_store(&self) -> anyhow::Result<StoreConfig> {
+        Ok(self.load_keys("store")?.config.store)
+    }
+
+    fn load_keys(&self, prefix: &str) -> anyhow::Result<Loaded> {
         let file = match &self.config {
             Some(path) => Some((path.display().to_string(), read_file(path)?)),
             None => None,
@@ -34,7 +44,7 @@ impl ServerArgs {
             environment: Some(&environment),
             flags: self.flags.clone(),
         };
-        load(&sources).map_err(|errors| anyhow::anyhow!(report(&errors)))
+        load_keys(&sources, prefix).map_err(|errors| anyhow::anyhow!(report(&errors)))
     }
 }
 

@@ -46,6 +46,11 @@ pub fn environment_variable(key: &str) -> String {
 /// Reads a configuration. On failure there is at least one error; they are sorted by place, those of
 /// the file in its order.
 pub fn load(sources: &Sources<'_>) -> Result<Loaded, Vec<Diagnostic>> {
+    load_keys(sources, "")
+}
+
+/// The same, but only the keys that begin with `prefix` have to be right.
+pub(super) fn load_keys(sources: &Sources<'_>, prefix: &str) -> Result<Loaded, Vec<Diagnostic>> {
     let mut loader = Loader::default();
     let mut config = Config::default();
     if let Some((name, text)) = sources.file {
@@ -57,6 +62,9 @@ pub fn load(sources: &Sources<'_>) -> Result<Loaded, Vec<Diagnostic>> {
         false => check::check(&config, &loader.origins, &loader.bad),
     };
     loader.errors.extend(findings.errors);
+    loader
+        .errors
+        .retain(|error| error.key.is_empty() || error.key.starts_with(prefix));
     match loader.errors.is_empty() {
         true => Ok(Loaded {
             config,

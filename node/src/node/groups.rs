@@ -124,6 +124,7 @@ impl Groups {
         };
         super::restore::seed_meta((config, identity), &host, restore).await?;
         let meta = meta_replica(&host, identity).await?;
+        super::restore::check_backup(config, &meta)?;
         let begun = begin_journal(journal.clone(), meta.clone(), meta_states.clone());
         tasks.spawn("journal", Kind::Passing, move |stop| until(stop, begun));
         let groups = Groups {

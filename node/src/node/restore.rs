@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use quorate_api::Readiness;
-use quorate_backup::restore::Restore;
+use quorate_backup::restore::{Restore, restored_backup};
 use quorate_cluster::groups::GroupHost;
 use quorate_cluster::meta::{FIRST_RESTORED_REPLICA, META_GROUP};
-use quorate_cluster::{Identity, founding_name};
+use quorate_cluster::{Identity, MetaReplica, founding_name};
 use quorate_config::Config;
 use quorate_raft_log::LogKey;
 use quorate_ring::Ring;
@@ -32,7 +32,8 @@ pub(super) async fn prepare(config: &Config, readiness: &Readiness) -> anyhow::R
             config.data_dir.display()
         );
         tracing::warn!(
-            "this node has data already, so restore_from only finishes the restore that it belongs to"
+            "this node has data already, so restore_from only finishes the restore that it belongs to; another backup \
+             needs empty data directories"
         );
         return Ok(None);
     }
@@ -78,6 +79,20 @@ fn check_space(config: &Config, backup_bytes: u64) -> anyhow::Result<()> {
         dir.display()
     );
     Ok(())
+}
+
+/// Refuses the name of another backup than the one that this node has.
+pub(super) fn check_backup(config: &Config, meta: &MetaReplica) -> anyhow::Result<()> {
+    let restored = meta
+        .machine
+        .read(|_, state| restored_backup(&state.cluster.as_ref()?.documents));
+    match (restored, config.restore_at.parse()) {
+        (Some(restored), Ok(asked)) if restored != asked => bail!(
+            "data_dir {} was restored from backup {restored}; to restore {asked}, empty the data directories of all nodes",
+            config.data_dir.display()
+        ),
+        _ => Ok(()),
+    }
 }
 
 /// If this node founds a restored cluster, gives its meta replica the restored state, unless that has one.

@@ -24,7 +24,7 @@ pub use self::core::{Core, Start};
 pub(crate) use exit::{exit, exit_status, restart};
 pub use tasks::{Kind, Tasks, until};
 
-use quorate_config::{Config, Loaded, Origin};
+use quorate_config::{Config, Diagnostic, Loaded, Origin};
 use quorate_http::{App, Backend, HttpLimits, serve};
 use quorate_metrics::{Metrics, VERSION};
 use quorate_sockets::Sockets;
@@ -73,9 +73,7 @@ where
     let config = loaded.config;
     logging::init(&config)?;
     panics::abort_on_panic();
-    for warning in &loaded.warnings {
-        tracing::warn!("{warning}");
-    }
+    log_warnings(&loaded.warnings);
     let mut signals = Signals::install().context("can't listen to signals")?;
     let provider = Provider::open(&config)?;
     // The ports come first, so that a node never joins with an address that it can't have.
@@ -165,6 +163,12 @@ where
         End::Failure(reason) => Err(exit::final_error(&reason)),
         End::Signal(_) if unfinished.is_empty() => Ok(()),
         End::Signal(_) => Err(anyhow::anyhow!("not finished in time: {}", unfinished.join(", "))),
+    }
+}
+
+fn log_warnings(warnings: &[Diagnostic]) {
+    for warning in warnings {
+        tracing::warn!("{warning}");
     }
 }
 

@@ -57,6 +57,11 @@ fn damage_is_found_and_repaired_and_a_refused_restore_changes_nothing() {
         "backup export {copy} {flag} --match noise --openmetrics {}",
         file.display()
     ));
+    let typo = format!(
+        "backup export {flag} --match typo --openmetrics {}",
+        file.display()
+    );
+    nodes.assert_refused(&typo, "no series");
     assert_eq!(
         fs::read_to_string(file).unwrap().matches("noise{").count(),
         32_000
@@ -77,8 +82,10 @@ fn a_store_that_is_gone_stops_deletions_and_no_writes() {
     });
     fs::rename(&store.url, store.path("unmounted")).unwrap();
     await_failing(1.0);
-    nodes.assert_refused("backup create", "create or mount this directory");
-    fs::create_dir(&store.url).unwrap();
+    let absent = format!("backup create --to {}", store.path("absent").display());
+    nodes.assert_refused(&absent, "create or mount this directory");
+    // An upload that was running may have created it again.
+    fs::create_dir_all(&store.url).unwrap();
     nodes.assert_refused("backup create", "check that it is mounted");
     nodes.assert_refused("backup status", "the last backup has failed");
 
@@ -93,7 +100,19 @@ fn a_store_that_is_gone_stops_deletions_and_no_writes() {
     nodes.run("cluster limits set retention=1d --yes --no-backup");
     assert_eq!(delete(&nodes, "api", true).0, 204);
 
+    fs::remove_dir_all(&store.url).unwrap();
     fs::rename(store.path("unmounted"), &store.url).unwrap();
     await_failing(0.0);
     nodes.run(&format!("backup verify --read {}", store.flag()));
+}
+
+#[test]
+fn a_change_that_is_repeated_after_a_timeout_uses_the_backup_of_its_first_attempt() {
+    let store = Store::directory();
+    let nodes = store.nodes(&["--store-bytes-per-second=1MiB"]).founded(1, 1);
+    write(&nodes, 1, "api", 20_000);
+    let shorten = "cluster limits set retention=1d --yes --timeout 1s";
+    nodes.assert_refused(shorten, "repeat the command");
+    wait_for("the change", || nodes.try_run(shorten).is_success.then_some(()));
+    assert_eq!(store.backups(&nodes).len(), 1);
 }

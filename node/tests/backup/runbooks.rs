@@ -112,6 +112,11 @@ fn one_survivor_recovers_and_the_lost_majority_cannot_return() {
     );
     nodes.assert_refused("cluster recover --lost 2,3", "add --yes");
     runbook.run_rest(&nodes);
+    assert!(
+        nodes
+            .run("cluster recover --lost 2,3")
+            .contains("An earlier recovery")
+    );
     write(&nodes, 1, "later", 10);
 
     // The lost nodes have a majority among themselves.

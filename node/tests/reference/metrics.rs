@@ -81,6 +81,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
             "damaged_",
         ],
     ),
+    ("Backups", &["backup_", "cluster_quiet"]),
     ("Log and disk", &["log_", "disk_"]),
     (
         "Storage",

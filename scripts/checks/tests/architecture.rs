@@ -43,6 +43,8 @@ const ONLY: &[(&str, &[&str])] = &[
             "intake",
             "sockets",
             "pushgateway",
+            "backup",
+            "backup-store",
             "kafka",
             "ruler",
             "write",

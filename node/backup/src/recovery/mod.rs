@@ -4,6 +4,7 @@
 //! plan and restarts. Before it opens any group, it takes the cluster's new origin, and makes the replicas that the plan has
 //! chosen the only voters of their groups. Groups that have kept their majority only lose the lost replicas.
 
+mod assessment;
 mod pending;
 mod plan;
 mod service;

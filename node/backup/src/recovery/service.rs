@@ -15,8 +15,9 @@ use quorate_proto::v1::{PlanRecoveryRequest, RecoveryPlan, SurveyResponse};
 use quorate_raft_log::LogKey;
 use quorate_replica::RaftLog;
 
+use super::assessment::{self, Assessment, PlanError};
 use super::pending::{self, VERSION};
-use super::plan::{self, Assessment, Plan, PlanError};
+use super::plan::{self, Plan};
 use super::survey::{self, Placement, ReplicaSurvey, Survey};
 use crate::background;
 use crate::node::Parts;
@@ -138,16 +139,25 @@ impl Recovery {
         surveys.sort_by_key(|survey| survey.node);
         surveys.dedup_by_key(|survey| survey.node);
         let encode = |plan: &Plan| framed::encode(plan::MAGIC, VERSION, plan).map_err(internal);
-        if let Some((plan, nodes)) = plan::unfinished(&surveys) {
-            return Ok(RecoveryPlan {
-                plan: encode(&plan)?,
+        let begun = |plan: &Plan, nodes| {
+            Ok(RecoveryPlan {
+                plan: encode(plan)?,
                 nodes,
                 has_begun: true,
                 groups: Vec::new(),
-            });
+            })
+        };
+        if let Some((plan, nodes)) = assessment::unfinished(&surveys) {
+            return begun(&plan, nodes);
         }
         let lost: BTreeSet<u64> = request.lost.into_iter().collect();
-        let assessment = Assessment::new(&lost, &surveys).map_err(refused)?;
+        let assessment = match (
+            Assessment::new(&lost, &surveys),
+            assessment::finished(&lost, &surveys),
+        ) {
+            (Err(PlanError::Needless), Some(plan)) => return begun(plan, Vec::new()),
+            (assessed, _) => assessed.map_err(refused)?,
+        };
         let backup = match request.without_backup || assessment.lost_groups().is_empty() {
             true => None,
             false => self.newest_backup(&assessment).await?,

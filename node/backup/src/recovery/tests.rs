@@ -6,7 +6,8 @@ use quorate_cluster::meta::{Command, Recovery, ReplicaInfo, Revival, StoredChang
 use quorate_cluster::{Identity, NodeInfo, framed};
 use quorate_raft_log::{LogKey, LogPosition};
 
-use super::plan::{Assessment, MAGIC, Plan, PlanError, unfinished};
+use super::assessment::{Assessment, PlanError, unfinished};
+use super::plan::{MAGIC, Plan};
 use super::survey::{Placement, ReplicaSurvey, Survey};
 use crate::documents::tests::check_golden;
 

@@ -7,8 +7,11 @@ mod download;
 mod founder;
 mod seeded;
 
-use quorate_backup_store::StoreError;
+use quorate_backup_store::{BackupId, StoreError};
+use quorate_cluster::meta::Documents;
 use quorate_storage::StorageError;
+
+use crate::documents::{Document as _, Seeds};
 
 pub use download::Download;
 pub use founder::Restore;
@@ -16,6 +19,14 @@ pub use seeded::Seeder;
 
 /// How long samples of a backup that are older than the retention are only hidden.
 pub(crate) const HOLD_MS: i64 = 24 * 3_600_000;
+
+/// The backup that a cluster with these documents was restored from. `None` also after a later recovery.
+pub fn restored_backup(documents: &Documents) -> Option<BackupId> {
+    let seeds = Seeds::read(documents)
+        .ok()?
+        .filter(|seeds| !seeds.is_in_own_store)?;
+    seeds.groups.into_values().next()?
+}
 
 /// Why a backup, or one of its groups, can't be restored.
 #[derive(Debug, thiserror::Error)]

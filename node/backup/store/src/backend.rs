@@ -1,6 +1,9 @@
 //! Whole objects by path, in a directory or a bucket. Every request has a time limit.
 
 use std::collections::BTreeMap;
+use std::fs::Metadata;
+use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +14,7 @@ use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode};
 use quorate_config::{StoreConfig, StoreUrl};
+use tokio::task::spawn_blocking;
 
 use crate::bucket;
 use crate::error::StoreError;
@@ -24,6 +28,8 @@ const MAX_DETAIL_CHARS: usize = 600;
 #[derive(Clone)]
 pub(crate) struct Backend {
     objects: Arc<dyn ObjectStore>,
+    /// `None` for a bucket.
+    directory: Option<PathBuf>,
     url: Arc<str>,
     #[cfg(test)]
     pub(crate) faults: Arc<crate::tests::Faults>,
@@ -55,6 +61,10 @@ impl Backend {
         };
         Ok(Backend {
             objects,
+            directory: match url {
+                StoreUrl::Directory(path) => Some(path.clone()),
+                StoreUrl::Bucket { .. } => None,
+            },
             url: url.to_string().into(),
             #[cfg(test)]
             faults: Arc::default(),
@@ -142,6 +152,9 @@ impl Backend {
 
     /// The sizes of all objects below a folder, by their paths.
     pub(crate) async fn list(&self, folder: &str) -> Result<BTreeMap<String, u64>, StoreError> {
+        if let Some(directory) = self.directory.clone() {
+            return self.list_directory(directory, folder).await;
+        }
         let (mut objects, mut sizes) = (self.objects.list(Some(&folder.into())), BTreeMap::new());
         while let Some(object) = self
             .request(("list", folder), async { objects.next().await.transpose() })
@@ -151,6 +164,55 @@ impl Backend {
         }
         Ok(sizes)
     }
+
+    /// `object_store` ends a listing at the first foreign file that it can't name or read, such as macOS's `Icon\r`.
+    async fn list_directory(
+        &self,
+        directory: PathBuf,
+        folder: &str,
+    ) -> Result<BTreeMap<String, u64>, StoreError> {
+        let (mut folders, mut sizes) = (vec![folder.to_owned()], BTreeMap::new());
+        while let Some(folder) = folders.pop() {
+            let path = directory.join(&folder);
+            let read = async {
+                spawn_blocking(move || own_entries(&path))
+                    .await?
+                    .map_err(|error| Error::Generic {
+                        store: "directory",
+                        source: error.into(),
+                    })
+            };
+            for (name, found) in self.request(("list", &folder), read).await? {
+                match found.is_dir() {
+                    true => folders.push(format!("{folder}/{name}")),
+                    false => drop(sizes.insert(format!("{folder}/{name}"), found.len())),
+                }
+            }
+        }
+        Ok(sizes)
+    }
+}
+
+/// The entries whose names may be those of groups, objects or backups.
+fn own_entries(folder: &std::path::Path) -> io::Result<Vec<(String, Metadata)>> {
+    fn unless_gone<T>(found: io::Result<T>) -> io::Result<Option<T>> {
+        match found {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            found => found.map(Some),
+        }
+    }
+    let is_own = |name: &String| {
+        name.bytes()
+            .all(|byte| byte.is_ascii_hexdigit() || b"T.Z".contains(&byte))
+    };
+    let mut entries = Vec::new();
+    for entry in unless_gone(std::fs::read_dir(folder))?.into_iter().flatten() {
+        if let Some(name) = entry?.file_name().into_string().ok().filter(is_own) {
+            let found = unless_gone(folder.join(&name).metadata())?;
+            entries.extend(found.map(|found| (name, found)));
+        }
+    }
+    Ok(entries)
 }
 
 /// The text on one line. Azure's credentials may be in the parameters of URLs, and S3 repeats them after its message.

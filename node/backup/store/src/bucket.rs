@@ -42,10 +42,12 @@ pub(crate) fn connect(
     (provider, bucket): (Provider, &str),
     environment: Environment<'_>,
 ) -> Result<Arc<dyn ObjectStore>, StoreError> {
-    // Messages repeat the URLs of requests.
-    if config.endpoint.contains('@') {
+    let endpoint = &config.endpoint;
+    let is_url = endpoint.starts_with("https://") || endpoint.starts_with("http://");
+    // Messages repeat the URLs of requests, so those must hold no password.
+    if !(endpoint.is_empty() || is_url) || endpoint.contains('@') {
         let what =
-            "the endpoint of the store must have no user or password; store.credentials_file takes them";
+            "the endpoint of the store must begin with https:// or http://, and have no user or password";
         return Err(StoreError::Config(what.into()));
     }
     let settings = Settings {
@@ -105,11 +107,12 @@ impl Settings<'_> {
             let (name, value) = line.split_once('=').unwrap_or_default();
             let name = name.trim_start_matches("export ").trim();
             let name = names.iter().find(|known| known.eq_ignore_ascii_case(name));
+            let value = value.split(" #").next().unwrap_or_default();
             let value = value.trim().trim_matches(['"', '\'']).to_owned();
             if name.is_none_or(|name| found.insert(*name, value).is_some()) {
                 let (file, names) = (file.display(), names.join(", "));
                 return Err(wrong(format!(
-                    "{file}:{number}: expected NAME=VALUE, once at most for each of {names}"
+                    "{file}:{number}: expected NAME=VALUE, once at most for each of {names}, and so one profile"
                 )));
             }
         }

@@ -7,6 +7,7 @@ use quorate_config::{StoreConfig, StoreUrl};
 use crate::error::StoreError;
 use crate::manifest::{BackupId, OBJECTS, ObjectRef};
 use crate::store::{BackupStore, Place};
+use crate::writer::Recheck;
 
 /// How many objects are in memory at a time.
 const IN_FLIGHT: usize = 4;
@@ -22,11 +23,13 @@ pub struct Copied {
 
 impl BackupStore {
     /// Copies `backups`, which need `objects`, to the store at `url`. That is an empty place, or an earlier copy of this
-    /// store. Only what it lacks is sent, and only after it was checked.
+    /// store. Only what it lacks is sent, and only after it was checked. `recheck` chooses the objects that
+    /// are read there, to find damaged ones.
     pub async fn copy_to(
         &self,
         (config, url): (&StoreConfig, &StoreUrl),
-        (backups, mut objects): (&[BackupId], Vec<ObjectRef>),
+        (backups, objects): (&[BackupId], Vec<ObjectRef>),
+        recheck: Recheck,
         mut progress: impl FnMut(Copied),
     ) -> Result<Copied, StoreError> {
         let place = Place::connect(config, url).await?;
@@ -44,13 +47,19 @@ impl BackupStore {
             manifests.push((id.path(), self.get_intact(&id.path()).await?));
         }
         let listed = target.backend.list(OBJECTS).await?;
-        objects.retain(|object| listed.get(&object.path()) != Some(&object.bytes));
+        let mut lacking = Vec::new();
+        for object in objects {
+            let is_listed = listed.get(&object.path()) == Some(&object.bytes);
+            if !is_listed || (recheck.has(object.name) && !target.is_intact(&object.path()).await?) {
+                lacking.push(object);
+            }
+        }
         let mut copied = Copied {
-            missing_bytes: objects.iter().map(|object| object.bytes).sum(),
+            missing_bytes: lacking.iter().map(|object| object.bytes).sum(),
             copied_bytes: 0,
         };
         let target = &target;
-        let copies = stream::iter(objects).map(|object| async move {
+        let copies = stream::iter(lacking).map(|object| async move {
             let path = object.path();
             target.backend.put(&path, self.get_intact(&path).await?).await?;
             Ok::<_, StoreError>(object.bytes)

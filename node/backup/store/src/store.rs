@@ -162,10 +162,15 @@ pub(crate) fn rows_of(value: &impl Serialize) -> Rows {
 impl BackupStore {
     /// Opens the store at `url` with the other settings of `config`. It writes nothing.
     pub async fn open(config: &StoreConfig, url: &StoreUrl) -> Result<BackupStore, StoreError> {
-        let opened = Place::connect(config, url).await?.open().await?;
-        opened
-            .map(|(store, _)| store)
-            .ok_or_else(|| StoreError::Empty(url.to_string()))
+        let place = Place::connect(config, url).await?;
+        match place.open().await? {
+            Some((store, _)) => Ok(store),
+            // Only a listing tells a bucket that doesn't exist from an empty one.
+            None if place.backend.list(MANIFESTS).await?.is_empty() => {
+                Err(StoreError::Empty(url.to_string()))
+            }
+            None => Err(StoreError::KeyLost(url.to_string())),
+        }
     }
 
     /// Opens a store for the one writer of its manifests. An empty place becomes a store if `may_create`.
@@ -197,6 +202,10 @@ impl BackupStore {
         let claim = self.seal(OWNER, &rows_of(&own))?;
         let owner = match self.read_value::<String>(OWNER).await {
             Err(StoreError::Missing(_)) => {
+                // The directory may have been unmounted since it was opened.
+                if self.backend.find(HEADERS[0]).await?.is_none() {
+                    return Err(StoreError::Empty(self.url().into()));
+                }
                 self.backend.create(OWNER, claim.clone()).await?;
                 self.read_value(OWNER).await?
             }
@@ -299,6 +308,14 @@ impl BackupStore {
 
     pub(crate) async fn read(&self, path: &str) -> Result<Rows, StoreError> {
         self.decode(path, self.backend.get(path).await?).await
+    }
+
+    /// Reads an object, and says whether it is neither missing nor damaged.
+    pub(crate) async fn is_intact(&self, path: &str) -> Result<bool, StoreError> {
+        match self.read(path).await {
+            Err(error) if error.is_damage() => Ok(false),
+            read => read.map(|_| true),
+        }
     }
 
     pub(crate) async fn decode(&self, path: &str, object: Bytes) -> Result<Rows, StoreError> {

@@ -394,13 +394,21 @@ async fn the_collector_deletes_only_what_no_backup_has_named_for_a_day() {
 
 #[tokio::test]
 async fn a_store_has_one_owner() {
-    let store = &Bed::new();
-    let store = store.writable().await;
+    let bed = Bed::new();
+    let store = bed.writable().await;
     store.claim("c/1", |_| false).await.unwrap();
     let refused = store.claim("c/2", |_| false).await;
     assert!(matches!(refused, Err(StoreError::OtherOwner { owner, .. }) if owner == "c/1"));
     store.claim("c/2", |owner| owner == "c/1").await.unwrap();
     assert!(store.claim("c/1", |_| false).await.is_err());
+    // A directory that is unmounted during a backup must not get its manifest.
+    bed.files("")
+        .iter()
+        .for_each(|file| std::fs::remove_file(file).unwrap());
+    assert!(matches!(
+        store.claim("c/2", |_| false).await,
+        Err(StoreError::Empty(_))
+    ));
 }
 
 #[tokio::test]
@@ -418,15 +426,36 @@ async fn a_copy_sends_only_what_is_missing_and_refuses_another_store() {
         .collect();
     target.set_keys(&[OTHER_KEY]);
     for expected in [written.bytes, 0] {
-        let copied = store.copy_to((&target.config, &target.url), (&backups, objects.clone()), |_| {});
+        let copied = store.copy_to(
+            (&target.config, &target.url),
+            (&backups, objects.clone()),
+            Recheck::NONE,
+            |_| {},
+        );
         assert_eq!(copied.await.unwrap().copied_bytes, expected);
     }
+    flip(&target.files("objects")[0], 400);
+    for foreign in ["backups/Icon\r", "objects/Icon\r"] {
+        std::fs::write(target.dir.path().join("store").join(foreign), "").unwrap();
+    }
+    let repaired = store.copy_to(
+        (&target.config, &target.url),
+        (&backups, objects.clone()),
+        Recheck::ALL,
+        |_| {},
+    );
+    assert!((1..written.bytes).contains(&repaired.await.unwrap().copied_bytes));
     assert_eq!(
         restored(&target.open().await.unwrap(), Choice::Newest).await,
         [1, 2].map(rows)
     );
     other.writable().await;
-    let refused = store.copy_to((&other.config, &other.url), (&backups, objects), |_| {});
+    let refused = store.copy_to(
+        (&other.config, &other.url),
+        (&backups, objects),
+        Recheck::NONE,
+        |_| {},
+    );
     assert!(matches!(refused.await, Err(StoreError::OtherStore(_))));
 }
 

@@ -32,7 +32,7 @@ impl Recheck {
     /// Every object.
     pub const ALL: Recheck = Recheck { parts: 1, part: 0 };
 
-    fn has(self, name: Name) -> bool {
+    pub(crate) fn has(self, name: Name) -> bool {
         u128::from_be_bytes(name).checked_rem(self.parts.into()) == Some(self.part.into())
     }
 }
@@ -204,10 +204,7 @@ impl Target {
         if !self.recheck.has(name) && self.recorded.get(&name).is_none_or(|recorded| *recorded == bytes) {
             return Ok(Some(bytes));
         }
-        match self.store.read(&path).await {
-            Err(error) if error.is_damage() => Ok(None),
-            read => read.map(|_| Some(bytes)),
-        }
+        Ok(self.store.is_intact(&path).await?.then_some(bytes))
     }
 
     async fn write(self: Arc<Self>, rows: Rows) -> Result<(ObjectRef, Source), StoreError> {

@@ -101,7 +101,7 @@ pub(crate) async fn lead(
         ruler.metrics.leading.set(ruler.options.evaluates_rules.into());
         tracing::info!(
             tenants = tenants.len(),
-            "this node evaluates rules and sends notifications now"
+            "this node is in charge of rules and notifications now"
         );
         if number == 0 {
             workers.start(DEFAULT_TENANT, Vec::new(), true);

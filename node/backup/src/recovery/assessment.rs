@@ -1,0 +1,333 @@
+//! Decides how a cluster goes on without its lost nodes. It does no I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_backup_store::Manifest;
+use quorate_cluster::meta::{
+    Command, META_GROUP, Recovery, ReplicaInfo, Revival, StoredChange, encode_command,
+};
+use quorate_cluster::{Roster, founding_name, is_recovered_from, level};
+use quorate_fault::mutant;
+use quorate_proto::v1::RecoveredGroup;
+use quorate_raft_log::{GroupId, LogKey, ReplicaId};
+use quorate_ring::{NodeSpec, place};
+
+use super::plan::Plan;
+use super::survey::{Placement, ReplicaSurvey, Survey};
+use crate::documents::{Document as _, Seeds};
+use crate::restore::HOLD_MS;
+
+/// The lost nodes may know of replica ids that the survivors don't, but not of so many.
+const SKIPPED_REPLICA_IDS: ReplicaId = 1_000_000;
+
+/// Why there is no plan.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(super) enum PlanError {
+    #[error("the nodes belong to different clusters, or to different foundings of one; check the endpoints")]
+    Foundings,
+    #[error("no survivor has the cluster's state; restore a backup instead")]
+    NoState,
+    #[error(
+        "the cluster has not finished an upgrade, so it can't be recovered; export its samples with --read local"
+    )]
+    Unfinalized,
+    #[error("node {0} is not a member; `quorate cluster status` lists the members")]
+    Unknown(u64),
+    #[error(
+        "node {0} still answers, or did a few seconds ago. If it was just stopped, run the command again; otherwise stop it \
+         for good, or take it off the list of lost nodes"
+    )]
+    Alive(u64),
+    #[error("node {0} has not answered; start it, or add it to the list of lost nodes")]
+    Silent(u64),
+    #[error(
+        "every group still has a majority, so nothing has to be recovered; `quorate cluster remove` removes lost nodes"
+    )]
+    Needless,
+    #[error("the plan can't be made: {0}")]
+    Internal(String),
+}
+
+/// The plan that some survivors have applied, with only the nodes that haven't.
+pub(super) fn unfinished(surveys: &[Survey]) -> Option<(Plan, Vec<u64>)> {
+    surveys
+        .iter()
+        .filter_map(|survey| survey.applied.as_ref())
+        .find_map(|plan| {
+            let behind = surveys
+                .iter()
+                .filter(|survey| survey.origin == plan.former_origin && survey.origin != plan.origin);
+            let nodes: Vec<u64> = behind.map(|survey| survey.node).collect();
+            (!nodes.is_empty()).then(|| (plan.clone(), nodes))
+        })
+}
+
+/// The plan that has removed all of `lost`, if the survivors have applied one.
+pub(super) fn finished<'a>(lost: &BTreeSet<u64>, surveys: &'a [Survey]) -> Option<&'a Plan> {
+    let mut plans = surveys.iter().filter_map(|survey| survey.applied.as_ref());
+    plans.find(|plan| lost.is_subset(&plan.roster.removed))
+}
+
+/// A surviving replica.
+#[derive(Clone, Copy)]
+struct Held<'a> {
+    node: u64,
+    survey: &'a ReplicaSurvey,
+}
+
+/// What the survivors have of the cluster.
+pub(super) struct Assessment<'a> {
+    surveys: &'a [Survey],
+    placement: &'a Placement,
+    /// The survivor with the newest replica of the meta group.
+    meta: Held<'a>,
+    /// The groups without a majority, with their newest replica if one has survived.
+    stuck: BTreeMap<GroupId, Option<Held<'a>>>,
+}
+
+/// The replica with the newest log, and whether the survivors are a majority of the voters in that log.
+fn newest(surveys: &[Survey], group: GroupId) -> Option<(Held<'_>, bool)> {
+    let held = surveys.iter().flat_map(|of| {
+        of.replicas.iter().map(|survey| Held {
+            node: of.node,
+            survey,
+        })
+    });
+    let held: Vec<Held> = held.filter(|held| held.survey.group == group).collect();
+    // Raft elects by the same order: this log has all that any survivor knows to be committed.
+    let best = *held
+        .iter()
+        .filter(|held| held.survey.last.is_some())
+        .max_by_key(|held| held.survey.last)?;
+    let survives = |voter: &&ReplicaId| held.iter().any(|held| held.survey.replica == **voter);
+    let is_majority = |voters: &Vec<ReplicaId>| voters.iter().filter(survives).count() * 2 > voters.len();
+    Some((best, best.survey.voters.iter().all(is_majority)))
+}
+
+impl<'a> Assessment<'a> {
+    pub(super) fn new(lost: &BTreeSet<u64>, surveys: &'a [Survey]) -> Result<Assessment<'a>, PlanError> {
+        if surveys
+            .windows(2)
+            .any(|two| (&two[0].cluster_id, &two[0].origin) != (&two[1].cluster_id, &two[1].origin))
+        {
+            return Err(PlanError::Foundings);
+        }
+        let placements = surveys.iter().filter_map(|survey| survey.placement.as_ref());
+        let placement = placements
+            .max_by_key(|placement| placement.index)
+            .ok_or(PlanError::NoState)?;
+        if placement.level < level::BACKUPS {
+            return Err(PlanError::Unfinalized);
+        }
+        let surveyed = |node: &u64| surveys.iter().any(|survey| survey.node == *node);
+        let named = lost.iter().filter(|node| !placement.removed.contains(node));
+        let mut named = named.chain(surveys.iter().map(|survey| &survey.node));
+        if let Some(&node) = named.find(|node| !placement.nodes.contains_key(node)) {
+            return Err(PlanError::Unknown(node));
+        }
+        let answers =
+            |node: &&u64| surveyed(node) || surveys.iter().any(|survey| survey.reachable.contains(node));
+        if let Some(&node) = lost.iter().find(answers) {
+            return Err(PlanError::Alive(node));
+        }
+        if let Some(&node) = placement
+            .nodes
+            .keys()
+            .find(|node| !lost.contains(node) && !surveyed(node))
+        {
+            return Err(PlanError::Silent(node));
+        }
+        let stuck = placement
+            .groups
+            .iter()
+            .filter_map(|&group| match newest(surveys, group) {
+                Some((_, true)) => None,
+                best => Some((group, best.map(|(best, _)| best))),
+            });
+        let assessment = Assessment {
+            meta: newest(surveys, META_GROUP).ok_or(PlanError::NoState)?.0,
+            stuck: stuck.collect(),
+            surveys,
+            placement,
+        };
+        if assessment.stuck.is_empty() {
+            return Err(PlanError::Needless);
+        }
+        Ok(assessment)
+    }
+
+    /// The groups of which no replica has survived.
+    pub(super) fn lost_groups(&self) -> Vec<GroupId> {
+        let lost = self.stuck.iter().filter(|(_, best)| best.is_none());
+        lost.map(|(group, _)| *group).collect()
+    }
+
+    fn founding(&self) -> (&str, &str) {
+        self.surveys
+            .first()
+            .map_or(("", ""), |survey| (&survey.cluster_id, &survey.origin))
+    }
+
+    /// Whether a backup is of this cluster.
+    pub(super) fn is_own(&self, backup: &Manifest) -> bool {
+        let own = founding_name(self.founding().0, self.founding().1);
+        backup.cluster == own || is_recovered_from(&own, &backup.cluster)
+    }
+
+    /// What becomes of each group without a majority. Their names are left empty.
+    pub(super) fn describe(&self, backup: Option<&Manifest>) -> Vec<RecoveredGroup> {
+        let describe = |(&group, best): (&GroupId, &Option<Held>)| {
+            let backup = backup.filter(|backup| best.is_none() && backup.group(group).is_some());
+            RecoveredGroup {
+                group,
+                name: String::new(),
+                node: best.map(|best| best.node),
+                backup: backup.map(|backup| backup.id.to_string()).unwrap_or_default(),
+                complete_until_ms: best
+                    .and_then(|best| best.survey.time_ms)
+                    .or(backup.map(|backup| backup.id.0)),
+            }
+        };
+        self.stuck.iter().map(describe).collect()
+    }
+
+    /// `nonce` makes the new origin. Groups without a survivor are restored from `backup`.
+    pub(super) fn plan(
+        &self,
+        backup: Option<&Manifest>,
+        record: StoredChange,
+        nonce: u64,
+    ) -> Result<Plan, PlanError> {
+        let (cluster_id, former_origin) = self.founding();
+        let origin = match mutant!("origin_kept") {
+            true => former_origin.to_owned(),
+            false => format!("{former_origin}.{nonce:016x}"),
+        };
+        let survivors: BTreeSet<u64> = self.surveys.iter().map(|survey| survey.node).collect();
+        let (groups, next_replica) = self.revivals(&survivors)?;
+        let source = |group| {
+            backup
+                .filter(|backup| backup.group(group).is_some())
+                .map(|backup| backup.id)
+        };
+        let seeds = Seeds {
+            founding: founding_name(cluster_id, &origin),
+            is_in_own_store: true,
+            held_until_ms: record.time_ms + HOLD_MS,
+            groups: self
+                .lost_groups()
+                .into_iter()
+                .map(|group| (group, source(group)))
+                .collect(),
+        };
+        let roster = self.roster(&survivors, groups.get(&META_GROUP));
+        let mut nodes: Vec<u64> = survivors.iter().copied().collect();
+        nodes.sort_by_key(|node| *node != self.meta.node);
+        let recovery = Recovery {
+            survivors,
+            groups,
+            next_replica,
+            seeds: Seeds::change(Some(&seeds)),
+        };
+        let command = Command::Recorded(record, Box::new(Command::Recover(Box::new(recovery))));
+        let forced = self.stuck.values().flatten().map(|Held { node, survey }| {
+            let (group, replica) = (survey.group, survey.replica);
+            (*node, LogKey { group, replica })
+        });
+        Ok(Plan {
+            cluster_id: cluster_id.into(),
+            former_origin: former_origin.into(),
+            origin,
+            nodes,
+            forced: forced.collect(),
+            command: encode_command(&command).map_err(PlanError::Internal)?.into(),
+            roster,
+        })
+    }
+
+    /// The new placement of the groups without a majority, and the next replica id after it. Their other surviving replicas
+    /// aren't used again, because their logs may contradict the chosen one.
+    fn revivals(
+        &self,
+        survivors: &BTreeSet<u64>,
+    ) -> Result<(BTreeMap<GroupId, Revival>, ReplicaId), PlanError> {
+        let mut next_replica = self.placement.next_replica + SKIPPED_REPLICA_IDS;
+        let mut allot = |&node: &u64| {
+            next_replica += 1;
+            let replica = next_replica - 1;
+            ReplicaInfo { replica, node }
+        };
+        let nodes = self
+            .placement
+            .nodes
+            .values()
+            .filter(|node| survivors.contains(&node.id));
+        let specs = nodes.map(|node| NodeSpec {
+            id: node.id,
+            weight: node.weight,
+            zone: node.zone.clone(),
+        });
+        let (lost, specs) = (self.lost_groups(), specs.collect::<Vec<_>>());
+        let copies = specs.len().min(self.placement.replication_factor as usize);
+        let placed = (!lost.is_empty())
+            .then(|| place(&lost, &specs, copies))
+            .transpose();
+        let placed = placed.map_err(|error| PlanError::Internal(error.to_string()))?;
+        let mut groups = BTreeMap::new();
+        for (group, nodes) in placed.iter().flat_map(|placed| &placed.assignments) {
+            groups.insert(*group, Revival::Founded(nodes.iter().map(&mut allot).collect()));
+        }
+        for &Held { node, survey } in self.stuck.values().flatten() {
+            // Every node has a replica of the meta group. The planner adds those of the other groups.
+            let others = survivors
+                .iter()
+                .filter(|other| **other != node && survey.group == META_GROUP);
+            let (learners, replica) = (others.map(&mut allot).collect(), survey.replica);
+            let voter = ReplicaInfo { replica, node };
+            groups.insert(survey.group, Revival::Forced { voter, learners });
+        }
+        Ok((groups, next_replica))
+    }
+
+    /// The members after the recovery. With it, a node refuses the lost ones before it has the new meta state.
+    fn roster(&self, survivors: &BTreeSet<u64>, meta: Option<&Revival>) -> Roster {
+        let (meta_replicas, voters): (BTreeMap<u64, ReplicaId>, _) = match meta {
+            Some(Revival::Forced { voter, learners }) => {
+                let all = learners
+                    .iter()
+                    .chain([voter])
+                    .map(|held| (held.node, held.replica));
+                (all.collect(), BTreeSet::from([voter.node]))
+            }
+            _ => {
+                let held = self
+                    .surveys
+                    .iter()
+                    .flat_map(|of| of.replicas.iter().map(|held| (of.node, held)));
+                let held = held
+                    .filter(|(_, held)| held.group == META_GROUP)
+                    .map(|(node, held)| (node, held.replica));
+                let votes = |(_, replica): &(u64, ReplicaId)| {
+                    self.meta.survey.voters.iter().any(|set| set.contains(replica))
+                };
+                (
+                    held.clone().collect(),
+                    held.filter(votes).map(|(node, _)| node).collect(),
+                )
+            }
+        };
+        let (mut nodes, mut removed) = (self.placement.nodes.clone(), self.placement.removed.clone());
+        removed.extend(
+            nodes
+                .extract_if(.., |node, _| !survivors.contains(node))
+                .map(|(node, _)| node),
+        );
+        Roster {
+            index: self.meta.survey.last.map_or(0, |last| last.index),
+            nodes,
+            meta_replicas,
+            voters,
+            removed,
+        }
+    }
+}
