@@ -67,5 +67,5 @@ fn main() -> Result<()> {
         runs.push(run);
     }
     println!("{}", table::render(&rows));
-    args.history.record("backup", &runs)
+    runs.iter().try_for_each(|run| args.history.record("backup", run))
 }

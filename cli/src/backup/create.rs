@@ -113,7 +113,7 @@ pub(crate) fn summary(status: &BackupStatus) -> Vec<String> {
         lines.extend(quiet.hidden_until_ms.map(|until_ms| {
             format!(
                 "Samples of that backup are older than the retention, and hidden. To keep them, raise it before {} with \
-                 `quorate cluster limits set retention=...`.",
+                 `quorate cluster limits set retention=DURATION`.",
                 show_second(until_ms)
             )
         }));

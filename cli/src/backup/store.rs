@@ -13,11 +13,7 @@ use crate::time::parse_time;
 #[derive(Debug, Args)]
 pub(crate) struct StoreArgs {
     /// A directory, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azure://CONTAINER/PREFIX.
-    #[arg(
-        env = "QUORATE_STORE_URL",
-        value_name = "STORE",
-        required_unless_present = "config"
-    )]
+    #[arg(env = "QUORATE_STORE_URL", value_name = "STORE")]
     store: Option<String>,
     /// A node's configuration file. Its section `store` gives what the flags don't.
     #[arg(long, env = "QUORATE_CONFIG", value_name = "FILE")]
@@ -54,7 +50,7 @@ impl StoreArgs {
             None => StoreConfig::default(),
         };
         let url = self.store.as_deref().map(local_url).transpose()?.or(file.url);
-        let url = url.context("the configuration has no store.url; name the store")?;
+        let url = url.context("name the store, or give a configuration with store.url as --config")?;
         let config = StoreConfig {
             url: None,
             key_file: self.store_key_file.clone().or(file.key_file),

@@ -115,7 +115,7 @@ impl Restore {
         if let Some(until_ms) = quiet.hidden_until_ms {
             tracing::warn!(
                 "the samples of the backup before {} are older than the retention, so they are hidden. To keep them, raise \
-                 it before {} with `quorate cluster limits set retention=...`",
+                 it before {} with `quorate cluster limits set retention=DURATION`",
                 show_time_ms(visible_ms),
                 show_time_ms(until_ms),
             );

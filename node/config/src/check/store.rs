@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::checker::Checker;
 use crate::sections::Config;
+use crate::store::BackupConfig;
 use crate::values::ByteSize;
 
 impl Checker<'_> {
@@ -35,17 +36,16 @@ impl Checker<'_> {
         if !config.backup.interval.is_zero() {
             self.at_least("backup.interval", &config.backup.interval, Duration::from_secs(1));
         }
-        for key in [
-            "backup.interval",
-            "backup.keep_hourly",
-            "backup.keep_daily",
-            "backup.keep_weekly",
+        let (backup, usual) = (&config.backup, BackupConfig::default());
+        for (key, is_usual) in [
+            ("backup.interval", backup.interval == usual.interval),
+            ("backup.keep_hourly", backup.keep_hourly == usual.keep_hourly),
+            ("backup.keep_daily", backup.keep_daily == usual.keep_daily),
+            ("backup.keep_weekly", backup.keep_weekly == usual.keep_weekly),
         ] {
-            self.advise(
-                &[key],
-                store.url.is_some() || !self.origins.contains_key(key),
-                || "it has no effect without store.url".into(),
-            );
+            self.advise(&[key], store.url.is_some() || is_usual, || {
+                "it has no effect without store.url".into()
+            });
         }
         self.require(
             &["restore_at", "restore_from"],
