@@ -80,6 +80,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("retention={undo}", "retention=90d"),
     ("retention=DURATION", "retention=90d"),
     ("--lost NODES", "--lost 2,3"),
+    ("remove NODES", "remove 4"),
     ("{tenant}", "team"),
     ("{ids}", "4 5"),
     ("--node {0}", "--node 2"),

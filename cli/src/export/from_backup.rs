@@ -56,7 +56,7 @@ pub struct ExportArgs {
     /// Export the series of --tenant that match this selector. Can be repeated.
     #[arg(long = "match", required = true, value_name = "SELECTOR")]
     matches: Vec<String>,
-    /// Write OpenMetrics text to this file, for `quorate import`. It can't represent stale markers, which are skipped,
+    /// Write OpenMetrics text to this file, for an import. It can't represent stale markers, which are skipped,
     /// or native histograms, which make the export fail.
     #[arg(long, value_name = "FILE")]
     openmetrics: Option<PathBuf>,

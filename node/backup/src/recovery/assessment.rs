@@ -41,7 +41,7 @@ pub(super) enum PlanError {
     #[error("node {0} has not answered; start it, or add it to the list of lost nodes")]
     Silent(u64),
     #[error(
-        "every group still has a majority, so nothing has to be recovered; `quorate cluster remove` removes lost nodes"
+        "every group still has a majority, so nothing has to be recovered; `quorate cluster remove NODES` removes lost nodes"
     )]
     Needless,
     #[error("the plan can't be made: {0}")]
