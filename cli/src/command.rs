@@ -45,7 +45,7 @@ pub enum Command {
     Export(crate::export::ExportArgs),
     /// Make, list, verify and copy backups, and read series from them.
     ///
-    /// To restore a whole backup, start empty nodes with `quorate server --restore-from`.
+    /// To restore a whole backup, start empty nodes with `quorate server --restore-from STORE`.
     #[command(subcommand)]
     Backup(crate::backup::BackupCommand),
     /// Manage scrape configurations, and list targets.

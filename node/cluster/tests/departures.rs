@@ -359,14 +359,14 @@ async fn what_a_node_had_before_it_came_back_empty_is_erased() {
     drop(node.leader(500).await);
     node.close().await;
 
-    let node = Node::open_as(dir.path(), 900, 1_000, 1_000).await;
+    let node = Node::open_as(dir.path(), 400, 1_000, 1_000).await;
     node.look_until("both erased", || node.replicas.erased() == 2)
         .await;
     assert_eq!(node.stored().await, [key(1_000)]);
     let replicas = node.log.stored_replicas().await.unwrap();
     assert_eq!(
         replicas.iter().map(|r| r.replica).collect::<Vec<_>>(),
-        [900, 1_000]
+        [400, 1_000]
     );
     node.close().await;
 }

@@ -8,6 +8,8 @@ const CRATES: &[&str] = &[
     "quorate_alertmanagers",
     "quorate_api",
     "quorate_backend",
+    "quorate_backup",
+    "quorate_backup_store",
     "quorate_clean",
     "quorate_clean_service",
     "quorate_cli",
