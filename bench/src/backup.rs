@@ -7,15 +7,18 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, anyhow, ensure};
 use serde::Serialize;
 
-use crate::large_node::{DAY_MS, Node, Process, SAMPLES, STORED};
+use crate::fleet::{Hosts, SERIES_PER_HOST, Stamps};
+use crate::large_node::{DAY_MS, Node, PATIENCE, Process, SAMPLES, STORED};
 use crate::load::post;
 use crate::measure::{memory_bytes, now_ms, peak_memory_bytes, reset_peak_memory};
 use crate::wire::{encode_labels, put_series};
 
-const HOUR_MS: i64 = 3_600_000;
 /// The first backup has so many days.
 const DAYS: i64 = 7;
-const HOUR_BYTES: u64 = 8_000_000;
+const HOSTS: usize = 40;
+const SCRAPE_INTERVAL_MS: i64 = 15_000;
+const SCRAPES_PER_FLUSH: u32 = 60;
+const FLUSHES_PER_HOUR: u32 = 4;
 const WRITE_INTERVAL: Duration = Duration::from_millis(20);
 const SERIES_PER_WRITE: u32 = 200;
 const QUIET_WRITES: Duration = Duration::from_secs(15);
@@ -36,8 +39,6 @@ pub struct Measured {
     pub restore_seconds: f64,
     /// The most resident memory of that node.
     pub restore_peak_bytes: u64,
-    /// For each further hour of samples, what its backup uploaded, divided by what the node stores more.
-    pub hourly_ratios: Vec<f64>,
 }
 
 /// Writes at a steady rate while `work` runs. Returns the 99th percentile of the time from when a write was due.
@@ -69,39 +70,72 @@ fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -> Result<f6
     })
 }
 
-fn back_up_hours(node: &Node, process: &Process, start_ms: i64, hours: u32) -> Result<Vec<f64>> {
-    // The steady writes aren't part of an hour.
-    node.run("backup create")?;
-    let back_up_hour = |hour: u32| {
-        let (stored, uploaded) = (node.metric(STORED)?, node.metric(UPLOADED)?);
-        node.fill(HOUR_BYTES, start_ms + i64::from(hour) * HOUR_MS, HOUR_MS)?;
-        node.await_rest(process)?;
-        node.run("backup create")?;
-        Ok((node.metric(UPLOADED)? - uploaded) / (node.metric(STORED)? - stored))
-    };
-    (0..hours).map(back_up_hour).collect()
+/// Creates an empty store in `directory`, and its key.
+fn create_store(directory: &Path) -> Result<()> {
+    std::fs::create_dir(directory.join("store"))?;
+    Ok(std::fs::write(
+        directory.join("key"),
+        "a key that protects nothing but noise",
+    )?)
 }
 
-/// Measures a backup of about `bytes`, and one after each of some more `hours`. `program` is `quorate`, and `directory`
-/// is empty.
-pub fn measure(program: &Path, directory: &Path, bytes: u64, hours: u32) -> Result<Measured> {
-    ensure!(
-        bytes >= 1_000_000 && hours <= 24,
-        "the size must be at least 1 MB, with at most 24 hours"
-    );
-    let (store, key) = (directory.join("store"), directory.join("key"));
-    std::fs::create_dir(&store)?;
-    std::fs::write(&key, "a key that protects nothing but noise")?;
-    let flags = |node: &Node, store_flag: &str| {
-        let fixed = ["--node-id=1", "--replication-factor=1", "--backup-interval=0"].map(str::to_owned);
-        let mut flags = Vec::from(fixed);
-        flags.push(format!("--peers=1={}", node.grpc));
-        flags.push(format!("--store-key-file={}", key.display()));
-        flags.push(format!("{store_flag}={}", store.display()));
-        flags
-    };
+/// Starts a cluster of one node. `store_flag` names the store in `directory`.
+fn start(node: &Node, directory: &Path, store_flag: &str) -> Result<Process> {
+    let fixed = [
+        "--node-id=1",
+        "--replication-factor=1",
+        "--backup-interval=0",
+        "--limits-max-ahead=3d",
+    ];
+    let mut flags = Vec::from(fixed.map(str::to_owned));
+    flags.push(format!("--peers=1={}", node.grpc));
+    flags.push(format!("--store-key-file={}", directory.join("key").display()));
+    flags.push(format!("{store_flag}={}", directory.join("store").display()));
+    node.start(&flags, "/-/ready")
+}
+
+/// Backs a fleet's samples up after each of some `hours`. Returns what each backup but the first has uploaded, divided by
+/// what the node stores more.
+pub fn measure_hours(program: &Path, directory: &Path, hours: u32) -> Result<Vec<f64>> {
+    ensure!((2..=24).contains(&hours), "there must be 2 to 24 hours");
+    create_store(directory)?;
+    let node = Node::new(program, directory, 1)?;
+    let _running = start(&node, directory, "--store-url")?;
+    // Compaction treats a day that is over differently, so the samples are tomorrow's.
+    let mut scrape_ms = (now_ms() / DAY_MS + 1) * DAY_MS;
+    let (agent, url) = (ureq::agent(), format!("http://{}/api/v1/write", node.http));
+    let mut hosts = Hosts::new(0..HOSTS, SCRAPE_INTERVAL_MS, Stamps::Target);
+    let (mut body, mut totals) = (Vec::new(), Vec::new());
+    for flush in 1..=hours * FLUSHES_PER_HOUR {
+        for first in (0..hosts.len()).step_by(SERIES_PER_HOST) {
+            hosts.scrape(
+                first..first + SERIES_PER_HOST,
+                scrape_ms,
+                SCRAPES_PER_FLUSH,
+                &mut body,
+            );
+            post(&agent, &url, &snap::raw::Encoder::new().compress_vec(&body)?)?;
+        }
+        scrape_ms += i64::from(SCRAPES_PER_FLUSH) * SCRAPE_INTERVAL_MS;
+        let samples = hosts.len() as f64 * f64::from(flush * SCRAPES_PER_FLUSH);
+        node.await_metric(SAMPLES, samples, PATIENCE)?;
+        if flush % FLUSHES_PER_HOUR == 0 {
+            node.run("backup create")?;
+            totals.push((node.metric(UPLOADED)?, node.metric(STORED)?));
+        }
+    }
+    let pairs = totals.iter().zip(totals.iter().skip(1));
+    Ok(pairs
+        .map(|(before, after)| (after.0 - before.0) / (after.1 - before.1))
+        .collect())
+}
+
+/// Measures a backup of about `bytes`. `program` is `quorate`, and `directory` is empty.
+pub fn measure(program: &Path, directory: &Path, bytes: u64) -> Result<Measured> {
+    ensure!(bytes >= 1_000_000, "the size must be at least 1 MB");
+    create_store(directory)?;
     let source = Node::new(program, directory, 1)?;
-    let running = source.start(&flags(&source, "--store-url"), "/-/ready")?;
+    let running = start(&source, directory, "--store-url")?;
     let (pid, end_ms) = (running.0.id(), (now_ms() / DAY_MS - 2) * DAY_MS);
     source.fill(bytes, end_ms - DAYS * DAY_MS, DAYS * DAY_MS)?;
     source.await_rest(&running)?;
@@ -117,11 +151,10 @@ pub fn measure(program: &Path, directory: &Path, bytes: u64, hours: u32) -> Resu
     let backup_extra_bytes = peak_memory_bytes(pid)?.saturating_sub(at_rest);
 
     let (copy, began) = (Node::new(program, directory, 2)?, Instant::now());
-    let restored = copy.start(&flags(&copy, "--restore-from"), "/-/ready")?;
+    let restored = start(&copy, directory, "--restore-from")?;
     let (restore_seconds, restore_peak_bytes) =
         (began.elapsed().as_secs_f64(), peak_memory_bytes(restored.0.id())?);
     copy.await_metric(SAMPLES, samples, QUIET_WRITES)?;
-    drop(restored);
     Ok(Measured {
         size_bytes,
         backup_seconds,
@@ -129,6 +162,5 @@ pub fn measure(program: &Path, directory: &Path, bytes: u64, hours: u32) -> Resu
         write_p99_seconds: [quiet_p99, busy_p99],
         restore_seconds,
         restore_peak_bytes,
-        hourly_ratios: back_up_hours(&source, &running, end_ms, hours)?,
     })
 }

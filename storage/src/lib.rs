@@ -48,7 +48,7 @@ pub use read::starts::{
 };
 pub use shard::apply::ApplyOutcome;
 pub use shard::changes::{CHANGE_SPAN_MS, Changed};
-pub use shard::compact::{CompactedGeneration, Compaction, Rewrites, Urgency};
+pub use shard::compact::{CompactedGeneration, Compaction, Rewrites, UpcomingBackup, Urgency};
 pub use shard::flush::{PendingFlush, RiderRow};
 pub use shard::{DurableState, LogPosition, Shard, ShardStats};
 pub use snapshot::ShardSnapshot;

@@ -12,7 +12,7 @@ struct Args {
     /// The sizes of the first backup, one for each run. The disk needs about four times as much.
     #[arg(long, value_delimiter = ',', default_value = "500,5000")]
     megabytes: Vec<u32>,
-    /// How many hours of samples follow in the first run, each with a backup.
+    /// How many hourly backups of 20,000 series are made in a further run; 0 for none.
     #[arg(long, default_value_t = 24)]
     hours: u32,
     #[command(flatten)]
@@ -35,15 +35,10 @@ fn main() -> Result<()> {
     let (mut rows, mut runs) = (vec![head.map(str::to_owned).to_vec()], Vec::new());
     for megabytes in &args.megabytes {
         eprintln!("writing, backing up and restoring {megabytes} MB ...");
-        let (directory, hours) = (
-            args.data.directory()?,
-            if runs.is_empty() { args.hours } else { 0 },
-        );
         let run = backup::measure(
             &program,
-            directory.path(),
+            args.data.directory()?.path(),
             u64::from(*megabytes) * 1_000_000,
-            hours,
         )?;
         let [quiet, busy] = run
             .write_p99_seconds
@@ -57,15 +52,12 @@ fn main() -> Result<()> {
             format!("{:.0}", run.size_bytes / 1e6 / run.restore_seconds),
             (run.restore_peak_bytes >> 20).to_string(),
         ]);
-        if !run.hourly_ratios.is_empty() {
-            let mean = run.hourly_ratios.iter().sum::<f64>() / f64::from(hours);
-            println!(
-                "uploaded / new bytes of each hour: {:.2?}, on average {mean:.2}",
-                run.hourly_ratios
-            );
-        }
         runs.push(run);
     }
     println!("{}", table::render(&rows));
+    if args.hours > 0 {
+        let ratios = backup::measure_hours(&program, args.data.directory()?.path(), args.hours)?;
+        println!("uploaded / new bytes of each further hour: {ratios:.2?}");
+    }
     runs.iter().try_for_each(|run| args.history.record("backup", run))
 }

@@ -280,6 +280,7 @@ impl Coordinator<'_> {
                 .and_then(|manifest| manifest.group(group))
                 .map(|entry| entry.index),
             recheck: self.order.recheck,
+            is_urgent: matches!(self.order.reason, Reason::Before(_)),
         };
         loop {
             let status = match node == peers.own() {

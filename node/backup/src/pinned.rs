@@ -22,6 +22,8 @@ const DISK_TIMEOUT: Duration = Duration::from_secs(300);
 const FLUSH_POLL: Duration = Duration::from_millis(20);
 /// A flush is asked for again after this time: it does nothing while a snapshot is being installed.
 const FLUSH_PATIENCE: Duration = Duration::from_secs(10);
+/// The node may be busy with a long compaction of another shard.
+const COMPACTION_PATIENCE: Duration = Duration::from_secs(30);
 /// A chunk of a snapshot is cut into rows of this size.
 const PIECE_BYTES: usize = 1 << 20;
 /// The key of a row that ends its chunk, and of one that doesn't.
@@ -91,7 +93,7 @@ pub(crate) enum Pinned {
 }
 
 impl Pinned {
-    pub(crate) async fn new(parts: &Parts, group: GroupId) -> Result<Pinned, UploadError> {
+    pub(crate) async fn new(parts: &Parts, group: GroupId, is_urgent: bool) -> Result<Pinned, UploadError> {
         let gone = || UploadError::Unavailable("it holds no replica at the moment".into());
         let replica = parts.replicas.get(group).ok_or_else(gone)?;
         let caught_up = replica.catch_up(READ_TIMEOUT).await;
@@ -108,6 +110,10 @@ impl Pinned {
             flushed = unless_stalled(flush(parts, &open)) => flushed?,
             () = replica.closed() => return Err(gone()),
         }
+        if !is_urgent {
+            compact(parts, open.storage()).await;
+        }
+        open.storage().note_backup();
         Ok(Pinned::Shard {
             shard: open.storage().clone(),
             snapshot: Arc::new(open.storage().snapshot().map_err(failed)?),
@@ -162,6 +168,15 @@ async fn flush(parts: &Parts, replica: &ShardReplica) {
             parts.shards.request_flush(replica);
             ask_at = Instant::now() + FLUSH_PATIENCE;
         }
+        sleep(FLUSH_POLL).await;
+    }
+}
+
+/// Waits for the compaction of the new flushes. They would otherwise be uploaded now, and again once they are compacted.
+async fn compact(parts: &Parts, shard: &Arc<Shard>) {
+    let (upcoming, deadline) = (shard.announce_backup(), Instant::now() + COMPACTION_PATIENCE);
+    parts.shards.request_compaction();
+    while !upcoming.is_compacted() && Instant::now() < deadline {
         sleep(FLUSH_POLL).await;
     }
 }

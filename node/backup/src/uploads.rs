@@ -45,6 +45,8 @@ pub(crate) struct UploadRequest {
     pub(crate) store_id: u128,
     pub(crate) previous: Option<ObjectRef>,
     pub(crate) recheck: Recheck,
+    /// Whether a client's request waits for the backup, so that time counts more than bytes.
+    pub(crate) is_urgent: bool,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -173,7 +175,7 @@ impl Uploads {
             Ok::<_, UploadError>(GroupWriter::begin(&store, group, request.previous, request.recheck).await?)
         })
         .await?;
-        let pinned = Pinned::new(&node.parts, group).await?;
+        let pinned = Pinned::new(&node.parts, group, request.is_urgent).await?;
         let (log_index, samples) = (pinned.log_index(), pinned.samples());
         let written = background::run(async move {
             let head = pinned.write(&mut writer, &*upload).await?;

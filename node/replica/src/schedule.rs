@@ -55,7 +55,7 @@ pub async fn run_flushes(
             () = stop.cancelled() => return merges.finish().await,
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
             () = merges.news() => {}
-            () = shards.flush_requested.notified() => {}
+            () = shards.requests.notified() => {}
         }
         let all = shards.with_successors();
         let count = u32::try_from(all.len()).unwrap_or(u32::MAX).max(1);

@@ -100,7 +100,8 @@ pub struct Shards {
     /// The replicas whose damage keeps them from being opened.
     unopened: RwLock<BTreeMap<(u32, ReplicaId), StorageError>>,
     pub(crate) cleanings: Cleanings,
-    pub(crate) flush_requested: Notify,
+    /// Wakes the task that flushes and compacts.
+    pub(crate) requests: Notify,
 }
 
 impl Shards {
@@ -158,7 +159,12 @@ impl Shards {
     /// Has a replica flushed soon. A flush by the caller could collide with a compaction, whose work would be lost.
     pub fn request_flush(&self, replica: &ShardReplica) {
         replica.is_flush_requested.store(true, Ordering::Relaxed);
-        self.flush_requested.notify_one();
+        self.requests.notify_one();
+    }
+
+    /// Has a compaction that has become due begin without delay.
+    pub fn request_compaction(&self) {
+        self.requests.notify_one();
     }
 
     /// Removes from the disk, at full speed, what all replicas have deleted so far, and what tenants' retentions hide.

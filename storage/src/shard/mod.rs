@@ -42,7 +42,7 @@ use crate::limits::quota::{HeldQuota, Quotas};
 use crate::limits::retention::{Retentions, TenantRetentions};
 use crate::shard::apply::PredecessorCache;
 use crate::shard::changes::Changes;
-use crate::shard::compact::Expiries;
+use crate::shard::compact::{Backups, Expiries};
 use crate::shard::retire::StaleLabels;
 
 /// What a restart finds without the log.
@@ -232,6 +232,7 @@ pub struct Shard {
     pub(crate) retired: Mutex<Vec<Arc<RowRange>>>,
     pub(crate) stale_labels: Mutex<StaleLabels>,
     pub(crate) expiries: Mutex<Expiries>,
+    pub(crate) backups: Mutex<Backups>,
     /// Set while somebody changes the staged rows of a snapshot.
     pub(crate) is_staging: AtomicBool,
     /// See [`Shard::received_bytes`].
@@ -252,6 +253,7 @@ impl Shard {
             retired: Mutex::new(Vec::new()),
             stale_labels: Mutex::default(),
             expiries: Mutex::default(),
+            backups: Mutex::default(),
             is_staging: AtomicBool::new(false),
             received_bytes: AtomicU64::new(0),
             damage: Arc::default(),

@@ -11,6 +11,7 @@
 //! It takes effect only when those tombstones are durable. Otherwise a restart would apply the entries before the
 //! deletion again, and they would not find the samples that they found the first time.
 
+mod backups;
 mod ended;
 mod hidden;
 mod merge;
@@ -35,8 +36,10 @@ use crate::shard::{Gate, Shard};
 use merge::Inputs;
 use plan::Plan;
 
+pub use backups::UpcomingBackup;
 pub(crate) use hidden::Expiries;
 pub use hidden::{Rewrites, Urgency};
+pub(crate) use plan::Backups;
 pub use plan::Compaction;
 
 /// A generation that is ingested and takes effect by [`Shard::begin_swap`]. Dropping it deletes it.
@@ -126,8 +129,15 @@ impl Begun {
 impl Shard {
     /// Whether [`Self::compact`] would find generations to compact.
     pub fn compaction_due(&self) -> bool {
+        let backups = *self.backups.lock();
         let state = self.state.read();
-        plan::plan(state.flushed.generations(), state.clock.now_ms, Compaction::Due).is_some()
+        plan::plan(
+            state.flushed.generations(),
+            state.clock.now_ms,
+            Compaction::Due,
+            backups,
+        )
+        .is_some()
     }
 
     /// Compacts the generations of one bucket. Blocks for as long as that takes, and changes nothing that
@@ -151,7 +161,8 @@ impl Shard {
         let Some(begun) = self.begin_compaction() else {
             return Ok(None);
         };
-        if let Some(plan) = plan::plan(&begun.meta.generations, begun.now_ms, compaction) {
+        let backups = *self.backups.lock();
+        if let Some(plan) = plan::plan(&begun.meta.generations, begun.now_ms, compaction, backups) {
             return self.write_compacted(&begun.with_ended(self, &plan.inputs)?, plan, pace);
         }
         let days = match compaction {

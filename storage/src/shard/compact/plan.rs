@@ -18,6 +18,23 @@ const CLOSED_AFTER_MS: i64 = 2 * 3600 * 1000;
 const LATE: usize = 4;
 /// Small ones are compacted with a large one when they have this part of its bytes together.
 const WORTHWHILE: u64 = 4;
+/// The most generations of a growing bucket that stay as they are because backups have them: one for each hour, and a few.
+const BACKED_UP: usize = 30;
+
+/// What the plan needs to know of the backups of a replica.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Backups {
+    /// The highest number of a generation in the last backup.
+    pub(super) newest: Option<u64>,
+    /// How many backups wait for compaction.
+    pub(super) upcoming: usize,
+}
+
+impl Backups {
+    fn have(self, generation: &Generation) -> bool {
+        Some(generation.number) <= self.newest
+    }
+}
 
 /// What to compact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,8 +65,8 @@ pub(super) struct Plan {
     pub(super) level: Level,
 }
 
-/// The first bucket with something to compact. `now_ms` is the log's time.
-pub(super) fn plan(generations: &[Generation], now_ms: i64, compaction: Compaction) -> Option<Plan> {
+/// The generations of each bucket, and whether it is over.
+fn buckets(generations: &[Generation], now_ms: i64) -> impl Iterator<Item = (Vec<Generation>, bool)> {
     let mut buckets: BTreeMap<i64, Vec<Generation>> = BTreeMap::new();
     for generation in generations {
         buckets
@@ -57,12 +74,30 @@ pub(super) fn plan(generations: &[Generation], now_ms: i64, compaction: Compacti
             .or_default()
             .push(*generation);
     }
-    buckets.into_iter().find_map(|(bucket, generations)| {
-        let closed = now_ms >= end_ms(bucket).saturating_add(CLOSED_AFTER_MS);
+    let is_over = move |bucket| now_ms >= end_ms(bucket).saturating_add(CLOSED_AFTER_MS);
+    buckets
+        .into_iter()
+        .map(move |(bucket, generations)| (generations, is_over(bucket)))
+}
+
+/// Whether a growing bucket has several flushes that no backup has.
+pub(super) fn has_new_flushes(generations: &[Generation], now_ms: i64, backups: Backups) -> bool {
+    let is_new = |g: &&Generation| g.level == Level::Flush && !backups.have(g);
+    buckets(generations, now_ms).any(|(all, closed)| !closed && all.iter().filter(is_new).count() > 1)
+}
+
+/// The first bucket with something to compact. `now_ms` is the log's time.
+pub(super) fn plan(
+    generations: &[Generation],
+    now_ms: i64,
+    compaction: Compaction,
+    backups: Backups,
+) -> Option<Plan> {
+    buckets(generations, now_ms).find_map(|(generations, closed)| {
         match compaction {
             Compaction::All => whole(generations),
             Compaction::Due if closed => whole(generations).filter(|plan| pays(&plan.inputs)),
-            Compaction::Due => part(generations),
+            Compaction::Due => part(generations, backups),
             // Which generations these are is known only when they are read.
             Compaction::Hidden(_) => None,
         }
@@ -83,13 +118,19 @@ fn pays(inputs: &[Generation]) -> bool {
 }
 
 /// What to compact in a bucket that still grows.
-fn part(generations: Vec<Generation>) -> Option<Plan> {
+fn part(generations: Vec<Generation>, backups: Backups) -> Option<Plan> {
+    let (old, new): (Vec<_>, Vec<_>) = generations.into_iter().partition(|g| backups.have(g));
+    let flushes = if backups.upcoming > 0 { 2 } else { FLUSHES };
+    by_level(&new, flushes).or_else(|| by_level(&old, FLUSHES).filter(|_| old.len() > BACKED_UP))
+}
+
+fn by_level(generations: &[Generation], flushes: usize) -> Option<Plan> {
     let of = |level: Level| generations.iter().filter(move |g| g.level == level).copied();
     let of_level = |from: Level, enough: usize, to: Level| {
         let inputs: Vec<Generation> = of(from).collect();
         (inputs.len() >= enough).then_some(Plan { inputs, level: to })
     };
-    of_level(Level::Flush, FLUSHES, Level::Hours)
+    of_level(Level::Flush, flushes, Level::Hours)
         .or_else(|| of_level(Level::Hours, MERGED, Level::Bucket))
         .or_else(|| of_level(Level::Bucket, MERGED, Level::Bucket))
 }
@@ -107,6 +148,50 @@ mod tests {
             bytes,
             ..Generation::empty(number, level)
         }
+    }
+
+    fn plan(generations: &[Generation], now_ms: i64, compaction: Compaction) -> Option<Plan> {
+        super::plan(generations, now_ms, compaction, Backups::default())
+    }
+
+    /// Makes backups during one day, each after four flushes. Returns the bytes uploaded for each byte flushed, and the
+    /// most generations that there were.
+    fn day_of_backups(count: u64) -> (f64, usize) {
+        let (mut all, mut numbers, mut backups) = (Vec::new(), 0.., Backups::default());
+        let (mut uploaded, mut most) = (0, 0);
+        for flush in 1..=4 * count {
+            all.push(generation(numbers.next().unwrap(), Level::Flush, 0, 1));
+            most = most.max(all.len());
+            backups.upcoming = usize::from(flush % 4 == 0);
+            while let Some(due) = super::plan(&all, 0, Compaction::Due, backups) {
+                all.retain(|g| !due.inputs.contains(g));
+                let bytes = due.inputs.iter().map(|g| g.bytes).sum();
+                all.push(generation(numbers.next().unwrap(), due.level, 0, bytes));
+            }
+            if backups.upcoming > 0 {
+                assert!(!has_new_flushes(&all, 0, backups));
+                uploaded += all
+                    .iter()
+                    .filter(|g| !backups.have(g))
+                    .map(|g| g.bytes)
+                    .sum::<u64>();
+                backups.newest = all.last().map(|g| g.number);
+            }
+        }
+        let closing = super::plan(&all, i64::MAX, Compaction::Due, backups);
+        assert_eq!(closing.unwrap().inputs, all);
+        (uploaded as f64 / (4 * count) as f64, most)
+    }
+
+    #[test]
+    fn hourly_backups_upload_each_sample_once_until_its_day_is_over() {
+        assert_eq!(day_of_backups(24), (1.0, 27));
+    }
+
+    #[test]
+    fn frequent_backups_leave_few_generations() {
+        let (ratio, most) = day_of_backups(24 * 60);
+        assert!(ratio < 7.0 && most <= BACKED_UP + FLUSHES, "{ratio} {most}");
     }
 
     fn numbers(plan: Option<Plan>) -> Vec<u64> {

@@ -1,0 +1,40 @@
+//! Keeps compaction in step with backups, which have to upload whatever it rewrites.
+
+use std::sync::Arc;
+
+use super::plan;
+use crate::shard::Shard;
+
+/// While it exists, the flushes that no backup has are due for compaction, however few they are.
+#[derive(Debug)]
+pub struct UpcomingBackup(Arc<Shard>);
+
+impl UpcomingBackup {
+    /// Whether those flushes are compacted.
+    pub fn is_compacted(&self) -> bool {
+        let backups = *self.0.backups.lock();
+        let state = self.0.state.read();
+        !plan::has_new_flushes(state.flushed.generations(), state.clock.now_ms, backups)
+    }
+}
+
+impl Drop for UpcomingBackup {
+    fn drop(&mut self) {
+        self.0.backups.lock().upcoming -= 1;
+    }
+}
+
+impl Shard {
+    /// Announces a backup of this replica.
+    pub fn announce_backup(self: &Arc<Self>) -> UpcomingBackup {
+        self.backups.lock().upcoming += 1;
+        UpcomingBackup(self.clone())
+    }
+
+    /// Notes that a backup takes the generations that are durable now. They stay as they are until their day is over,
+    /// unless they become too many. A restart forgets this, which only costs an upload.
+    pub fn note_backup(&self) {
+        let newest = self.state.read().flushed.generations().last().map(|g| g.number);
+        self.backups.lock().newest = newest;
+    }
+}
