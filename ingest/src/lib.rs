@@ -18,6 +18,7 @@ mod cache_key;
 mod canonical;
 mod error;
 mod extras;
+pub mod grpc;
 mod histogram;
 mod limits;
 mod message;

@@ -45,7 +45,7 @@ pub fn decode_snappy_write_request(
 ) -> Result<(), DecodeError> {
     batch.clear();
     decompress_snappy(body, limits.request_bytes(), &mut batch.bytes)?;
-    walk_request(limits, batch)
+    walk_request(TIMESERIES, limits, batch)
 }
 
 /// Like [`decode_snappy_write_request`], of a request that is not compressed.
@@ -63,12 +63,17 @@ pub fn decode_write_request(raw: &[u8], limits: &DecodeLimits, batch: &mut Batch
     }
     batch.bytes.clear();
     batch.bytes.extend_from_slice(raw);
-    walk_request(limits, batch)
+    walk_request(TIMESERIES, limits, batch)
 }
 
-fn walk_request(limits: &DecodeLimits, batch: &mut Batch) -> Result<(), DecodeError> {
+/// Walks the request in `batch`, whose series are in the fields with the key `series_key`.
+pub(crate) fn walk_request(
+    series_key: u32,
+    limits: &DecodeLimits,
+    batch: &mut Batch,
+) -> Result<(), DecodeError> {
     let raw = std::mem::take(&mut batch.bytes);
-    let result = walk_message(&raw, limits, batch);
+    let result = walk_message(&raw, series_key, limits, batch);
     batch.bytes = raw;
     // Ranges of gathered labels start after the request; see `LabelRun`.
     batch.bytes.extend_from_slice(&batch.gathered);
@@ -79,11 +84,16 @@ fn walk_request(limits: &DecodeLimits, batch: &mut Batch) -> Result<(), DecodeEr
     result
 }
 
-fn walk_message(raw: &[u8], limits: &DecodeLimits, batch: &mut Batch) -> Result<(), DecodeError> {
+fn walk_message(
+    raw: &[u8],
+    series_key: u32,
+    limits: &DecodeLimits,
+    batch: &mut Batch,
+) -> Result<(), DecodeError> {
     let mut pos = 0;
     while pos < raw.len() {
         match wire::key(raw, &mut pos)? {
-            TIMESERIES => {
+            key if key == series_key => {
                 let end = end_of_field(raw, &mut pos)?;
                 if batch.entries.len() >= limits.max_series_per_request {
                     let max = limits.max_series_per_request;
@@ -101,8 +111,8 @@ fn walk_message(raw: &[u8], limits: &DecodeLimits, batch: &mut Batch) -> Result<
                 batch.metadata.push(MetadataEntry::read(raw, pos..end)?);
                 pos = end;
             }
-            V2_SYMBOLS | V2_TIMESERIES => return Err(DecodeError::RemoteWrite2),
-            key => wire::skip_unknown(raw, &mut pos, key, &[1, 3])?,
+            V2_SYMBOLS | V2_TIMESERIES if series_key == TIMESERIES => return Err(DecodeError::RemoteWrite2),
+            key => wire::skip_unknown(raw, &mut pos, key, &[series_key >> 3, 3])?,
         }
     }
     Ok(())

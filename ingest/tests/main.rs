@@ -4,6 +4,7 @@
 
 mod bad_input;
 mod bad_input_2;
+mod grpc;
 #[path = "../fuzz/src/memory.rs"]
 mod memory;
 mod messages;

@@ -12,7 +12,7 @@ use tonic::body::Body;
 use tower::{Layer, Service};
 
 /// The call that agents keep open.
-const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
+pub(super) const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
 
 /// What a method needs of its caller. `None`: there is no such method.
 fn need(path: &str) -> Option<Need> {

@@ -1,50 +1,9 @@
 //! Native histograms in gRPC messages.
 
 use quorate_api::histogram_message::message;
-use quorate_ingest::{Batch, DecodeError, DecodeLimits, HistogramRef, WireCount};
-use quorate_proto::v1::{self, histogram};
+use quorate_proto::v1;
 use quorate_query::value::MatrixSeries;
 use quorate_series::SampleColumns;
-
-/// Adds a histogram to the series that was added last.
-pub(super) fn push(
-    batch: &mut Batch,
-    sent: &v1::Histogram,
-    limits: &DecodeLimits,
-) -> Result<(), DecodeError> {
-    let spans = |spans: &[v1::BucketSpan]| -> Vec<quorate_ingest::BucketSpan> {
-        let span = |span: &v1::BucketSpan| quorate_ingest::BucketSpan {
-            offset: span.offset,
-            length: span.length,
-        };
-        spans.iter().map(span).collect()
-    };
-    let histogram = HistogramRef {
-        timestamp_ms: sent.timestamp,
-        count: match sent.count {
-            None => WireCount::Int(0),
-            Some(histogram::Count::CountInt(count)) => WireCount::Int(count),
-            Some(histogram::Count::CountFloat(count)) => WireCount::Float(count),
-        },
-        sum: sent.sum.unwrap_or_default(),
-        schema: sent.schema,
-        zero_threshold: sent.zero_threshold,
-        zero_count: match sent.zero_count {
-            None => WireCount::Int(0),
-            Some(histogram::ZeroCount::ZeroCountInt(count)) => WireCount::Int(count),
-            Some(histogram::ZeroCount::ZeroCountFloat(count)) => WireCount::Float(count),
-        },
-        reset_hint: i32::try_from(sent.reset_hint).unwrap_or_default(),
-        negative_spans: &spans(&sent.negative_spans),
-        negative_deltas: &sent.negative_deltas,
-        negative_counts: &sent.negative_counts,
-        positive_spans: &spans(&sent.positive_spans),
-        positive_deltas: &sent.positive_deltas,
-        positive_counts: &sent.positive_counts,
-        custom_values: &sent.custom_values,
-    };
-    batch.push_histogram(&histogram, limits)
-}
 
 /// Takes the histograms out of the columns, which hold numbers only afterwards.
 pub(super) fn take(columns: &mut SampleColumns) -> Vec<v1::Histogram> {
@@ -76,6 +35,8 @@ pub(super) fn split(series: MatrixSeries) -> v1::MatrixSeries {
 mod tests {
     use std::sync::Arc;
 
+    use prost::Message as _;
+    use quorate_ingest::{Batch, DecodeLimits, WireCount, grpc};
     use quorate_series::histogram::Span;
     use quorate_series::{CounterResetHint, Histogram};
 
@@ -103,8 +64,15 @@ mod tests {
         );
         let limits = DecodeLimits::DEFAULT;
         let mut batch = Batch::new();
-        batch.push_series([("__name__", "m")], [], &limits).unwrap();
-        push(&mut batch, &messages[0], &limits).unwrap();
+        let series = v1::TimeSeries {
+            histograms: messages,
+            ..Default::default()
+        };
+        let request = v1::WriteRequest {
+            timeseries: vec![series],
+            ..Default::default()
+        };
+        grpc::decode(&request.encode_to_vec(), &limits, &mut batch).unwrap();
         let sent = batch.get(0).unwrap().histograms().next().unwrap();
         assert_eq!((sent.timestamp_ms, sent.count), (2, WireCount::Float(4.5)));
         assert_eq!((sent.reset_hint, sent.sum.to_bits()), (3, (-0.0f64).to_bits()));

@@ -18,6 +18,7 @@ mod membership;
 mod otlp;
 mod pieces;
 mod query;
+mod raw;
 mod scrape;
 mod stream_order;
 mod streaming_query;
@@ -40,7 +41,6 @@ use quorate_proto::v1::query_server::{Query, QueryServer};
 use quorate_proto::v1::recovery_server::{Recovery, RecoveryServer};
 use quorate_proto::v1::scrape_server::{Scrape, ScrapeServer};
 use quorate_proto::v1::streaming_query_server::{StreamingQuery, StreamingQueryServer};
-use quorate_proto::v1::write_server::{Write, WriteServer};
 use quorate_query::Features;
 use quorate_runtime::Clock;
 use tonic::codec::CompressionEncoding::Gzip;
@@ -48,6 +48,7 @@ use tonic::codec::CompressionEncoding::Gzip;
 pub use admission::{Admission, Admitted};
 pub use gate::{Inside, PublicGate};
 pub use otlp::OtlpService;
+pub use write::WriteService;
 
 /// What the public services share. Clones share it too.
 #[derive(Clone)]
@@ -72,8 +73,11 @@ pub struct Frontend {
 
 impl Frontend {
     /// `quorate.v1.Write`.
-    pub fn write(&self) -> WriteServer<impl Write + use<>> {
-        WriteServer::new(write::WriteService(self.clone())).accept_compressed(Gzip)
+    pub fn write(&self, max_message_bytes: usize) -> WriteService {
+        WriteService {
+            frontend: self.clone(),
+            max_message_bytes,
+        }
     }
 
     /// OpenTelemetry's `MetricsService`.

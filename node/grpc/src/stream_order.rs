@@ -2,8 +2,7 @@
 
 use std::collections::HashMap;
 
-use quorate_proto::v1::{TimeSeries, WriteRequest};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use quorate_ingest::{DecodeError, grpc};
 
 /// Which message had each series last. Messages are numbered from 1.
 #[derive(Default)]
@@ -15,38 +14,46 @@ pub(super) struct StreamOrder {
     prune_at: usize,
 }
 
-impl StreamOrder {
-    /// Takes note of the next message. Returns how many messages must be answered before it is stored; `answered` are.
-    pub(super) fn next(&mut self, message: &WriteRequest, answered: u64) -> u64 {
-        if self.last.len() >= self.prune_at {
-            self.last.retain(|_, number| *number > answered);
-            self.prune_at = 2 * (self.last.len() + message.timeseries.len());
-        }
-        self.messages += 1;
-        let own = self.messages;
-        let before = message
-            .timeseries
-            .iter()
-            .filter_map(|series| self.last.insert(hash(series), own));
-        before.filter(|number| *number != own).max().unwrap_or(0)
-    }
+/// The place of a message in its stream.
+pub(super) struct Turn {
+    /// The number that the client has given it.
+    pub(super) sequence: u64,
+    /// How many messages must be answered before it is stored.
+    pub(super) after: u64,
 }
 
-/// Labels may come in any order, and one without a value is none.
-fn hash(series: &TimeSeries) -> u64 {
-    let labels = series.labels.iter().filter(|label| !label.value.is_empty());
-    let hashes =
-        labels.map(|label| xxh3_64_with_seed(label.value.as_bytes(), xxh3_64(label.name.as_bytes())));
-    hashes.fold(0, u64::wrapping_add)
+impl StreamOrder {
+    /// Takes note of the next message, when `answered` earlier ones are answered.
+    pub(super) fn next(&mut self, message: &[u8], answered: u64) -> Result<Turn, DecodeError> {
+        let prunes = self.last.len() >= self.prune_at;
+        if prunes {
+            self.last.retain(|_, number| *number > answered);
+        }
+        self.messages += 1;
+        let (own, mut after) = (self.messages, 0);
+        let sequence = grpc::outline(message, |series| {
+            // A message with a malformed series is refused when it is decoded.
+            let before = series
+                .hash_labels()
+                .ok()
+                .and_then(|hash| self.last.insert(hash, own));
+            after = after.max(before.filter(|number| *number != own).unwrap_or(0));
+        })?;
+        if prunes {
+            self.prune_at = 2 * self.last.len();
+        }
+        Ok(Turn { sequence, after })
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::v1::Label;
+    use prost::Message as _;
+    use quorate_proto::v1::{Label, TimeSeries, WriteRequest};
 
     use super::*;
 
-    fn message(series: &[&[(&str, &str)]]) -> WriteRequest {
+    fn message(series: &[&[(&str, &str)]]) -> Vec<u8> {
         let label = |(name, value): &(&str, &str)| Label {
             name: (*name).into(),
             value: (*value).into(),
@@ -59,26 +66,32 @@ mod tests {
             timeseries: series.iter().map(one).collect(),
             ..WriteRequest::default()
         }
+        .encode_to_vec()
     }
 
     #[test]
     fn a_message_waits_for_the_last_one_that_shares_a_series() {
         let (a, b) = (&[("n", "a"), ("i", "1")][..], &[("n", "1"), ("i", "a")][..]);
         let mut order = StreamOrder::default();
-        assert_eq!(order.next(&message(&[a, a]), 0), 0);
-        assert_eq!(order.next(&message(&[b]), 0), 0);
+        assert_eq!(order.next(&message(&[a, a]), 0).unwrap().after, 0);
+        assert_eq!(order.next(&message(&[b]), 0).unwrap().after, 0);
         assert_eq!(
-            order.next(&message(&[&[("i", "1"), ("e", ""), ("n", "a")]]), 0),
+            order
+                .next(&message(&[&[("i", "1"), ("e", ""), ("n", "a")]]), 0)
+                .unwrap()
+                .after,
             1
         );
-        assert_eq!(order.next(&message(&[b, a]), 0), 3);
+        assert_eq!(order.next(&message(&[b, a]), 0).unwrap().after, 3);
     }
 
     #[test]
     fn the_series_of_answered_messages_are_forgotten() {
         let mut order = StreamOrder::default();
         for answered in 0..1_000 {
-            order.next(&message(&[&[("i", &answered.to_string())]]), answered);
+            order
+                .next(&message(&[&[("i", &answered.to_string())]]), answered)
+                .unwrap();
         }
         assert!(order.last.len() <= 4);
     }

@@ -1,106 +1,146 @@
 //! `quorate.v1.Write`: unary, and a stream with one acknowledgement for each message.
 
-use std::pin::Pin;
+use std::convert::Infallible;
+use std::future::ready;
+use std::task::{Context, Poll};
 
-use futures_util::{Stream, StreamExt as _};
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use prost::Message as _;
+use prost::bytes::Bytes;
 use quorate_access::StreamCredentials;
 use quorate_api::{ApiError, Caller, WriteOutcome};
-use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataRef};
+use quorate_ingest::grpc;
 use quorate_intake::Options;
-use quorate_proto::v1::write_server::Write;
-use quorate_proto::v1::{Error, Receipt, Rejection, WriteRequest, WriteResponse};
+use quorate_proto::v1::{Error, Receipt, Rejection, WriteResponse, write_server};
 use quorate_proto::{BACKFILL_HEADER, RETRY_AFTER_MS};
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::body::Body;
+use tonic::codec::CompressionEncoding;
+use tonic::server::{Grpc, NamedService};
 use tonic::{Request, Response, Status, Streaming};
+use tower::{Service, service_fn};
 
+use super::Frontend;
+use super::admission::WRITE_STREAM;
 use super::caller::{admitted, caller, flag};
 use super::gate::stopping;
+use super::raw::Raw;
 use super::stream_order::StreamOrder;
-use super::{Frontend, histogram};
 
 /// Messages of one stream that are worked on at a time; more wait in the stream.
 const STREAM_IN_FLIGHT: usize = 16;
 
-/// The service.
-pub(super) struct WriteService(pub(super) Frontend);
+/// The service. The generated server would allocate each label, so `ingest` reads the bytes of its requests.
+/// [`Admission`](super::Admission) lets only its two methods through.
+#[derive(Clone)]
+pub struct WriteService {
+    pub(super) frontend: Frontend,
+    pub(super) max_message_bytes: usize,
+}
 
-#[tonic::async_trait]
-impl Write for WriteService {
-    async fn write(&self, request: Request<WriteRequest>) -> Result<Response<WriteResponse>, Status> {
-        let _inside = self.0.gate.enter()?;
-        let caller = caller(&request, self.0.write_timeout)?;
-        let outcome = store(
-            &self.0,
-            caller,
-            request.get_ref(),
-            flag(&request, BACKFILL_HEADER)?,
-        )
-        .await?;
-        match outcome.failure {
-            // The call fails if nothing is acknowledged. Otherwise the response says which parts are.
-            Some(error) if outcome.receipts.is_empty() => Err(Status::from(error)),
-            _ => Ok(Response::new(response(request.get_ref().sequence, outcome))),
-        }
+impl NamedService for WriteService {
+    const NAME: &str = write_server::SERVICE_NAME;
+}
+
+impl Service<http::Request<Body>> for WriteService {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
     }
 
-    type WriteStreamStream = Pin<Box<dyn Stream<Item = Result<WriteResponse, Status>> + Send>>;
-
-    async fn write_stream(
-        &self,
-        request: Request<Streaming<WriteRequest>>,
-    ) -> Result<Response<Self::WriteStreamStream>, Status> {
-        let inside = self.0.gate.enter()?;
-        let stream_credentials = admitted::<StreamCredentials, _>(&request)?.clone();
-        let (frontend, backfill) = (self.0.clone(), flag(&request, BACKFILL_HEADER)?);
-        let messages = request.into_inner();
-        let (out, responses) = mpsc::channel(STREAM_IN_FLIGHT);
-        tokio::spawn(async move {
-            let _inside = inside;
-            let (mut order, answered) = (StreamOrder::default(), watch::Sender::new(0));
-            let in_turn = |message: Result<WriteRequest, Status>| {
-                let mut answered = answered.subscribe();
-                let turn = message
-                    .as_ref()
-                    .map_or(0, |message| order.next(message, *answered.borrow()));
-                let answer = answer(&frontend, &stream_credentials, message, backfill);
-                async move {
-                    // The sender outlives all messages.
-                    let _ = answered.wait_for(|answered| *answered >= turn).await;
-                    answer.await
-                }
-            };
-            let mut answers = std::pin::pin!(
-                messages
-                    // A stopping node takes no more messages; those before are answered.
-                    .take_until(frontend.gate.closing())
-                    .map(in_turn)
-                    .buffered(STREAM_IN_FLIGHT)
-            );
-            while let Some(answer) = answers.next().await {
-                answered.send_modify(|answered| *answered += 1);
-                let last = answer.is_err();
-                if out.send(answer).await.is_err() || last {
-                    return;
-                }
-            }
-            if frontend.gate.closed() {
-                // Tells the sender that what it sent since was not taken. It may have gone.
-                let _ = out.send(Err(stopping())).await;
-            }
-        });
-        Ok(Response::new(Box::pin(ReceiverStream::new(responses))))
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        let frontend = self.frontend.clone();
+        let mut grpc = Grpc::new(Raw)
+            .accept_compressed(CompressionEncoding::Gzip)
+            .max_decoding_message_size(self.max_message_bytes);
+        Box::pin(async move {
+            Ok(if request.uri().path() == WRITE_STREAM {
+                let method = service_fn(|request| ready(write_stream(&frontend, request)));
+                grpc.streaming(method, request).await
+            } else {
+                grpc.unary(service_fn(|request| write(&frontend, request)), request)
+                    .await
+            })
+        })
     }
 }
 
-async fn answer(
+async fn write(frontend: &Frontend, request: Request<Bytes>) -> Result<Response<Vec<u8>>, Status> {
+    let _inside = frontend.gate.enter()?;
+    let (caller, backfill) = (
+        caller(&request, frontend.write_timeout)?,
+        flag(&request, BACKFILL_HEADER)?,
+    );
+    let message = request.into_inner();
+    let sequence = grpc::outline(&message, |_| {}).map_err(ApiError::from)?;
+    let outcome = store(frontend, caller, message, backfill).await?;
+    match outcome.failure {
+        // The call fails if nothing is acknowledged. Otherwise the response says which parts are.
+        Some(error) if outcome.receipts.is_empty() => Err(Status::from(error)),
+        _ => Ok(Response::new(response(sequence, outcome).encode_to_vec())),
+    }
+}
+
+type Responses = ReceiverStream<Result<Vec<u8>, Status>>;
+
+fn write_stream(
+    frontend: &Frontend,
+    request: Request<Streaming<Bytes>>,
+) -> Result<Response<Responses>, Status> {
+    let inside = frontend.gate.enter()?;
+    let stream_credentials = admitted::<StreamCredentials, _>(&request)?.clone();
+    let (frontend, backfill) = (frontend.clone(), flag(&request, BACKFILL_HEADER)?);
+    let messages = request.into_inner();
+    let (out, responses) = mpsc::channel(STREAM_IN_FLIGHT);
+    tokio::spawn(async move {
+        let _inside = inside;
+        let (mut order, answered) = (StreamOrder::default(), watch::Sender::new(0));
+        let in_turn = |message: Result<Bytes, Status>| {
+            let (mut answered, frontend, credentials) =
+                (answered.subscribe(), &frontend, &stream_credentials);
+            let placed = message.map(|message| (order.next(&message, *answered.borrow()), message));
+            async move {
+                let (turn, message) = placed?;
+                let turn = turn.map_err(ApiError::from)?;
+                // The sender outlives all messages.
+                let _ = answered.wait_for(|answered| *answered >= turn.after).await;
+                let outcome = store_streamed(frontend, credentials, message, backfill).await;
+                Ok(response(turn.sequence, outcome).encode_to_vec())
+            }
+        };
+        let mut answers = std::pin::pin!(
+            messages
+                // A stopping node takes no more messages; those before are answered.
+                .take_until(frontend.gate.closing())
+                .map(in_turn)
+                .buffered(STREAM_IN_FLIGHT)
+        );
+        while let Some(answer) = answers.next().await {
+            answered.send_modify(|answered| *answered += 1);
+            let last = answer.is_err();
+            if out.send(answer).await.is_err() || last {
+                return;
+            }
+        }
+        if frontend.gate.closed() {
+            // Tells the sender that what it sent since was not taken. It may have gone.
+            let _ = out.send(Err(stopping())).await;
+        }
+    });
+    Ok(Response::new(ReceiverStream::new(responses)))
+}
+
+async fn store_streamed(
     frontend: &Frontend,
     stream_credentials: &StreamCredentials,
-    message: Result<WriteRequest, Status>,
+    message: Bytes,
     backfill: bool,
-) -> Result<WriteResponse, Status> {
-    let message = message?;
+) -> WriteOutcome {
     let outcome = match stream_credentials.admit() {
         Ok(grant) => {
             // The stream's own timeout bounds the stream; each message has its time.
@@ -108,65 +148,39 @@ async fn answer(
                 tenant: grant.tenant,
                 deadline: std::time::Instant::now() + frontend.write_timeout,
             };
-            store(frontend, caller, &message, backfill).await
+            store(frontend, caller, message, backfill).await
         }
         Err(refused) => Err(refused),
     };
-    let outcome = outcome.unwrap_or_else(|failure| WriteOutcome {
+    outcome.unwrap_or_else(|failure| WriteOutcome {
         failure: Some(failure),
         ..WriteOutcome::default()
-    });
-    Ok(response(message.sequence, outcome))
+    })
 }
 
 async fn store(
     frontend: &Frontend,
     caller: Caller,
-    message: &WriteRequest,
+    message: Bytes,
     backfill: bool,
 ) -> Result<WriteOutcome, ApiError> {
     let api = &*frontend.apis()?.write;
     let request = quorate_intake::Request {
         protocol: "grpc",
         caller: &caller,
-        charge: frontend.bytes_in_flight.charge(message.encoded_len() as u64)?,
-        // Tonic has parsed the message already.
+        charge: frontend.bytes_in_flight.charge(message.len() as u64)?,
         options: Options {
+            encoded_bytes: message.len(),
             backfill,
             charge_covers_batch: true,
             ..Options::default()
         },
     };
-    let received = quorate_intake::receive(api, &frontend.metrics, request, |limits, batch, _| {
-        fill(batch, limits, message)?;
+    let received = quorate_intake::receive(api, &frontend.metrics, request, move |limits, batch, _| {
+        grpc::decode(&message, limits, batch)?;
         Ok(None)
     });
     Ok(received.await?.outcome)
-}
-
-fn fill(batch: &mut Batch, limits: &DecodeLimits, request: &WriteRequest) -> Result<(), DecodeError> {
-    for series in &request.timeseries {
-        let labels = series.labels.iter().map(|l| (l.name.as_str(), l.value.as_str()));
-        let samples = series.samples.iter().map(|s| (s.timestamp, s.value));
-        batch.push_series(labels, samples, limits)?;
-        for sent in &series.histograms {
-            histogram::push(batch, sent, limits)?;
-        }
-        for sent in &series.exemplars {
-            let labels = sent.labels.iter().map(|l| (l.name.as_str(), l.value.as_str()));
-            batch.push_exemplar(labels, (sent.timestamp, sent.value), limits)?;
-        }
-    }
-    for sent in &request.metadata {
-        let metadata = MetadataRef {
-            kind: sent.r#type,
-            family: sent.metric_family_name.as_bytes(),
-            help: sent.help.as_bytes(),
-            unit: sent.unit.as_bytes(),
-        };
-        batch.push_metadata(&metadata, limits)?;
-    }
-    Ok(())
 }
 
 fn response(sequence: u64, outcome: WriteOutcome) -> WriteResponse {

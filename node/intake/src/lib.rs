@@ -33,7 +33,7 @@ pub struct Options {
     pub encoded_bytes: usize,
     /// Whether the samples may be older than the newest one of their series.
     pub backfill: bool,
-    /// Whether the charge stands for the batch too, because the request arrived as decoded messages.
+    /// Whether the charge stands for the batch too, because the batch takes the place of an uncompressed request.
     pub charge_covers_batch: bool,
     /// Whether a batch without series always succeeds. A decoder with state needs this, since a retry would make it
     /// count its input twice.

@@ -58,7 +58,7 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(LocatorServer::new(joining.clone()).max_decoding_message_size(join::MAX_REQUEST_BYTES))
         .add_service(CertificatesServer::new(joining.clone()))
         .add_service(InvitationsServer::new(joining).accept_compressed(Gzip))
-        .add_service(public.write().max_decoding_message_size(MAX_MESSAGE_BYTES))
+        .add_service(public.write(MAX_MESSAGE_BYTES))
         .add_service(public.otlp())
         .add_service(public.query())
         .add_service(public.streaming_query())

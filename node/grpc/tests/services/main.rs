@@ -66,7 +66,7 @@ impl Served {
         );
         let server = Server::builder()
             .layer(Admission(access.clone()))
-            .add_service(frontend.write())
+            .add_service(frontend.write(4 << 20))
             .add_service(frontend.otlp())
             .add_service(frontend.query())
             .add_service(frontend.cluster())
