@@ -181,7 +181,8 @@ fn describe(status: &StatusResponse) -> String {
     let outage = match leaderless {
         0 => "",
         _ => {
-            "A group without a leader takes no writes. If that lasts, a majority of its replicas is down or cut off.\n"
+            "A group without a leader takes no writes. If that lasts, a majority of its replicas is down or cut off.\n\
+             If their disks are gone for good, stop those nodes and run `quorate cluster recover --lost NODES`.\n"
         }
     };
     let unreachable = status.nodes.iter().filter(|node| !node.reachable).count();

@@ -6,8 +6,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use quorate_backup_store::Choice;
 use quorate_client::{Client, PlanRecoveryRequest, RecoveredGroup, RecoveryPlan, StatusResponse};
 
+use crate::backup::store::parse_choice;
 use crate::connect::{ConnectArgs, needs_newer_node};
 use crate::print;
 use crate::table::table;
@@ -16,6 +18,8 @@ use crate::time::show_time;
 const POLL: Duration = Duration::from_millis(500);
 /// How long the command waits for the restarted nodes. They may have to download shards.
 const PATIENCE: Duration = Duration::from_secs(120);
+/// The node may have to read terabytes.
+const PLAN_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
 
 /// Flags of `quorate cluster recover`.
 #[derive(Debug, Args)]
@@ -29,6 +33,9 @@ pub(crate) struct RecoverArgs {
     /// Let groups without a surviving replica begin empty, instead of restoring them from the newest backup.
     #[arg(long)]
     no_backup: bool,
+    /// Restore those groups from the backup with this name, or from the last one that was finished by this time.
+    #[arg(long, value_parser = parse_choice, allow_hyphen_values = true, conflicts_with = "no_backup", value_name = "TIME")]
+    at: Option<Choice>,
     /// Don't ask for confirmation.
     #[arg(long, short)]
     yes: bool,
@@ -73,9 +80,15 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
         lost: args.lost.clone(),
         surveys,
         without_backup: args.no_backup,
+        backup: args.at.unwrap_or_default().as_argument(),
     };
-    let plan = client.plan_recovery(&request).await?;
+    print::note("Planning. For groups without a survivor, this reads their whole backup.");
+    let patient = client.with_timeout(PLAN_TIMEOUT.max(args.connect.timeout()));
+    let plan = patient.plan_recovery(&request).await?;
     print::line(describe(&plan))?;
+    for warning in &plan.warnings {
+        print::line(format_args!("WARNING: {warning}."))?;
+    }
     if args.dry_run {
         return print::line("This was a dry run, so nothing was changed.");
     }
@@ -94,8 +107,9 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
     }
     await_leaders(&client, &args.lost).await?;
     print::line(
-        "The cluster works again. Its groups may have only one replica: make a backup, add nodes with \
-         `quorate cluster invite`, and erase the disks of the lost ones.",
+        "The cluster works again. Its groups may have only one replica: make a backup, and add nodes with \
+         `quorate cluster invite`. Disable the service on the lost nodes before you erase their disks: with their old \
+         peers, empty nodes would found a new cluster.",
     )
 }
 

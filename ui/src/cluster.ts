@@ -228,7 +228,8 @@ function backupIssues({ backups }: Status): Issue[] {
       {
         state: 'warn',
         what: `The cluster was restored from backup ${backups.quietSince}, and is quiet.`,
-        advice: 'It doesn’t scrape, evaluate rules, notify or make backups until you resume it:',
+        advice:
+          'It doesn’t scrape, evaluate rules, notify or make backups. Resume it only if the former cluster is off, or both will:',
         command: 'quorate cluster resume',
       },
     ];

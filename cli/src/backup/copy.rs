@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::bail;
 use clap::Args;
-use quorate_backup_store::{Choice, Copied, Recheck};
+use quorate_backup_store::{Choice, Copied, Inventory, Recheck};
 use quorate_config::StoreConfig;
 
 use super::store::{StoreArgs, chosen, local_url, parse_choice};
@@ -41,6 +41,14 @@ pub struct CopyArgs {
 
 pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
     let (url, (store, source)) = (local_url(&args.to)?, args.store.open().await?);
+    let is_same_server = args
+        .to_endpoint
+        .as_ref()
+        .is_none_or(|endpoint| *endpoint == source.endpoint)
+        && args.to_credentials_file.is_none();
+    if is_same_server && url.to_string() == store.url() {
+        bail!("{url} is the store itself; name another place with --to");
+    }
     let target = StoreConfig {
         endpoint: args.to_endpoint.unwrap_or(source.endpoint),
         region: args.to_region.unwrap_or(source.region),
@@ -49,15 +57,15 @@ pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
         encrypt: source.key_file.is_some(),
         ..source
     };
-    let backups = chosen(&store, args.at).await?;
-    let inventory = store.inventory(&backups).await?;
-    if let Some(problem) = inventory.problems.first() {
-        bail!(
-            "nothing was copied, because {}; `quorate backup verify` shows a whole backup for --at",
-            problem.what
-        );
-    }
-    let (mut progress, objects) = (Progress::new(), inventory.objects.into_keys().collect());
+    let mut backups = chosen(&store, args.at).await?;
+    let Inventory {
+        mut objects,
+        problems,
+    } = store.inventory(&backups).await?;
+    let is_damaged = |backup: &mut _| problems.iter().any(|problem| problem.backups.contains(backup));
+    let damaged = backups.extract_if(.., is_damaged).count() as u64;
+    objects.retain(|_, needed_by| backups.iter().any(|backup| needed_by.contains(backup)));
+    let (mut progress, objects) = (Progress::new(), objects.into_keys().collect());
     let show = |now: Copied| {
         let share = now.copied_bytes as f64 / now.missing_bytes as f64;
         progress.show_text(Some(share), &format!("{} copied", show_bytes(now.copied_bytes)));
@@ -71,5 +79,13 @@ pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
         show_bytes(copied?.copied_bytes),
         counted(backups.len() as u64, "backup"),
     );
-    print::line(format_args!("Copied {backups} to {url}, which lacked {sent}."))
+    print::line(format_args!("Copied {backups} to {url}, which lacked {sent}."))?;
+    match problems.first() {
+        None => Ok(()),
+        Some(problem) => bail!(
+            "left out {}, because {}; `quorate backup verify` lists all damage",
+            counted(damaged, "backup"),
+            problem.what
+        ),
+    }
 }

@@ -77,6 +77,9 @@ async fn follow(client: &Client, request: u64, progress: &mut Progress) -> anyho
             "the nodes don't know the request any more"
         );
         match status.running {
+            Some(running) if running.groups == 0 => {
+                progress.show_text(None, "a backup waits for its store to respond")
+            }
             Some(running) => {
                 let (done, all) = (running.finished_groups, running.groups);
                 let text = format!(
@@ -112,8 +115,8 @@ pub(crate) fn summary(status: &BackupStatus) -> Vec<String> {
         ));
         lines.extend(quiet.hidden_until_ms.map(|until_ms| {
             format!(
-                "Samples of that backup are older than the retention, and hidden. To keep them, raise it before {} with \
-                 `quorate cluster limits set retention=DURATION`.",
+                "Samples of that backup are older than the retention of the cluster or of a tenant, and hidden. To keep \
+                 them, raise it before {} with `quorate cluster limits set retention=DURATION`.",
                 show_second(until_ms)
             )
         }));
@@ -150,11 +153,14 @@ pub(crate) fn summary(status: &BackupStatus) -> Vec<String> {
     }));
     let running = status.running.iter();
     lines.extend(running.map(|now| {
-        format!(
-            "One is running since {}, and {:.0} % done.",
-            show_second(now.started_ms),
-            now.share * 100.0
-        )
+        let since = show_second(now.started_ms);
+        match now.groups {
+            0 => format!("One waits for its store to respond since {since}."),
+            _ => format!(
+                "One is running since {since}, and {:.0} % done.",
+                now.share * 100.0
+            ),
+        }
     }));
     lines
 }

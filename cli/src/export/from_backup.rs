@@ -8,7 +8,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use futures_util::future::BoxFuture;
 use quorate_api::{check_tenant, histogram_message};
-use quorate_backup_store::{BackupId, BackupStore, Choice, GroupEntry};
+use quorate_backup_store::{BackupId, BackupStore, Choice, GroupEntry, Manifest};
 use quorate_client::SeriesData;
 use quorate_series::{Labels, Matcher, SampleColumns};
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::families::Family;
 use super::openmetrics::{Exemplars, Writer, Written};
+use super::source::START_TIMESTAMPS;
 use super::{GivenTime, given_time, report};
 use crate::backup::store::{StoreArgs, parse_choice};
 use crate::connect::ConnectArgs;
@@ -41,7 +42,7 @@ pub struct ShardSelection {
     pub selectors: Vec<Vec<Matcher>>,
     /// The inclusive window, in Unix milliseconds.
     pub window_ms: (i64, i64),
-    /// Where the shard may be unpacked meanwhile.
+    /// The directory to create for the unpacked shard. An interrupted run may have left it behind.
     pub scratch_dir: PathBuf,
 }
 
@@ -202,13 +203,32 @@ impl Destination {
 }
 
 impl ExportArgs {
-    /// The file that all runs of this command share, and the state that an interrupted one has left.
-    fn saved(
-        &self,
-        store: &BackupStore,
-        backup: BackupId,
-        cluster: &str,
-    ) -> anyhow::Result<(StateFile, Option<State>)> {
+    fn selectors(&self) -> anyhow::Result<Vec<Vec<Matcher>>> {
+        let parse = |text: &String| {
+            quorate_query::parse_selector(text).map_err(|error| anyhow!("--match {text}: {error}"))
+        };
+        let mut selectors: Vec<Vec<Matcher>> = self.matches.iter().map(parse).collect::<Result<_, _>>()?;
+        if self.to_tenant.is_some() {
+            // Start timestamps are samples of hidden series, which only this matcher selects.
+            let hidden = parse(&format!("{{{START_TIMESTAMPS}}}"))?;
+            let starts = selectors.iter().map(|matchers| [&matchers[..], &hidden].concat());
+            selectors.extend(starts.collect::<Vec<_>>());
+        }
+        Ok(selectors)
+    }
+
+    /// Without --at, an interrupted export goes on with its backup, even if there is a newer one by now.
+    async fn manifest(&self, store: &BackupStore, saved: Option<&State>) -> anyhow::Result<Manifest> {
+        let backups = store.backups().await?;
+        let begun = saved
+            .map(|state| state.backup)
+            .filter(|backup| backups.contains(backup));
+        let choice = self.at.or(begun.map(Choice::Named));
+        Ok(store.find(choice.unwrap_or_default()).await?)
+    }
+
+    /// A name that all runs of this command share.
+    fn name(&self, store: &BackupStore, cluster: &str) -> anyhow::Result<String> {
         let times = [&self.start, &self.end].map(|time| time.as_ref().map(|time| &time.text));
         let file = self.openmetrics.as_ref().map(std::path::absolute).transpose()?;
         let target = (
@@ -218,25 +238,24 @@ impl ExportArgs {
         );
         let command =
             serde_json::to_vec(&(store.url(), self.connect.tenant(), &self.matches, times, target))?;
-        let name = format!("export-{:016x}", xxh3_64(&command));
-        let state_file = StateFile::choose(None, [in_state_dir(Path::new(&name), ".quorate-backup")])?;
+        Ok(format!("export-{:016x}", xxh3_64(&command)))
+    }
+
+    /// The file for the state, and the state that an interrupted run has left.
+    fn saved(&self, name: &str) -> anyhow::Result<(StateFile, Option<State>)> {
+        let state_file = StateFile::choose(None, [in_state_dir(Path::new(name), ".quorate-backup")])?;
         let has = |bytes| {
-            file.as_ref()
+            self.openmetrics
+                .as_ref()
                 .is_none_or(|file| partial(file).metadata().is_ok_and(|found| found.len() >= bytes))
         };
         let state: Option<State> = state_file.load("an export").ok().flatten();
-        Ok((
-            state_file,
-            state.filter(|state| state.backup == backup && has(state.file_bytes)),
-        ))
+        Ok((state_file, state.filter(|state| has(state.file_bytes))))
     }
 }
 
 pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Result<()> {
-    let parse = |text: &String| {
-        quorate_query::parse_selector(text).map_err(|error| anyhow!("--match {text}: {error}"))
-    };
-    let selectors: Vec<Vec<Matcher>> = args.matches.iter().map(parse).collect::<Result<_, _>>()?;
+    let selectors = args.selectors()?;
     let ms = |time: &Option<GivenTime>, default_ms| time.as_ref().map_or(default_ms, |time| time.ms);
     let (tenant, window_ms) = (
         args.connect.tenant(),
@@ -245,26 +264,31 @@ pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Resu
     ensure!(window_ms.0 <= window_ms.1, "the end is before the start");
     check_tenant(tenant)?;
     let (store, _) = args.store.open().await?;
-    let manifest = store.find(args.at.unwrap_or_default()).await?;
     let client = match &args.to_tenant {
         Some(tenant) => Some(args.connect.client().await?.with_tenant(tenant)?),
         None => None,
     };
     let cluster: String = client.iter().flat_map(|client| client.endpoints()).collect();
-    let (state_file, saved) = args.saved(&store, manifest.id, &cluster)?;
-    let mut state = saved.unwrap_or(State {
-        backup: manifest.id,
-        window_ms,
-        shards: 0,
-        series: 0,
-        samples: 0,
-        file_bytes: 0,
-        written: Written::default(),
-    });
+    let name = args.name(&store, &cluster)?;
+    let (state_file, saved) = args.saved(&name)?;
+    let manifest = args.manifest(&store, saved.as_ref()).await?;
+    let scratch_dir = args.scratch_dir.clone().unwrap_or_else(std::env::temp_dir);
+    let mut state = saved
+        .filter(|state| state.backup == manifest.id)
+        .unwrap_or(State {
+            backup: manifest.id,
+            window_ms,
+            shards: 0,
+            series: 0,
+            samples: 0,
+            file_bytes: 0,
+            written: Written::default(),
+        });
     if state.shards > 0 {
         print::note(format_args!(
-            "resuming after {}",
-            counted(state.shards as u64, "shard")
+            "resuming after {} of backup {}",
+            counted(state.shards as u64, "shard"),
+            state.backup
         ));
     }
     let mut destination = match (&client, args.openmetrics.as_deref().unwrap_or(Path::new(""))) {
@@ -286,7 +310,7 @@ pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Resu
             tenant: tenant.into(),
             selectors: selectors.clone(),
             window_ms: state.window_ms,
-            scratch_dir: args.scratch_dir.clone().unwrap_or_else(std::env::temp_dir),
+            scratch_dir: scratch_dir.join(format!("quorate-{name}")),
         };
         let (share, position) = (
             state.shards as f64 / shards.len() as f64,

@@ -86,7 +86,10 @@ struct Coordinator<'a> {
 pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Result<Finished, BackupError> {
     let (context, started_ms) = (&node.context, node.now_ms());
     context.documents.require_level(level::BACKUPS, "a backup")?;
-    let (store, previous, newest) = open(node, order).await?;
+    let (store, previous, newest) = tokio::select! {
+        opened = open(node, order) => opened?,
+        never = report_progress(node, || Progress { started_ms, ..Progress::default() }) => match never {},
+    };
     let view = node.parts.view.known()?;
     let (peers, current) = (context.peers.clone(), node.parts.view.clone());
     let coordinator = Coordinator {
@@ -107,7 +110,7 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
     };
     let uploaded = tokio::select! {
         uploaded = coordinator.upload_all() => uploaded?,
-        never = coordinator.report_progress(started_ms) => match never {},
+        never = report_progress(node, || coordinator.progress(started_ms)) => match never {},
     };
     let mut warnings = coordinator.warnings.into_inner();
     let repaired: u64 = uploaded.iter().map(|group| group.repaired).sum();
@@ -222,13 +225,9 @@ impl Coordinator<'_> {
             let mut nodes = self.candidates(group)?;
             nodes.retain(|node| !failures.get(node).is_some_and(UploadError::is_lasting));
             if nodes.is_empty() || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                let reasons: Vec<String> = failures
-                    .iter()
-                    .map(|(node, why)| format!("node {node}: {why}"))
-                    .collect();
                 return Err(BackupError::Group {
                     group: self.node.parts.replicas.describe(group),
-                    reasons: reasons.join("; "),
+                    reasons: reasons(&failures),
                 });
             }
             for node in nodes {
@@ -313,24 +312,6 @@ impl Coordinator<'_> {
         }
     }
 
-    async fn report_progress(&self, started_ms: i64) -> std::convert::Infallible {
-        let mut reported = None;
-        loop {
-            sleep(PROGRESS_INTERVAL).await;
-            let progress = self.progress(started_ms);
-            if reported.replace(progress) != Some(progress) {
-                let stored = self
-                    .node
-                    .context
-                    .documents
-                    .compare_and_set(Progress::change(Some(&progress)), None);
-                if let Err(error) = stored.await {
-                    tracing::debug!(%error, "the progress of the backup was not stored");
-                }
-            }
-        }
-    }
-
     fn progress(&self, started_ms: i64) -> Progress {
         let groups = self.progress.lock();
         // The other groups are small.
@@ -343,4 +324,33 @@ impl Coordinator<'_> {
             share: shards.clone().map(|(_, shard)| shard.share).sum::<f64>() / shards.count().max(1) as f64,
         }
     }
+}
+
+async fn report_progress(node: &Node, current: impl Fn() -> Progress) -> std::convert::Infallible {
+    let mut reported = None;
+    loop {
+        sleep(PROGRESS_INTERVAL).await;
+        let progress = current();
+        if reported.replace(progress) != Some(progress) {
+            let change = Progress::change(Some(&progress));
+            if let Err(error) = node.context.documents.compare_and_set(change, None).await {
+                tracing::debug!(%error, "the progress of the backup was not stored");
+            }
+        }
+    }
+}
+
+/// Names each reason once, with its nodes.
+fn reasons(failures: &BTreeMap<u64, UploadError>) -> String {
+    let mut nodes: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (node, why) in failures {
+        nodes
+            .entry(why.to_string())
+            .or_default()
+            .push(format!("node {node}"));
+    }
+    let each = nodes
+        .iter()
+        .map(|(why, nodes)| format!("{}: {why}", nodes.join(", ")));
+    each.collect::<Vec<_>>().join("; ")
 }

@@ -98,6 +98,8 @@ pub(crate) struct Queue {
     pub(crate) newest: Option<Outcome>,
     /// A later attempt that has failed.
     pub(crate) failed: Option<Outcome>,
+    /// The objects of the own store that were due before this time have been read back.
+    pub(crate) rechecked_ms: Option<i64>,
 }
 
 impl Document for Queue {
@@ -181,8 +183,8 @@ impl Queue {
     }
 }
 
-/// How far the running backup is.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+/// How far the running backup is. It has no groups until the store is open.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Progress {
     pub(crate) started_ms: i64,
     pub(crate) groups: u32,
@@ -270,6 +272,7 @@ pub(crate) mod tests {
     fn the_documents_have_their_golden_bytes() {
         let mut queue = Queue {
             requests: vec![request(1, "a"), request(2, "b")],
+            rechecked_ms: Some(6),
             ..Queue::default()
         };
         queue.finish(&[1], &outcome(Ok(BackupId(5))), true);

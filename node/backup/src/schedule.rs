@@ -20,8 +20,8 @@ const RETRY_MS: i64 = 5 * 60_000;
 const MAX_SLEEP: Duration = Duration::from_secs(10);
 /// The pause after the meta group hasn't answered.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Scheduled backups together read every object back once in this time.
-const RECHECK_MS: i64 = 30 * 86_400_000;
+/// Without a schedule, backups are expected this often.
+const UNSCHEDULED_INTERVAL_MS: i64 = 86_400_000;
 
 /// Makes backups whenever this node leads the meta group. It never returns.
 pub(crate) async fn run(node: &Node, local: &Uploads) {
@@ -62,14 +62,24 @@ async fn step(node: &Node, local: &Uploads) -> Result<Duration, ApiError> {
     if !documents.supports(level::BACKUPS) {
         return Ok(MAX_SLEEP);
     }
-    let (order, requests) = match next_order(&queue, node.own_store(), node.interval_ms(), node.now_ms()) {
+    let (mut order, requests) = match next_order(&queue, node.own_store(), node.interval_ms(), node.now_ms())
+    {
         Ok(next) => next,
         Err(idle) => return Ok(idle),
     };
     let is_own_store = node.own_store().as_ref() == Some(&order.store);
+    // A client waits for the backup before a change.
+    let rechecks =
+        is_own_store && order.recheck == Recheck::NONE && !matches!(order.reason, Reason::Before(_));
+    if rechecks {
+        order.recheck = due_recheck(&queue, node.interval_ms(), node.now_ms());
+    }
     let (mut outcome, is_store_open) = attempt(node, local, &order).await;
     Queue::update(documents, None, |queue| {
         queue.finish(&requests, &outcome, is_own_store);
+        if rechecks && outcome.result.is_ok() {
+            queue.rechecked_ms = Some(order.recheck.until_ms);
+        }
         Ok(())
     })
     .await?;
@@ -78,8 +88,14 @@ async fn step(node: &Node, local: &Uploads) -> Result<Duration, ApiError> {
         && is_store_open
         && let Err(error) = remove_old(node).await
     {
+        let advice = match error.is_damage() {
+            true => {
+                "; `quorate backup verify` names the backups that are damaged. Delete them from the store's folder `backups`"
+            }
+            false => "",
+        };
         outcome.warn(&format!(
-            "old backups take space, because they can't be removed: {error}"
+            "old backups take space, because they can't be removed: {error}{advice}"
         ));
         Queue::update(documents, None, |queue| {
             queue.finish(&[], &outcome, is_own_store);
@@ -88,6 +104,18 @@ async fn step(node: &Node, local: &Uploads) -> Result<Duration, ApiError> {
         .await?;
     }
     Ok(Duration::ZERO)
+}
+
+/// The objects that have become due since the last recheck. After an outage, backups catch up gradually.
+fn due_recheck(queue: &Queue, interval_ms: i64, now_ms: i64) -> Recheck {
+    let interval_ms = if interval_ms > 0 {
+        interval_ms
+    } else {
+        UNSCHEDULED_INTERVAL_MS
+    };
+    let from_ms = queue.rechecked_ms.unwrap_or(now_ms).min(now_ms);
+    let until_ms = from_ms.saturating_add(interval_ms.saturating_mul(4)).min(now_ms);
+    Recheck { from_ms, until_ms }
 }
 
 /// The next backup with the requests that it answers, or the time until one is due.
@@ -131,16 +159,12 @@ fn next_order(
     if let Some(idle_ms @ 1..) = idle_ms.into_iter().flatten().max() {
         return Err(Duration::from_millis(idle_ms));
     }
-    let parts = (RECHECK_MS / interval_ms).max(1);
     let order = Order {
         was_used: newest(&store).is_some(),
         store,
         reason: Reason::Schedule,
         take_over: false,
-        recheck: Recheck {
-            parts: parts.unsigned_abs(),
-            part: (now_ms / interval_ms).rem_euclid(parts).unsigned_abs(),
-        },
+        recheck: Recheck::NONE,
     };
     Ok((order, Vec::new()))
 }
@@ -242,6 +266,23 @@ mod tests {
         ended(&mut queue, start_ms + HOUR_MS, Err("full".into()));
         assert_eq!(idle_ms(&queue, "/own", start_ms + HOUR_MS), Some(RETRY_MS));
         assert_eq!(next_order(&queue, None, 0, 0).err(), Some(Duration::MAX));
+    }
+
+    #[test]
+    fn a_recheck_goes_on_where_the_last_has_ended() {
+        let due = |rechecked_ms| {
+            let due = due_recheck(
+                &Queue {
+                    rechecked_ms,
+                    ..Queue::default()
+                },
+                10,
+                1_000,
+            );
+            (due.from_ms, due.until_ms)
+        };
+        assert_eq!([due(Some(983)), due(Some(100))], [(983, 1_000), (100, 140)]);
+        assert_eq!([due(None), due(Some(5_000))], [(1_000, 1_000); 2]);
     }
 
     #[test]

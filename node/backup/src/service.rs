@@ -189,7 +189,14 @@ impl BackupApi for Backups {
                         "this node has no store; set store.url on all nodes, or name a store with --to";
                     ApiError::new(ErrorCode::Disabled, what)
                 })?,
-                given => given.parse::<StoreUrl>().map_err(bad)?.to_string(),
+                given => match given.parse::<StoreUrl>().map_err(bad)? {
+                    url if url.is_inside(&self.node.context.config.data_dir) => {
+                        return Err(bad(format!(
+                            "{url} would be lost with the node's data; use a store outside data_dir"
+                        )));
+                    }
+                    url => url.to_string(),
+                },
             };
             if self.node.parts.view.known()?.is_quiet() {
                 let what = "a restored cluster makes no backups while it is quiet; run `quorate cluster resume` first";
@@ -213,9 +220,13 @@ impl BackupApi for Backups {
             let Some(store) = self.node.own_store() else {
                 return self.check_no_store();
             };
-            // A quiet cluster has its backup: it was restored from it.
+            // It takes writes, which the backup that it was restored from lacks.
             if self.node.parts.view.known()?.is_quiet() {
-                return Ok(());
+                let what = format!(
+                    "nothing was changed, because a restored cluster makes no backups until `quorate cluster resume`. \
+                     {WITHOUT_BACKUP}"
+                );
+                return Err(ApiError::new(ErrorCode::Disabled, what));
             }
             let (code, why) = match tokio::time::timeout(MAX_WAIT, self.back_up_now(store, &change)).await {
                 Ok(Ok(Ok(()))) => return Ok(()),

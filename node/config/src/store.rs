@@ -1,7 +1,7 @@
 //! The keys of the store and of backups.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -95,6 +95,14 @@ impl Provider {
             Provider::Gcs => "gs",
             Provider::Azure => "azure",
         }
+    }
+}
+
+impl StoreUrl {
+    /// Whether it is `dir` or a directory below it. Links are not followed, because the store may be a mount that hangs.
+    pub fn is_inside(&self, dir: &Path) -> bool {
+        let dir = std::path::absolute(dir);
+        matches!((self, dir), (StoreUrl::Directory(store), Ok(dir)) if store.starts_with(&dir))
     }
 }
 

@@ -122,6 +122,12 @@ impl Groups {
             view: view.clone(),
             config: settings::group_config(config),
         };
+        if let Some(chosen) = restore.as_ref().filter(|_| !config.restore_at.is_empty()) {
+            let checked = super::restore::check_founders_choice(chosen, meta_states.clone());
+            tasks.spawn("restore", Kind::Passing, async move |stop| {
+                stop.run_until_cancelled(checked).await.unwrap_or(Ok(()))
+            });
+        }
         super::restore::seed_meta((config, identity), &host, restore).await?;
         let meta = meta_replica(&host, identity).await?;
         super::restore::check_backup(config, &meta)?;

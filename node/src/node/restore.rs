@@ -6,12 +6,13 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use quorate_api::Readiness;
 use quorate_backup::restore::{Restore, restored_backup};
 use quorate_cluster::groups::GroupHost;
-use quorate_cluster::meta::{FIRST_RESTORED_REPLICA, META_GROUP};
+use quorate_cluster::meta::{FIRST_RESTORED_REPLICA, META_GROUP, MetaState};
 use quorate_cluster::{Identity, MetaReplica, founding_name};
 use quorate_config::Config;
 use quorate_raft_log::LogKey;
 use quorate_ring::Ring;
 use quorate_runtime::{Clock as _, SystemClock};
+use tokio::sync::watch;
 
 use crate::{bootstrap, settings};
 
@@ -92,6 +93,28 @@ pub(super) fn check_backup(config: &Config, meta: &MetaReplica) -> anyhow::Resul
             config.data_dir.display()
         ),
         _ => Ok(()),
+    }
+}
+
+/// Waits for the state of the new cluster, and fails if its founder has taken another backup than `chosen`.
+pub(super) fn check_founders_choice(
+    chosen: &Restore,
+    mut states: watch::Receiver<Arc<MetaState>>,
+) -> impl Future<Output = anyhow::Result<()>> + use<> {
+    let chosen = chosen.manifest().id;
+    async move {
+        let state = states.wait_for(|state| state.cluster.is_some()).await?;
+        match state
+            .cluster
+            .as_ref()
+            .and_then(|cluster| restored_backup(&cluster.documents))
+        {
+            Some(restored) if restored != chosen => bail!(
+                "restore_at chooses backup {chosen}, and the founder of the cluster has restored {restored}; stop all nodes, \
+                 empty their data directories, and give all of them the same restore_at"
+            ),
+            _ => Ok(()),
+        }
     }
 }
 

@@ -27,6 +27,8 @@ fn damage_is_found_and_repaired_and_a_refused_restore_changes_nothing() {
     nodes.assert_refused(&verify, "no key in");
     nodes.assert_refused("backup create", "no key in");
     refused_restore(&store, "no key in");
+    fs::write(store.path("key"), format!("{:?}", KEY.trim())).unwrap();
+    nodes.assert_refused(&verify, "remove the quotes");
     fs::write(store.path("key"), KEY).unwrap();
 
     let mut bytes = fs::read(&object).unwrap();
@@ -65,6 +67,35 @@ fn damage_is_found_and_repaired_and_a_refused_restore_changes_nothing() {
     assert_eq!(
         fs::read_to_string(file).unwrap().matches("noise{").count(),
         32_000
+    );
+}
+
+#[test]
+fn a_damaged_backup_keeps_no_other_from_being_copied() {
+    let store = Store::directory();
+    let nodes = store.nodes(&[]).founded(1, 1);
+    nodes.assert_refused(
+        &format!("backup create --to {}", nodes.data_dir(1).display()),
+        "outside data_dir",
+    );
+    nodes.run("backup create");
+    nodes.run("backup create");
+    fs::write(store.path("store/backups").join(store.newest(&nodes)), "").unwrap();
+    refused_restore(&store, "--at chooses one");
+    let (copy, flag) = (store.path("copy"), store.flag());
+    fs::create_dir(&copy).unwrap();
+    nodes.assert_refused(
+        &format!("backup copy {flag} --to {}", store.url),
+        "is the store itself",
+    );
+    nodes.assert_refused(
+        &format!("backup copy {flag} --to {}", copy.display()),
+        "left out 1 backup",
+    );
+    assert!(
+        nodes
+            .run(&format!("backup verify --read {flag} {}", copy.display()))
+            .contains("1 backup")
     );
 }
 

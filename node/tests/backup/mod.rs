@@ -75,10 +75,16 @@ impl Store {
         newest["backup"].as_str().unwrap().to_owned()
     }
 
-    /// The largest object of a directory.
-    fn largest_object(&self) -> PathBuf {
+    /// The objects of a directory.
+    fn objects(&self) -> Vec<PathBuf> {
         let entries = |dir: &Path| std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
-        let objects = entries(&self.path("store/objects")).flat_map(|group| entries(&group));
+        entries(&self.path("store/objects"))
+            .flat_map(|group| entries(&group))
+            .collect()
+    }
+
+    fn largest_object(&self) -> PathBuf {
+        let objects = self.objects().into_iter();
         objects.max_by_key(|path| path.metadata().unwrap().len()).unwrap()
     }
 }

@@ -51,6 +51,7 @@ fn is_quiet_until_resumed(nodes: &Nodes, hook: &Hook) {
     assert!(nodes.run("cluster status").contains("is quiet"));
     nodes.assert_refused("backup create", "quorate cluster resume");
     write(nodes, 2, "later", 1);
+    assert!(delete(nodes, "later", false).1.contains("nothing was changed"));
     // Rules and scrapes would have had two turns by then.
     let quiet_until = value(nodes, 1, "vector(time())") + 2.5;
     wait_for("the clock", || {
@@ -151,4 +152,17 @@ fn no_group_of_a_backup_is_ahead_of_its_samples() {
     let mut limits = shown["limits"].as_array().unwrap().iter();
     let noted = &limits.find(|limit| limit["name"] == "max_series").unwrap()["value"];
     assert_rounds(&restored, 1, noted.as_u64().unwrap() as u32);
+}
+
+#[test]
+fn a_node_stops_if_the_founder_restores_another_backup_than_its_own_choice() {
+    let store = Store::directory();
+    let source = store.nodes(&[]).founded(1, 1);
+    source.run("backup create");
+    let at = format!("--at={}", store.newest(&source));
+    source.run("backup create");
+    let mut nodes = store.nodes(&[&format!("--restore-from={}", store.url)]);
+    nodes.start_founders(3, 3, |id| Vec::from_iter((id == 3).then(|| at.clone())));
+    let (status, log) = nodes.await_exit(3);
+    assert!(!status.success() && log.contains("restore_at chooses"), "{log}");
 }

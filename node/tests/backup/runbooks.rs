@@ -2,9 +2,11 @@
 
 use std::collections::VecDeque;
 
+use quorate_proto::v1::Sample;
+
 use super::{Store, delete, samples, write};
 use crate::support::nodes::Nodes;
-use crate::support::wait_for;
+use crate::support::{now_ms, remote_write, series, wait_for};
 
 /// The `quorate` commands in the code blocks of one section, without the program's name.
 struct Runbook(VecDeque<String>);
@@ -166,6 +168,73 @@ fn shards_without_a_survivor_are_recovered_from_the_backup() {
 }
 
 #[test]
+fn a_damaged_backup_is_refused_for_a_recovery_and_an_earlier_one_is_chosen() {
+    let store = Store::directory();
+    let mut runbook = Runbook::read("A majority of the disks is lost", &store);
+    let mut nodes = store.nodes(&[]).founded(5, 1);
+    write(&nodes, 1, "api", 10);
+    nodes.run("backup create");
+    let (earlier, intact) = (store.newest(&nodes), store.objects());
+    write(&nodes, 1, "later", 2_000);
+    nodes.run("backup create");
+    lose_nodes_2_and_3(&mut nodes, &mut runbook);
+    for object in store.objects().iter().filter(|object| !intact.contains(object)) {
+        // Indexes are smaller, so only reading the samples finds this.
+        let mut bytes = std::fs::read(object).unwrap();
+        bytes.iter_mut().skip(10_000).take(1).for_each(|byte| *byte ^= 1);
+        std::fs::write(object, bytes).unwrap();
+    }
+    nodes.assert_refused("cluster recover --lost 2,3 --yes", "is damaged");
+    nodes.run(&format!("cluster recover --lost 2,3 --yes --at {earlier}"));
+    write(&nodes, 4, "afterwards", 1);
+    assert_eq!(samples(&nodes, 5, "api"), 10.0);
+}
+
+#[test]
+fn a_recovery_warns_of_a_backup_that_is_newer_than_the_survivor() {
+    let store = Store::directory();
+    let mut nodes = store.nodes(&[]).founded(3, 3);
+    nodes.await_voters(&[1, 2, 3]);
+    write(&nodes, 1, "api", 10);
+    nodes.equal_checksums(3);
+    nodes.stop(1);
+    write(&nodes, 2, "later", 10);
+    nodes.run("backup create");
+    nodes.kill(2);
+    nodes.kill(3);
+    nodes.start_again(1);
+    let said = wait_for("the dry run", || {
+        let outcome = nodes.try_run("cluster recover --lost 2,3 --dry-run");
+        outcome.is_success.then_some(outcome.stdout)
+    });
+    assert!(
+        said.contains(&format!("WARNING: backup {} is newer", store.newest(&nodes))),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_quiet_cluster_recovers_from_the_backup_that_it_was_restored_from() {
+    let store = Store::directory();
+    let mut runbook = Runbook::read("A majority of the disks is lost", &store);
+    let original = store.nodes(&[]).founded(1, 1);
+    write(&original, 1, "api", 10);
+    original.run("backup create");
+    let mut nodes = store
+        .nodes(&[&format!("--restore-from={}", store.url)])
+        .founded(3, 1);
+    write(&original, 1, "foreign", 10);
+    original.run("backup create");
+    lose_nodes_2_and_3(&mut nodes, &mut runbook);
+    nodes.run(&runbook.next());
+    write(&nodes, 1, "afterwards", 1);
+    assert_eq!(
+        [samples(&nodes, 1, "api"), samples(&nodes, 1, "foreign")],
+        [10.0, 0.0]
+    );
+}
+
+#[test]
 fn a_lost_site_is_restored_from_a_scheduled_backup() {
     let store = Store::directory();
     let mut runbook = Runbook::read("Restore a backup", &store);
@@ -204,6 +273,20 @@ fn a_wrong_deletion_is_undone() {
     let nodes = store.nodes(&[]).founded(1, 1);
     write(&nodes, 1, "api", 100);
     write(&nodes, 1, "other", 10);
+    let labels = [
+        ("__name__", "noise"),
+        ("__start_timestamp__", "ms"),
+        ("job", "api"),
+        ("instance", "0"),
+    ];
+    let start = Sample {
+        timestamp: now_ms(),
+        value: 1.0,
+    };
+    assert_eq!(
+        remote_write(nodes.http(1), vec![series(&labels, vec![start], Vec::new())]).0,
+        204
+    );
     let checksums = nodes.equal_checksums(1);
     assert_eq!(delete(&nodes, "api", false).0, 204);
     let before = store.newest(&nodes);
@@ -216,6 +299,6 @@ fn a_wrong_deletion_is_undone() {
         "{listed}"
     );
     let export = runbook.next().replace("20261228T084500.123Z", &before);
-    assert!(nodes.run(&export).contains("3200 samples"));
+    assert!(nodes.run(&export).contains("3201 samples"));
     assert_eq!(nodes.equal_checksums(1), checksums);
 }

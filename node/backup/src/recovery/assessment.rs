@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_backup_store::Manifest;
+use quorate_backup_store::{BackupId, Manifest};
 use quorate_cluster::meta::{
     Command, META_GROUP, Recovery, ReplicaInfo, Revival, StoredChange, encode_command,
 };
@@ -98,7 +98,7 @@ fn newest(surveys: &[Survey], group: GroupId) -> Option<(Held<'_>, bool)> {
     let best = *held
         .iter()
         .filter(|held| held.survey.last.is_some())
-        .max_by_key(|held| held.survey.last)?;
+        .max_by_key(|held| (held.survey.last, !held.survey.is_damaged))?;
     let survives = |voter: &&ReplicaId| held.iter().any(|held| held.survey.replica == **voter);
     let is_majority = |voters: &Vec<ReplicaId>| voters.iter().filter(survives).count() * 2 > voters.len();
     Some((best, best.survey.voters.iter().all(is_majority)))
@@ -174,6 +174,11 @@ impl<'a> Assessment<'a> {
         backup.cluster == own || is_recovered_from(&own, &backup.cluster)
     }
 
+    /// The backup of another cluster that this one was restored from.
+    pub(super) fn restored(&self) -> Option<BackupId> {
+        self.placement.restored
+    }
+
     /// What becomes of each group without a majority. Their names are left empty.
     pub(super) fn describe(&self, backup: Option<&Manifest>) -> Vec<RecoveredGroup> {
         let describe = |(&group, best): (&GroupId, &Option<Held>)| {
@@ -189,6 +194,26 @@ impl<'a> Assessment<'a> {
             }
         };
         self.stuck.iter().map(describe).collect()
+    }
+
+    /// The groups whose newest survivor lacks entries that `backup` has.
+    pub(super) fn behind(&self, backup: &Manifest) -> Vec<GroupId> {
+        self.survivors_that(|survey| {
+            backup.group(survey.group).map(|entry| entry.log_index) > survey.last.map(|last| last.index)
+        })
+    }
+
+    /// The groups whose newest survivor is damaged.
+    pub(super) fn damaged(&self) -> Vec<GroupId> {
+        self.survivors_that(|survey| survey.is_damaged)
+    }
+
+    fn survivors_that(&self, matches: impl Fn(&ReplicaSurvey) -> bool) -> Vec<GroupId> {
+        let chosen = self.stuck.values().flatten().map(|held| held.survey);
+        chosen
+            .filter(|survey| matches(survey))
+            .map(|survey| survey.group)
+            .collect()
     }
 
     /// `nonce` makes the new origin. Groups without a survivor are restored from `backup`.

@@ -8,6 +8,7 @@ mod assessment;
 mod pending;
 mod plan;
 mod service;
+mod source;
 mod survey;
 #[cfg(test)]
 mod tests;

@@ -6,24 +6,25 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, Change, RecoveryApi};
-use quorate_backup_store::{BackupStore, Choice, Manifest, StoreError};
+use quorate_backup_store::{Choice, Manifest};
 use quorate_cluster::meta::{META_GROUP, Reply, StoredChange, decode_command};
 use quorate_cluster::{Binding, Identity, MetaReplica, Peers, framed};
 use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{PlanRecoveryRequest, RecoveryPlan, SurveyResponse};
-use quorate_raft_log::LogKey;
+use quorate_raft_log::{GroupId, LogKey};
 use quorate_replica::RaftLog;
 
 use super::assessment::{self, Assessment, PlanError};
 use super::pending::{self, VERSION};
 use super::plan::{self, Plan};
+use super::source;
 use super::survey::{self, Placement, ReplicaSurvey, Survey};
-use crate::background;
 use crate::node::Parts;
 
 /// The time that the response has to leave before the node restarts.
 const RESTART_DELAY: Duration = Duration::from_millis(500);
+const MAX_NAMED_GROUPS: usize = 10;
 
 /// A node's part in a recovery.
 pub struct Recovery {
@@ -91,6 +92,8 @@ impl Recovery {
                 replica: open.replica(),
                 last: open.group().last_position(),
                 voters: open.group().status().voters,
+                is_damaged: shards.damage(open.id(), open.replica()).is_some()
+                    || view.as_ref().is_some_and(|view| view.is_damaged(open.id(), own)),
                 time_ms: shard
                     .map(|shard| shard.storage().now_ms())
                     .filter(|time_ms| *time_ms > 0),
@@ -99,30 +102,61 @@ impl Recovery {
         Ok(surveys.collect())
     }
 
-    /// The newest backup, if the cluster has a store with one.
-    async fn newest_backup(&self, assessment: &Assessment<'_>) -> Result<Option<Manifest>, ApiError> {
-        let (config, Some(url)) = (self.config.store.clone(), self.config.store.url.clone()) else {
-            return Ok(None);
-        };
-        let found = background::run(async move {
-            let store = BackupStore::open(&config, &url).await?;
-            let newest = store.find(Choice::Newest).await?;
-            Ok::<_, StoreError>((store.inventory(&[newest.id]).await?.problems, newest))
-        });
-        let why = match found.await {
-            Ok((_, newest)) if !assessment.is_own(&newest) => {
-                format!("backup {} is of another cluster", newest.id)
-            }
-            Ok((problems, newest)) => match problems.into_iter().next() {
-                Some(problem) => problem.what,
-                None => return Ok(Some(newest)),
-            },
-            Err(error) => error.to_string(),
-        };
-        Err(refused(format!(
-            "some groups have no surviving replica, and the newest backup can't be used for them: {why}. With \
-             --no-backup, they begin empty"
-        )))
+    /// The backup for the groups without a survivor.
+    async fn source(
+        &self,
+        request: &PlanRecoveryRequest,
+        assessment: &Assessment<'_>,
+    ) -> Result<Option<Manifest>, ApiError> {
+        let choice: Choice = request.backup.parse().map_err(refused)?;
+        if request.without_backup || assessment.lost_groups().is_empty() {
+            return match choice {
+                Choice::Newest => Ok(None),
+                _ => Err(refused(
+                    "this recovery restores no group from a backup; leave out --at",
+                )),
+            };
+        }
+        let found = source::verified(&self.config.store, choice, assessment).await;
+        found.map(Some).map_err(|why| {
+            refused(format!(
+                "no replica of {} has survived, and the backup can't be used: {why}. Choose an earlier one with --at, or \
+                 give up that data with --no-backup",
+                self.name(&assessment.lost_groups())
+            ))
+        })
+    }
+
+    /// The reasons why a restore may lose less than this recovery.
+    async fn warnings(&self, assessment: &Assessment<'_>) -> Vec<String> {
+        let mut warnings = Vec::new();
+        match source::newest(&self.config.store, assessment).await {
+            Ok(Some(newest)) if !assessment.behind(&newest).is_empty() => warnings.push(format!(
+                "backup {} is newer than what the survivors have of {}. Restoring it into empty nodes may lose less",
+                newest.id,
+                self.name(&assessment.behind(&newest))
+            )),
+            Ok(_) => {}
+            Err(why) => warnings.push(format!("it is unknown whether a backup is newer than the survivors: {why}")),
+        }
+        let damaged = assessment.damaged();
+        if !damaged.is_empty() {
+            warnings.push(format!(
+                "the newest surviving replica of {} is damaged, and can't be repaired afterwards. Restoring a backup \
+                 into empty nodes may lose less",
+                self.name(&damaged)
+            ));
+        }
+        warnings
+    }
+
+    fn name(&self, groups: &[GroupId]) -> String {
+        let named = groups.iter().take(MAX_NAMED_GROUPS);
+        let names: Vec<String> = named.map(|group| self.parts.replicas.describe(*group)).collect();
+        match groups.len() - names.len() {
+            0 => names.join(", "),
+            more => format!("{} and {more} more", names.join(", ")),
+        }
     }
 
     async fn make_plan(
@@ -144,13 +178,13 @@ impl Recovery {
                 plan: encode(plan)?,
                 nodes,
                 has_begun: true,
-                groups: Vec::new(),
+                ..RecoveryPlan::default()
             })
         };
         if let Some((plan, nodes)) = assessment::unfinished(&surveys) {
             return begun(&plan, nodes);
         }
-        let lost: BTreeSet<u64> = request.lost.into_iter().collect();
+        let lost: BTreeSet<u64> = request.lost.iter().copied().collect();
         let assessment = match (
             Assessment::new(&lost, &surveys),
             assessment::finished(&lost, &surveys),
@@ -158,10 +192,7 @@ impl Recovery {
             (Err(PlanError::Needless), Some(plan)) => return begun(plan, Vec::new()),
             (assessed, _) => assessed.map_err(refused)?,
         };
-        let backup = match request.without_backup || assessment.lost_groups().is_empty() {
-            true => None,
-            false => self.newest_backup(&assessment).await?,
-        };
+        let backup = self.source(&request, &assessment).await?;
         let Change {
             time_ms,
             who,
@@ -185,6 +216,7 @@ impl Recovery {
             plan: encode(&plan)?,
             nodes: plan.nodes,
             has_begun: false,
+            warnings: self.warnings(&assessment).await,
             groups,
         })
     }

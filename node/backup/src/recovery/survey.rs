@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_backup_store::BackupId;
 use quorate_cluster::NodeInfo;
 use quorate_cluster::meta::Cluster;
 use quorate_raft_log::{GroupId, LogPosition, ReplicaId};
 use serde::{Deserialize, Serialize};
 
 use super::plan::Plan;
+use crate::restore::restored_backup;
 
 pub(super) const MAGIC: &[u8; 4] = b"QSUR";
 
@@ -36,6 +38,8 @@ pub(super) struct Placement {
     pub(super) groups: BTreeSet<GroupId>,
     pub(super) replication_factor: u32,
     pub(super) next_replica: ReplicaId,
+    /// The backup that the cluster was restored from.
+    pub(super) restored: Option<BackupId>,
 }
 
 impl Placement {
@@ -48,6 +52,7 @@ impl Placement {
             groups: cluster.groups.keys().copied().collect(),
             replication_factor: cluster.replication_factor,
             next_replica: cluster.next_replica,
+            restored: restored_backup(&cluster.documents),
         }
     }
 }
@@ -62,4 +67,6 @@ pub(super) struct ReplicaSurvey {
     pub(super) voters: Vec<Vec<ReplicaId>>,
     /// The time of the last entry that a shard has applied, in Unix milliseconds.
     pub(super) time_ms: Option<i64>,
+    /// Whether some of its rows are known to be unreadable.
+    pub(super) is_damaged: bool,
 }

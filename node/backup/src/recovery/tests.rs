@@ -34,6 +34,7 @@ fn survey(node: u64, (term, index): (u64, u64)) -> Survey {
         last: Some(LogPosition::new(term, index)),
         voters: vec![nodes.iter().map(|node| u64::from(group) * 10 + node).collect()],
         time_ms: Some(7),
+        is_damaged: false,
     });
     Survey {
         node,
@@ -48,6 +49,7 @@ fn survey(node: u64, (term, index): (u64, u64)) -> Survey {
             groups: GROUPS.iter().map(|(group, _)| *group).collect(),
             replication_factor: 3,
             next_replica: 1_000,
+            restored: None,
         }),
         replicas: replicas.collect(),
         applied: None,
@@ -95,6 +97,23 @@ fn a_later_term_beats_a_longer_log_and_a_group_with_a_majority_is_left_alone() {
         "plan_v1",
         &framed::encode(MAGIC, 1, &(&plan, Identity::default())).unwrap(),
     );
+}
+
+#[test]
+fn of_equal_logs_an_intact_replica_is_chosen() {
+    for damaged in [0, 1] {
+        let mut surveys = [1, 2].map(|node| survey(node, (1, 10)));
+        surveys[damaged].replicas[0].is_damaged = true;
+        assert_eq!(
+            plan(&[3, 4, 5], &surveys).unwrap().0.nodes[0],
+            surveys[1 - damaged].node
+        );
+        surveys[damaged].replicas[0].last = Some(LogPosition::new(1, 11));
+        assert_eq!(
+            Assessment::new(&[3, 4, 5].into(), &surveys).unwrap().damaged(),
+            [0]
+        );
+    }
 }
 
 #[test]

@@ -41,7 +41,13 @@ impl Restore {
     ) -> Result<Restore, RestoreError> {
         background::run(async move {
             let store = BackupStore::open(&config, &url).await?;
-            let manifest = store.find(choice).await?;
+            let manifest = store
+                .find(choice)
+                .await
+                .map_err(|error| match error.is_damage() {
+                    true => RestoreError::Manifest(error),
+                    false => error.into(),
+                })?;
             if manifest.level > level::HIGHEST {
                 return Err(StoreError::Newer(format!("backup {}", manifest.id)).into());
             }
@@ -100,23 +106,22 @@ impl Restore {
         let Restore { manifest, state } = self;
         let (_, first_shard) = new.groups.iter().find(|(group, _)| is_shard(**group))?;
         let nodes: Vec<u64> = first_shard.replicas.iter().map(|voter| voter.node).collect();
-        let visible_ms = now_ms.saturating_sub_unsigned(state.limits.retention_ms);
+        let own = state.tenants.retentions(&state.limits);
+        let shortest_ms = own.into_values().fold(state.limits.retention_ms, u64::min);
         let oldest_ms = manifest
             .groups
             .iter()
             .filter_map(|entry| entry.samples?.oldest_ms)
             .min();
+        let has_expired = |oldest_ms| has_expired_since(manifest.id.0, oldest_ms, shortest_ms, now_ms);
         let quiet = Quiet {
             backup: manifest.id,
-            hidden_until_ms: oldest_ms
-                .filter(|oldest_ms| *oldest_ms < visible_ms.saturating_sub(UNREMARKABLE_MS))
-                .map(|_| now_ms + HOLD_MS),
+            hidden_until_ms: oldest_ms.is_some_and(has_expired).then_some(now_ms + HOLD_MS),
         };
         if let Some(until_ms) = quiet.hidden_until_ms {
             tracing::warn!(
-                "the samples of the backup before {} are older than the retention, so they are hidden. To keep them, raise \
-                 it before {} with `quorate cluster limits set retention=DURATION`",
-                show_time_ms(visible_ms),
+                "samples of the backup are older than the retention of the cluster or of a tenant, so they are hidden. To \
+                 keep them, raise it before {} with `quorate cluster limits set retention=DURATION`",
                 show_time_ms(until_ms),
             );
         }
@@ -151,6 +156,12 @@ impl Restore {
     }
 }
 
+/// Whether a retention hides samples now that it didn't hide at the time of the backup.
+fn has_expired_since(backup_ms: i64, oldest_ms: i64, retention_ms: u64, now_ms: i64) -> bool {
+    let first_expiry_ms = oldest_ms.saturating_add_unsigned(retention_ms).max(backup_ms);
+    first_expiry_ms < now_ms - UNREMARKABLE_MS
+}
+
 fn read_state(store: &BackupStore, manifest: &Manifest) -> Result<Cluster, RestoreError> {
     let entry = manifest.group(META_GROUP);
     let download = Download {
@@ -175,5 +186,25 @@ fn read_state(store: &BackupStore, manifest: &Manifest) -> Result<Cluster, Resto
     {
         Some(shard) => Err(unusable(manifest, format!("it lacks shard {shard}"))),
         None => Ok(state),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_samples_that_have_expired_after_the_backup_are_reported() {
+        const DAY_MS: i64 = 86_400_000;
+        let expired = |days: i64, age_ms| {
+            has_expired_since(
+                30 * DAY_MS,
+                0,
+                (days * DAY_MS).unsigned_abs(),
+                30 * DAY_MS + age_ms,
+            )
+        };
+        assert!(expired(7, 10 * DAY_MS) && expired(35, 10 * DAY_MS));
+        assert!(!expired(90, 10 * DAY_MS) && !expired(7, UNREMARKABLE_MS));
     }
 }

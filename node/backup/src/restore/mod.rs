@@ -34,6 +34,9 @@ pub enum RestoreError {
     /// The store doesn't give it.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// The manifest of the chosen backup is damaged.
+    #[error("{0}; `quorate backup verify` shows which backups are whole, and --at chooses one")]
+    Manifest(StoreError),
     /// The meta row of a shard can't be read.
     #[error(transparent)]
     Storage(#[from] StorageError),

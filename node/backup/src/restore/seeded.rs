@@ -87,7 +87,8 @@ impl Seeder {
         self.show(name, None);
         downloaded.map_err(|error| {
             io::Error::other(format!(
-                "restoring it from backup {backup} has failed: {error}. If the other nodes have restored it, you can give this \
+                "restoring it from backup {backup} has failed: {error}. If the store is damaged, start this node with an intact \
+                 copy of it, or restore another backup into empty nodes. If the other nodes have restored it, you can give this \
                  node an empty data directory, without restore_from"))
         })?;
         tracing::info!(%backup, "restored {name}");

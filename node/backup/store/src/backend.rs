@@ -89,6 +89,8 @@ impl Backend {
         let request = self.faults.around(request);
         let detail = match tokio::time::timeout(TIMEOUT, request).await {
             Ok(Ok(response)) => return Ok(response),
+            // Its own text only names the library's type.
+            Ok(Err(Error::Generic { source, .. })) => without_secrets(&source.to_string()),
             Ok(Err(error)) => without_secrets(&error.to_string()),
             Err(_) => format!("there is no response within {} s", TIMEOUT.as_secs()),
         };

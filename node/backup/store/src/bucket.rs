@@ -109,6 +109,12 @@ impl Settings<'_> {
             let name = names.iter().find(|known| known.eq_ignore_ascii_case(name));
             let value = value.split(" #").next().unwrap_or_default();
             let value = value.trim().trim_matches(['"', '\'']).to_owned();
+            if value.chars().any(|c| c.is_control() || "“”‘’".contains(c)) {
+                return Err(wrong(format!(
+                    "{}:{number}: the value has a control character or a curly quote; remove it",
+                    file.display()
+                )));
+            }
             if name.is_none_or(|name| found.insert(*name, value).is_some()) {
                 let (file, names) = (file.display(), names.join(", "));
                 return Err(wrong(format!(
@@ -116,6 +122,7 @@ impl Settings<'_> {
                 )));
             }
         }
+        found.retain(|_, value| !value.is_empty());
         Ok(found)
     }
 
@@ -233,6 +240,8 @@ mod tests {
         assert_eq!(refusal_of(azure, Provider::Azure), None);
         for (text, expected) in [
             (profile.repeat(2), ":5: expected NAME=VALUE"),
+            (profile.replace("hunter2", "“hunter2”"), ":3: the value has"),
+            (profile.replace("hunter2", ""), "has no credentials"),
             ("hunter2\n".to_owned(), ":1: expected NAME=VALUE"),
             ("AWS_SECRET_ACCESS_KEY=hunter2\n".to_owned(), "has no credentials"),
         ] {

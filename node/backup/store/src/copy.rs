@@ -6,8 +6,8 @@ use quorate_config::{StoreConfig, StoreUrl};
 
 use crate::error::StoreError;
 use crate::manifest::{BackupId, OBJECTS, ObjectRef};
+use crate::recheck::Recheck;
 use crate::store::{BackupStore, Place};
-use crate::writer::Recheck;
 
 /// How many objects are in memory at a time.
 const IN_FLIGHT: usize = 4;

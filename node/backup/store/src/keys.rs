@@ -161,6 +161,16 @@ impl Secret {
                 file.display()
             )));
         }
+        // They would become a part of the key, and the copy in a password manager wouldn't open the store.
+        if lines
+            .iter()
+            .any(|line| line.contains(['"', '\'', '“', '‘']) || line.contains(" #"))
+        {
+            return Err(wrong(format!(
+                "{}: expected a key alone on its line; remove the quotes or the comment",
+                file.display()
+            )));
+        }
         Ok(lines.into_iter().map(Secret::new).collect())
     }
 }

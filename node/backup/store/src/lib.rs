@@ -11,6 +11,7 @@ mod error;
 mod keys;
 mod manifest;
 mod object;
+mod recheck;
 mod retention;
 mod store;
 #[cfg(test)]
@@ -25,6 +26,7 @@ pub use manifest::{
     BackupId, Choice, GroupEntry, GroupIndex, Manifest, ObjectRef, Reason, Samples, SectionEntry,
 };
 pub use object::Rows;
+pub use recheck::Recheck;
 pub use store::BackupStore;
 pub use verify::{Inventory, Problem};
-pub use writer::{GroupWriter, Recheck, Written};
+pub use writer::{GroupWriter, Written};

@@ -51,6 +51,17 @@ pub enum Choice {
     Before(i64),
 }
 
+impl Choice {
+    /// The text that is parsed as this choice.
+    pub fn as_argument(self) -> String {
+        match self {
+            Choice::Newest => String::new(),
+            Choice::Named(id) => id.to_string(),
+            Choice::Before(ms) => Timestamp::from_millisecond(ms).unwrap_or_default().to_string(),
+        }
+    }
+}
+
 impl FromStr for Choice {
     type Err = &'static str;
 

@@ -9,8 +9,9 @@ use crate::keys::{Keys, Name, Salt};
 
 const MAGIC: &[u8; 4] = b"QBO\x01";
 const BLOCK_BYTES: usize = 256 << 10;
-/// An object is written with one request, so that it can be conditional and leaves no parts behind.
-const FULL_BYTES: usize = 8 << 20;
+/// An object is written with one request, so that it can be conditional and leaves no parts behind. On a disk that the
+/// store shares with the node, syncs of the log wait for it, so it is small.
+const FULL_BYTES: usize = 4 << 20;
 /// The most bytes of rows. Only the index of a very large shard comes near it.
 const MAX_ROWS_BYTES: usize = 64 << 20;
 /// The same after encryption, for rows that can't be compressed.

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 
 use quorate_fault::mutant;
-use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -12,30 +11,11 @@ use crate::error::StoreError;
 use crate::keys::Name;
 use crate::manifest::{GroupIndex, ObjectRef, SectionEntry, folder_of, path_of};
 use crate::object::Rows;
+use crate::recheck::Recheck;
 use crate::store::{BackupStore, rows_of};
 
 /// How many objects are sealed and sent at a time. This bounds the writer's memory.
 const IN_FLIGHT: usize = 3;
-
-/// Which of the objects that a backup reuses are read back first. Otherwise one damaged object would spoil all later backups.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Recheck {
-    /// The objects are divided by their names into this many parts; 0 for none.
-    pub parts: u64,
-    /// The part that is read.
-    pub part: u64,
-}
-
-impl Recheck {
-    /// No object.
-    pub const NONE: Recheck = Recheck { parts: 0, part: 0 };
-    /// Every object.
-    pub const ALL: Recheck = Recheck { parts: 1, part: 0 };
-
-    pub(crate) fn has(self, name: Name) -> bool {
-        u128::from_be_bytes(name).checked_rem(self.parts.into()) == Some(self.part.into())
-    }
-}
 
 /// What a [`GroupWriter`] has done.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -16,6 +16,13 @@ impl Checker<'_> {
              To do without one, set store.encrypt to false"
                 .into()
         });
+        let is_apart = store
+            .url
+            .as_ref()
+            .is_none_or(|url| !url.is_inside(&config.data_dir));
+        self.require(&["store.url", "data_dir"], is_apart, || {
+            "expected a store outside data_dir, because its backups would be lost or emptied with that directory".into()
+        });
         let is_used = store.encrypt || store.key_file.is_none();
         self.require(&["store.encrypt", "store.key_file"], is_used, || {
             "expected store.key_file or store.encrypt: false, found both".into()

@@ -1,5 +1,9 @@
 //! Reads series from one shard of a backup, by restoring the shard into a temporary database.
 
+use std::fs::Permissions;
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context as _;
@@ -10,6 +14,7 @@ use quorate_cluster::Db;
 use quorate_replica::{ShardMachine, Unflushed};
 use quorate_series::{Labels, SampleColumns};
 use quorate_storage::{SelectLimits, Store, StoreOptions};
+use tempfile::TempDir;
 use tokio::sync::mpsc::Sender;
 use tokio_util::sync::CancellationToken;
 
@@ -30,12 +35,21 @@ pub(crate) fn read_shard(
     Box::pin(database::run(move || read(&selection, &out)))
 }
 
+/// An empty directory that only this user can read, because it will hold the decrypted samples of all tenants.
+fn private_dir(path: &Path) -> io::Result<TempDir> {
+    if path.symlink_metadata().is_ok() {
+        std::fs::remove_dir_all(path)?;
+    }
+    tempfile::Builder::new()
+        .prefix(path.file_name().unwrap_or_default())
+        .rand_bytes(0)
+        .permissions(Permissions::from_mode(0o700))
+        .tempdir_in(path.parent().unwrap_or(path))
+}
+
 fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> anyhow::Result<()> {
     let scratch = &selection.scratch_dir;
-    let dir = tempfile::Builder::new()
-        .prefix("quorate-export-")
-        .tempdir_in(scratch);
-    let dir = dir.with_context(|| {
+    let dir = private_dir(scratch).with_context(|| {
         format!(
             "can't write to {}; choose another directory with --scratch-dir",
             scratch.display()
@@ -73,4 +87,21 @@ fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> an
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_an_interrupted_export_has_left_is_replaced_by_a_private_directory() {
+        let parent = tempfile::tempdir().unwrap();
+        let path = parent.path().join("export");
+        std::fs::create_dir_all(path.join("db")).unwrap();
+        let dir = private_dir(&path).unwrap();
+        assert_eq!(std::fs::read_dir(&path).unwrap().count(), 0);
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o700);
+        drop(dir);
+        assert!(!path.exists());
+    }
 }

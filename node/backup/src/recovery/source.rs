@@ -1,0 +1,77 @@
+//! What the store can contribute to a recovery.
+
+use std::time::Duration;
+
+use futures_util::TryStreamExt as _;
+use quorate_backup_store::{BackupId, BackupStore, Choice, Manifest, StoreError};
+use quorate_config::StoreConfig;
+use quorate_raft_log::GroupId;
+
+use super::assessment::Assessment;
+use crate::background;
+
+/// The store may be lost with the nodes, and a recovery that doesn't need it must not wait for it.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Why a backup is of no use.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SourceError {
+    #[error("this node has no store.url")]
+    NoStore,
+    #[error("backup {0} is of another cluster")]
+    Foreign(BackupId),
+    #[error("the store has not responded within {} s", PATIENCE.as_secs())]
+    Silent,
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+async fn find(config: &StoreConfig, choice: Choice) -> Result<(BackupStore, Manifest), SourceError> {
+    let (config, url) = (config.clone(), config.url.clone().ok_or(SourceError::NoStore)?);
+    background::run(async move {
+        let store = BackupStore::open(&config, &url).await?;
+        let manifest = store.find(choice).await?;
+        Ok((store, manifest))
+    })
+    .await
+}
+
+/// The newest backup, for a comparison with the survivors. `None` if the cluster has none.
+pub(super) async fn newest(
+    config: &StoreConfig,
+    assessment: &Assessment<'_>,
+) -> Result<Option<Manifest>, SourceError> {
+    let found = tokio::time::timeout(PATIENCE, find(config, Choice::Newest)).await;
+    match found.unwrap_or(Err(SourceError::Silent)) {
+        Err(SourceError::NoStore | SourceError::Store(StoreError::NoBackup { .. })) => Ok(None),
+        found => found.map(|(_, manifest)| Some(manifest).filter(|manifest| assessment.is_own(manifest))),
+    }
+}
+
+/// The backup for the groups without a survivor. All their objects are read, because a plan can't be changed once it is
+/// applied.
+pub(super) async fn verified(
+    config: &StoreConfig,
+    choice: Choice,
+    assessment: &Assessment<'_>,
+) -> Result<Manifest, SourceError> {
+    let (store, manifest) = match (find(config, choice).await?, assessment.restored()) {
+        (found, restored) if assessment.is_own(&found.1) || restored == Some(found.1.id) => found,
+        // The cluster has made no backup since its restore, and its original may have.
+        (_, Some(restored)) if choice == Choice::Newest => find(config, Choice::Named(restored)).await?,
+        ((_, foreign), _) => return Err(SourceError::Foreign(foreign.id)),
+    };
+    let lost: Vec<GroupId> = assessment.lost_groups();
+    background::run(async move {
+        for group in lost {
+            let Some(entry) = manifest.group(group) else {
+                continue;
+            };
+            let objects = store.index(&entry.index).await?.objects().copied().collect();
+            let mut reads = std::pin::pin!(store.read_all(objects));
+            while reads.try_next().await?.is_some() {}
+        }
+        Ok(manifest)
+    })
+    .await
+}
