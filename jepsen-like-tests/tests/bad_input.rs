@@ -389,7 +389,7 @@ fn refuse_part(tester: &Tester, case: &Refused, now_ms: i64) -> Result<()> {
     Ok(())
 }
 
-/// The same over gRPC, as far as the protocol can carry it: its text fields are UTF-8 or the call fails.
+/// The same over gRPC.
 fn refuse_part_by_grpc(tester: &Tester, case: &Refused, now_ms: i64) -> Result<()> {
     let name = format!("{} by gRPC", case.name);
     let mut bad = case.bad.clone();
@@ -403,11 +403,6 @@ fn refuse_part_by_grpc(tester: &Tester, case: &Refused, now_ms: i64) -> Result<(
     let before = tester.rejected(case.reason)?;
     let outcome = tester.runtime.block_on(write_raw(&tester.client, request));
     let stored = tester.stored(&name)?;
-    if case.reason == "invalid_utf8" {
-        ensure!(outcome.is_err(), "taken: {outcome:?}");
-        ensure!(stored.is_empty(), "stored: {stored:?}");
-        return Ok(());
-    }
     let response = outcome.map_err(|status| anyhow::anyhow!("{status}"))?;
     ensure!(response.sequence == 7 && response.error.is_none(), "{response:?}");
     let rejections: Vec<_> = response
