@@ -130,12 +130,13 @@ pub fn measure_hours(program: &Path, directory: &Path, hours: u32) -> Result<Vec
         .collect())
 }
 
-/// Measures a backup of about `bytes`. `program` is `quorate`, and `directory` is empty.
-pub fn measure(program: &Path, directory: &Path, bytes: u64) -> Result<Measured> {
+/// Measures a backup of about `bytes`. `program` is `quorate`. The nodes use `directory` and the backups `store`, which
+/// are both empty.
+pub fn measure(program: &Path, directory: &Path, store: &Path, bytes: u64) -> Result<Measured> {
     ensure!(bytes >= 1_000_000, "the size must be at least 1 MB");
-    create_store(directory)?;
+    create_store(store)?;
     let source = Node::new(program, directory, 1)?;
-    let running = start(&source, directory, "--store-url")?;
+    let running = start(&source, store, "--store-url")?;
     let (pid, end_ms) = (running.0.id(), (now_ms() / DAY_MS - 2) * DAY_MS);
     source.fill(bytes, end_ms - DAYS * DAY_MS, DAYS * DAY_MS)?;
     source.await_rest(&running)?;
@@ -151,7 +152,7 @@ pub fn measure(program: &Path, directory: &Path, bytes: u64) -> Result<Measured>
     let backup_extra_bytes = peak_memory_bytes(pid)?.saturating_sub(at_rest);
 
     let (copy, began) = (Node::new(program, directory, 2)?, Instant::now());
-    let restored = start(&copy, directory, "--restore-from")?;
+    let restored = start(&copy, store, "--restore-from")?;
     let (restore_seconds, restore_peak_bytes) =
         (began.elapsed().as_secs_f64(), peak_memory_bytes(restored.0.id())?);
     copy.await_metric(SAMPLES, samples, QUIET_WRITES)?;

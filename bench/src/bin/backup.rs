@@ -1,6 +1,8 @@
 //! The rate and the memory of a backup and its restore, the delay of writes meanwhile, and the bytes of later backups.
 
-use anyhow::Result;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result};
 use clap::Parser;
 use quorate_bench::history::HistoryArgs;
 use quorate_bench::servers::{DataArgs, Product};
@@ -15,6 +17,9 @@ struct Args {
     /// How many hourly backups of 20,000 series are made in a further run; 0 for none.
     #[arg(long, default_value_t = 24)]
     hours: u32,
+    /// A directory on another device for the backups of `--megabytes`. By default they share the disk of the node.
+    #[arg(long)]
+    store: Option<PathBuf>,
     #[command(flatten)]
     data: DataArgs,
     #[command(flatten)]
@@ -35,11 +40,11 @@ fn main() -> Result<()> {
     let (mut rows, mut runs) = (vec![head.map(str::to_owned).to_vec()], Vec::new());
     for megabytes in &args.megabytes {
         eprintln!("writing, backing up and restoring {megabytes} MB ...");
-        let run = backup::measure(
-            &program,
-            args.data.directory()?.path(),
-            u64::from(*megabytes) * 1_000_000,
-        )?;
+        let directory = args.data.directory()?;
+        let parent = args.store.as_deref().unwrap_or(directory.path());
+        let store = tempfile::tempdir_in(parent).with_context(|| format!("--store {}", parent.display()))?;
+        let bytes = u64::from(*megabytes) * 1_000_000;
+        let run = backup::measure(&program, directory.path(), store.path(), bytes)?;
         let [quiet, busy] = run
             .write_p99_seconds
             .map(|seconds| format!("{:.1}", seconds * 1e3));
