@@ -28,6 +28,7 @@ mod refused;
 mod remote_write;
 mod remote_write_2;
 mod snappy;
+pub mod spans;
 mod starts;
 mod symbols;
 mod text;

@@ -9,6 +9,7 @@ use quorate_api::{
     AccessApi, AdminApi, BackupApi, CleaningApi, ClusterApi, MembershipApi, PushgatewayApi, QueryApi,
     RecoveryApi, ScrapeApi, WriteApi,
 };
+use quorate_records_api::TraceApi;
 use quorate_ruler_api::RulerApi;
 
 /// What the node offers to frontends.
@@ -38,6 +39,8 @@ pub struct Apis {
     pub ruler: Arc<dyn RulerApi>,
     /// Scrape jobs and their targets.
     pub scrape: Arc<dyn ScrapeApi>,
+    /// Stores and finds spans.
+    pub traces: Arc<dyn TraceApi>,
     /// Returns the reasons why the node is not ready; none if it is ready.
     pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
 }

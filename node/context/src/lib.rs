@@ -11,6 +11,7 @@ use quorate_api::{QueryApi, WriteApi};
 use quorate_cluster::{DocumentStore, Ownership, Peers};
 use quorate_config::Config;
 use quorate_metrics::Metrics;
+use quorate_records_api::TraceApi;
 use quorate_runtime::Clock;
 
 /// Runs the background tasks of a node.
@@ -40,6 +41,8 @@ pub struct Context {
     pub write: Arc<dyn WriteApi>,
     /// Reads samples.
     pub query: Arc<dyn QueryApi>,
+    /// Stores and finds spans.
+    pub traces: Arc<dyn TraceApi>,
 }
 
 impl Context {

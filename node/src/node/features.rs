@@ -50,6 +50,7 @@ impl Features {
             peers: groups.peers.clone(),
             write: paths.write.clone(),
             query: Arc::new(paths.queries.clone()),
+            traces: Arc::new(quorate_records_api::NoTraces),
         };
 
         own_metrics::start(&context, paths.write.clone());

@@ -173,6 +173,7 @@ impl Core for Node {
             recovery: self.features.recovery.clone(),
             ruler: self.features.ruler.clone(),
             scrape: self.features.scraping.clone(),
+            traces: Arc::new(quorate_records_api::NoTraces),
         }
     }
 

@@ -83,6 +83,7 @@ impl Fake {
             access: self.clone(),
             cleaning: self.clone(),
             scrape: Arc::new(NoScraping),
+            traces: Arc::new(quorate_records_api::NoTraces),
             ruler: self.clone(),
             pending: Arc::new(move || fake.pending.lock().clone()),
         }

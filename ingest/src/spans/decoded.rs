@@ -1,0 +1,39 @@
+//! The limits of a request with spans, and what is decoded within them.
+
+use quorate_span::Span;
+
+/// The limits of a tenant's spans.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SpanLimits {
+    /// A longer name, message or value is truncated and marked. The limit is `max_span_attribute_bytes`.
+    pub attribute_bytes: usize,
+    /// The most attributes in one list, and the most events and links of a span. Further ones are dropped and counted. The
+    /// limit is `max_span_attributes`.
+    pub attributes: usize,
+}
+
+impl SpanLimits {
+    /// The limits of a cluster that sets none.
+    pub const DEFAULT: SpanLimits = SpanLimits {
+        attribute_bytes: 2_048,
+        attributes: 128,
+    };
+    /// A span that still takes more [memory](Span::memory_bytes) with its stream is rejected, because it has to fit into one
+    /// entry of a log.
+    pub const SPAN_BYTES: usize = 512 << 10;
+}
+
+/// The spans of one request.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct DecodedSpans {
+    /// The valid spans, in the order of the request.
+    pub spans: Vec<Span>,
+    /// How many spans were rejected permanently.
+    pub rejected: u64,
+    /// Why the first of them was rejected.
+    pub first_rejection: Option<String>,
+    /// How many of `spans` lost something to the limits.
+    pub truncated: u64,
+    /// About how much memory `spans` take.
+    pub memory_bytes: usize,
+}

@@ -1,0 +1,5 @@
+//! OTLP's requests with spans.
+
+mod decoded;
+
+pub use decoded::{DecodedSpans, SpanLimits};

@@ -1,0 +1,154 @@
+//! The interface between frontends and the groups that store spans.
+
+use futures_util::future::BoxFuture;
+use quorate_api::{ApiError, Caller, Change, ReadOptions};
+use quorate_ingest::spans::{DecodedSpans, SpanLimits};
+use quorate_proto::ErrorCode;
+use quorate_search::{Search, SearchResult};
+use quorate_span::{Field, Kind, Scope, Span, Text, TraceId, Value, Window};
+use serde::{Deserialize, Serialize};
+
+/// The most spans that are returned of one trace, besides those that failed.
+pub const MAX_SPANS_OF_TRACE: usize = 10_000;
+/// The most traces that a search returns.
+pub const MAX_TRACES: usize = 2_000;
+/// The most entries of a list of keys, values or operations.
+pub const MAX_LISTED: usize = 10_000;
+
+/// A trace as it is returned.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Trace {
+    /// Its spans, by start and id, each once. It is empty if the trace is unknown.
+    pub spans: Vec<Span>,
+    /// How many further spans it has, which were too many to return.
+    pub omitted: u64,
+}
+
+/// Distinct entries, in ascending order.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Listed<T> {
+    /// At most [`MAX_LISTED`] entries.
+    pub entries: Vec<T>,
+    /// Whether there may be more, because the limit or the time ran out.
+    pub is_incomplete: bool,
+}
+
+/// Which spans a list is made from.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Selection {
+    /// When they start.
+    pub window: Window,
+    /// TraceQL, whose conditions on single spans narrow them down.
+    pub query: Option<String>,
+}
+
+/// Which spans are deleted.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum Deletion {
+    /// All spans of these traces.
+    Traces(Vec<TraceId>),
+    /// The spans that start in the window and match one span set of TraceQL, such as `{ span.user.id = "17" }`.
+    Matching(String, Window),
+}
+
+/// The result of a call.
+pub type Reply<'a, T> = BoxFuture<'a, Result<T, ApiError>>;
+
+/// Stores and finds the spans of the caller's tenant. Invalid TraceQL is [`ErrorCode::BadData`], with its line and column.
+pub trait TraceApi: Send + Sync {
+    /// The limits that a tenant's requests are decoded under.
+    fn limits(&self, tenant: &str) -> SpanLimits;
+
+    /// Returns when a majority has synced all spans, and counts the request under `protocol`. After an error, some may be
+    /// stored; the same request can be sent again, and is stored once.
+    fn store<'a>(
+        &'a self,
+        protocol: &'static str,
+        caller: &'a Caller,
+        request: &'a DecodedSpans,
+    ) -> Reply<'a, ()>;
+
+    /// The trace with this id.
+    fn trace<'a>(&'a self, caller: &'a Caller, id: TraceId, read: ReadOptions) -> Reply<'a, Trace>;
+
+    /// The newest traces that match. A limit above [`MAX_TRACES`] is refused.
+    fn search<'a>(&'a self, caller: &'a Caller, search: Search, read: ReadOptions)
+    -> Reply<'a, SearchResult>;
+
+    /// The keys of attributes.
+    fn keys<'a>(
+        &'a self,
+        caller: &'a Caller,
+        spans: Selection,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<(Scope, Text)>>;
+
+    /// The values of any of these fields that are strings, booleans or numbers.
+    fn values<'a>(
+        &'a self,
+        caller: &'a Caller,
+        fields: Vec<Field>,
+        spans: Selection,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<Value>>;
+
+    /// The names and kinds of a service's spans.
+    fn operations<'a>(
+        &'a self,
+        caller: &'a Caller,
+        service: String,
+        window: Window,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<(Text, Kind)>>;
+
+    /// Deletes the spans that are stored now, and records who did it.
+    fn delete<'a>(&'a self, caller: &'a Caller, deletion: Deletion, change: Change) -> Reply<'a, ()>;
+}
+
+/// Refuses every call: for tests of frontends.
+#[derive(Debug)]
+pub struct NoTraces;
+
+fn refused<T: Send + 'static>() -> Reply<'static, T> {
+    Box::pin(async { Err(ApiError::new(ErrorCode::Disabled, "this node stores no spans")) })
+}
+
+impl TraceApi for NoTraces {
+    fn limits(&self, _: &str) -> SpanLimits {
+        SpanLimits::DEFAULT
+    }
+
+    fn store(&self, _: &'static str, _: &Caller, _: &DecodedSpans) -> Reply<'_, ()> {
+        refused()
+    }
+
+    fn trace(&self, _: &Caller, _: TraceId, _: ReadOptions) -> Reply<'_, Trace> {
+        refused()
+    }
+
+    fn search(&self, _: &Caller, _: Search, _: ReadOptions) -> Reply<'_, SearchResult> {
+        refused()
+    }
+
+    fn keys(&self, _: &Caller, _: Selection, _: ReadOptions) -> Reply<'_, Listed<(Scope, Text)>> {
+        refused()
+    }
+
+    fn values(&self, _: &Caller, _: Vec<Field>, _: Selection, _: ReadOptions) -> Reply<'_, Listed<Value>> {
+        refused()
+    }
+
+    fn operations(
+        &self,
+        _: &Caller,
+        _: String,
+        _: Window,
+        _: ReadOptions,
+    ) -> Reply<'_, Listed<(Text, Kind)>> {
+        refused()
+    }
+
+    fn delete(&self, _: &Caller, _: Deletion, _: Change) -> Reply<'_, ()> {
+        refused()
+    }
+}

@@ -1,0 +1,1 @@
+//! The columnar store of spans.
