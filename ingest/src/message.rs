@@ -16,6 +16,7 @@ pub(crate) struct Message<'a> {
 pub(crate) enum Field<'a> {
     Varint(u64),
     Fixed(u64),
+    Fixed32(u32),
     Bytes(Message<'a>),
     Other,
 }
@@ -52,6 +53,7 @@ impl<'a> Message<'a> {
             0 => Field::Varint(wire::varint(request, at)?),
             1 => Field::Fixed(wire::fixed64(request, at)?),
             2 => Field::Bytes(Message::delimited(request, at)?),
+            5 => Field::Fixed32(wire::fixed32(request, at)?),
             _ => wire::skip_unknown(request, at, key, &[]).map(|()| Field::Other)?,
         };
         Ok(Some((key >> 3, value)))

@@ -34,6 +34,11 @@ pub(crate) const fn fixed64_key(field: u32) -> u32 {
     (field << 3) | FIXED64
 }
 
+/// Key of a 4-byte field.
+pub(crate) const fn fixed32_key(field: u32) -> u32 {
+    (field << 3) | FIXED32
+}
+
 #[cold]
 pub(crate) fn malformed(offset: usize, what: &'static str) -> DecodeError {
     DecodeError::Protobuf { offset, what }
@@ -160,6 +165,16 @@ pub(crate) fn fixed64(msg: &[u8], pos: &mut usize) -> Result<u64, DecodeError> {
     Ok(u64::from_le_bytes(*bytes))
 }
 
+/// Reads 4 bytes.
+#[inline]
+pub(crate) fn fixed32(msg: &[u8], pos: &mut usize) -> Result<u32, DecodeError> {
+    let Some(bytes) = msg.get(*pos..).and_then(|rest| rest.first_chunk::<4>()) else {
+        return Err(malformed(*pos, "truncated 4-byte field"));
+    };
+    *pos += 4;
+    Ok(u32::from_le_bytes(*bytes))
+}
+
 /// Skips the field of `key`, which starts behind its key. A field of `known` means that its wire
 /// type is wrong, since the caller handles the right one.
 pub(crate) fn skip_unknown(msg: &[u8], pos: &mut usize, key: u32, known: &[u32]) -> Result<(), DecodeError> {
@@ -178,8 +193,9 @@ fn skip_field(msg: &[u8], pos: &mut usize, field_key: u32, depth: u32) -> Result
             fixed64(msg, pos)?;
         }
         LEN => *pos = end_of_field(msg, pos)?,
-        FIXED32 if msg.len() - *pos >= 4 => *pos += 4,
-        FIXED32 => return Err(malformed(*pos, "truncated 4-byte field")),
+        FIXED32 => {
+            fixed32(msg, pos)?;
+        }
         GROUP_START => skip_group(msg, pos, field_key >> 3, depth + 1)?,
         GROUP_END => return Err(malformed(*pos, "end of a group that was not started")),
         _ => return Err(malformed(*pos, "unknown wire type")),

@@ -56,6 +56,12 @@ impl<'a> Json<'a> {
         }
     }
 
+    /// The bytes of a string that [`Json::text`] refuses because it has half of a surrogate pair. They are not UTF-8.
+    pub(super) fn broken_text(self) -> Option<Vec<u8>> {
+        let mut parser = serde_json::Deserializer::from_str(self.0);
+        parser.deserialize_bytes(StringBytes).ok()
+    }
+
     /// A number, in quotes or not.
     pub(super) fn number(self) -> Option<f64> {
         scan::number(self.text()?.as_bytes().trim_ascii())
@@ -210,6 +216,20 @@ pub(super) fn records<'a, 's>(
         let record = Json::read(line).map_err(|error| bare_word(line, &error).unwrap_or("it is not JSON"))?;
         read(sink, record)
     })
+}
+
+struct StringBytes;
+
+impl Visitor<'_> for StringBytes {
+    type Value = Vec<u8>;
+
+    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("a string")
+    }
+
+    fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Vec<u8>, E> {
+        Ok(bytes.to_vec())
+    }
 }
 
 /// Takes name and value. Items of lists have no name.

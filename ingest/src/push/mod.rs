@@ -185,7 +185,7 @@ impl Format {
 }
 
 /// A text without the byte order mark that programs on Windows begin with.
-fn text(body: &[u8]) -> Result<&[u8], DecodeError> {
+pub(crate) fn text(body: &[u8]) -> Result<&[u8], DecodeError> {
     match body {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(DecodeError::Unreadable(
             "the body is UTF-16; send it as UTF-8".into(),

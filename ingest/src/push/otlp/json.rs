@@ -7,17 +7,20 @@ use self::Type::*;
 use crate::DecodeError;
 use crate::push::json::{Json, MAX_DEPTH, of_request};
 use crate::push::sink::PushError;
-use crate::wire::{fixed64_key, len_key, put_varint, varint_key};
+use crate::wire::{fixed32_key, fixed64_key, len_key, put_varint, varint_key};
 
 /// What a field holds: a scalar, or from `Request` on a message.
 #[derive(Clone, Copy)]
 enum Type {
     Text,
     Hex,
+    /// The id of a trace or span. One that is not hexadecimal costs only its span.
+    Id,
     Base64,
     Varint,
     Zigzag,
     Fixed,
+    Fixed32,
     Double,
     Request,
     ResourceMetrics,
@@ -34,6 +37,13 @@ enum Type {
     Buckets,
     Quantile,
     Exemplar,
+    TraceRequest,
+    ResourceSpans,
+    ScopeSpans,
+    Span,
+    Event,
+    Link,
+    Status,
     KeyValue,
     AnyValue,
     /// An array or a map, by the type of its items.
@@ -106,6 +116,45 @@ fn field(message: Type, name: &str) -> Option<(u32, Type)> {
         // The Collector also accepts the field names of the `.proto` files. If we ignored them, their data would be
         // acknowledged and lost.
         _ if name.contains('_') => return field(message, &camel_case(name)),
+        _ => return field_of_spans(message, name),
+    })
+}
+
+/// The same for the fields that only spans use.
+fn field_of_spans(message: Type, name: &str) -> Option<(u32, Type)> {
+    Some(match (message, name) {
+        (TraceRequest, "resourceSpans") => (1, ResourceSpans),
+        (ResourceSpans, "resource") => (1, Resource),
+        (ResourceSpans, "scopeSpans") => (2, ScopeSpans),
+        (ResourceSpans | ScopeSpans, "schemaUrl") => (3, Text),
+        (Resource, "droppedAttributesCount") => (2, Varint),
+        (ScopeSpans, "scope") => (1, Scope),
+        (ScopeSpans, "spans") => (2, Span),
+        (Scope | Event, "droppedAttributesCount") => (4, Varint),
+        (Span | Link, "traceId") => (1, Id),
+        (Span | Link, "spanId") => (2, Id),
+        (Span | Link, "traceState") => (3, Text),
+        (Span, "parentSpanId") => (4, Id),
+        (Span, "name") => (5, Text),
+        (Span, "kind") => (6, Varint),
+        (Span, "startTimeUnixNano") => (7, Fixed),
+        (Span, "endTimeUnixNano") => (8, Fixed),
+        (Span, "attributes") => (9, KeyValue),
+        (Span, "droppedAttributesCount") => (10, Varint),
+        (Span, "events") => (11, Event),
+        (Span, "droppedEventsCount") => (12, Varint),
+        (Span, "links") => (13, Link),
+        (Span, "droppedLinksCount") => (14, Varint),
+        (Span, "status") => (15, Status),
+        (Span, "flags") => (16, Fixed32),
+        (Event, "timeUnixNano") => (1, Fixed),
+        (Event, "name") => (2, Text),
+        (Event, "attributes") => (3, KeyValue),
+        (Link, "attributes") => (4, KeyValue),
+        (Link, "droppedAttributesCount") => (5, Varint),
+        (Link, "flags") => (6, Fixed32),
+        (Status, "message") => (2, Text),
+        (Status, "code") => (3, Varint),
         _ => return None,
     })
 }
@@ -124,13 +173,22 @@ fn camel_case(name: &str) -> String {
         .collect()
 }
 
-pub(super) fn to_protobuf(body: &[u8], max_bytes: usize) -> Result<Vec<u8>, DecodeError> {
+pub(super) fn metrics_to_protobuf(body: &[u8], max_bytes: usize) -> Result<Vec<u8>, DecodeError> {
+    to_protobuf(Request, body, max_bytes)
+}
+
+pub(crate) fn spans_to_protobuf(body: &[u8], max_bytes: usize) -> Result<Vec<u8>, DecodeError> {
+    to_protobuf(TraceRequest, body, max_bytes)
+}
+
+fn to_protobuf(request: Type, body: &[u8], max_bytes: usize) -> Result<Vec<u8>, DecodeError> {
     let mut writer = Writer {
         out: Vec::new(),
         max_bytes,
+        has_spans: matches!(request, TraceRequest),
     };
     writer
-        .message(Request, Json::parse(body)?, 0)
+        .message(request, Json::parse(body)?, 0)
         .map_err(of_request)?;
     Ok(writer.out)
 }
@@ -138,12 +196,17 @@ pub(super) fn to_protobuf(body: &[u8], max_bytes: usize) -> Result<Vec<u8>, Deco
 struct Writer {
     out: Vec<u8>,
     max_bytes: usize,
+    has_spans: bool,
 }
 
 impl Writer {
     fn message(&mut self, message: Type, object: Json<'_>, depth: usize) -> Result<(), PushError> {
         if depth == MAX_DEPTH {
-            return Err("it is nested too deeply".into());
+            // The decoder of spans truncates a value above this depth, so it never reads what is left out here.
+            return match self.has_spans {
+                true => Ok(()),
+                false => Err("it is nested too deeply".into()),
+            };
         }
         object.fields(|name, value| {
             let written = match field(message, name) {
@@ -151,9 +214,10 @@ impl Writer {
                     value.items(|item| self.value(field, item, depth))
                 }
                 Some(field) => self.value(field, value, depth),
-                None if matches!(name, "resourceSpans" | "resourceLogs") => {
-                    Err("only metrics are taken".into())
-                }
+                None if depth == 0 && is_signal(name) => Err(match self.has_spans {
+                    true => "only spans are taken here".into(),
+                    false => "only metrics are taken here".into(),
+                }),
                 None => Ok(()),
             };
             written.map_err(|error| match error {
@@ -174,6 +238,7 @@ impl Writer {
         let key = match kind {
             Varint | Zigzag => varint_key(number),
             Fixed | Double => fixed64_key(number),
+            Fixed32 => fixed32_key(number),
             _ => len_key(number),
         };
         put_varint(&mut self.out, u64::from(key));
@@ -190,10 +255,21 @@ impl Writer {
                 );
             }
             Fixed => self.out.extend(whole()?.to_le_bytes()),
+            Fixed32 => {
+                let whole = u32::try_from(whole()?).map_err(|_| "expected a number of 32 bits")?;
+                self.out.extend(whole.to_le_bytes());
+            }
             Double => self
                 .out
                 .extend(value.number().ok_or("expected a number")?.to_le_bytes()),
-            Text => self.out.extend(text()?.bytes()),
+            Text => match text() {
+                Ok(text) => self.out.extend(text.bytes()),
+                // JavaScript's SDK can cut a long value within a surrogate pair.
+                Err(what) if self.has_spans => self.out.extend(value.broken_text().ok_or(what)?),
+                Err(what) => return Err(what.into()),
+            },
+            // No id has a single byte.
+            Id => self.out.extend(hex(&text()?).unwrap_or_else(|| vec![0])),
             Hex => self
                 .out
                 .extend(hex(&text()?).ok_or("expected hexadecimal digits")?),
@@ -214,12 +290,26 @@ impl Writer {
     }
 }
 
+/// Whether a field of a request holds its data. That of another signal must not be acknowledged.
+fn is_signal(name: &str) -> bool {
+    matches!(
+        &*camel_case(name),
+        "resourceMetrics" | "resourceSpans" | "resourceLogs"
+    )
+}
+
 /// The 64 bits of a number, a boolean or an enum.
 fn whole(value: Json<'_>) -> Option<i64> {
     match &*value.text()? {
         "false" | "AGGREGATION_TEMPORALITY_UNSPECIFIED" => Some(0),
         "true" | "AGGREGATION_TEMPORALITY_DELTA" => Some(1),
         "AGGREGATION_TEMPORALITY_CUMULATIVE" => Some(2),
+        "SPAN_KIND_UNSPECIFIED" | "STATUS_CODE_UNSET" => Some(0),
+        "SPAN_KIND_INTERNAL" | "STATUS_CODE_OK" => Some(1),
+        "SPAN_KIND_SERVER" | "STATUS_CODE_ERROR" => Some(2),
+        "SPAN_KIND_CLIENT" => Some(3),
+        "SPAN_KIND_PRODUCER" => Some(4),
+        "SPAN_KIND_CONSUMER" => Some(5),
         text => text
             .parse()
             .ok()
@@ -229,8 +319,9 @@ fn whole(value: Json<'_>) -> Option<i64> {
 }
 
 fn hex(text: &str) -> Option<Vec<u8>> {
+    let digit = |at: usize| char::from(*text.as_bytes().get(at)?).to_digit(16);
     (0..text.len())
         .step_by(2)
-        .map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok())
+        .map(|at| Some((digit(at)? << 4 | digit(at + 1)?) as u8))
         .collect()
 }

@@ -9,9 +9,10 @@ mod points;
 mod reply;
 
 use self::attributes::{Resource, Shared};
+pub(crate) use self::json::spans_to_protobuf;
 use self::kind::Kind;
 use self::points::{Metric, Points};
-pub use self::reply::{response, status};
+pub use self::reply::{response, spans_response, status};
 use super::sink::{PushError, Sink};
 use crate::message::{Field, Message};
 use crate::{DecodeError, MetadataRef};
@@ -44,7 +45,7 @@ pub struct Translation {
 
 pub(super) fn decode_json(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
     decode(
-        &json::to_protobuf(body, sink.context.limits.request_bytes())?,
+        &json::metrics_to_protobuf(body, sink.context.limits.request_bytes())?,
         sink,
     )
 }

@@ -6,15 +6,24 @@ use crate::wire::{len_key, put_varint, varint_key};
 
 /// An `ExportMetricsServiceResponse`. `rejected` is the number of points that aren't stored, and why.
 pub fn response(rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
+    export_response("rejectedDataPoints", rejected, as_json)
+}
+
+/// An `ExportTraceServiceResponse`. `rejected` is the number of spans that aren't stored, and why; with 0, it is a warning.
+pub fn spans_response(rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
+    export_response("rejectedSpans", rejected, as_json)
+}
+
+fn export_response(count_name: &str, rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
     match rejected {
         None if as_json => "{}".into(),
         None => Vec::new(),
-        Some((points, why)) if as_json => {
-            json!({"partialSuccess": {"rejectedDataPoints": points.to_string(), "errorMessage": why}})
+        Some((count, why)) if as_json => {
+            json!({"partialSuccess": {count_name: count.to_string(), "errorMessage": why}})
                 .to_string()
                 .into()
         }
-        Some((points, why)) => with_field(Vec::new(), 1, &number_and_text(points, &why)),
+        Some((count, why)) => with_field(Vec::new(), 1, &number_and_text(count, &why)),
     }
 }
 

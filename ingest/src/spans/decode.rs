@@ -1,0 +1,321 @@
+//! Reads an `ExportTraceServiceRequest`. The table in `push/otlp/json.rs` has the names of its fields.
+
+use std::sync::Arc;
+
+use quorate_span::{Attribute, Event, Kind, Link, Span, SpanId, Status, Stream, TraceId};
+
+use super::decoded::{DecodedSpans, SpanLimits};
+use super::values::{ValueReader, add_dropped, too_much_memory};
+use crate::canonical::shown;
+use crate::message::{Field, Message};
+use crate::{DecodeError, push};
+
+/// Reads an `ExportTraceServiceRequest` or a `TracesData`. An invalid span is rejected, and never costs the others.
+///
+/// # Errors
+/// If the bytes are no such message, or if its spans take more than `max_memory_bytes`.
+pub fn decode_protobuf(
+    bytes: &[u8],
+    limits: &SpanLimits,
+    max_memory_bytes: usize,
+) -> Result<DecodedSpans, DecodeError> {
+    let mut decoder = Decoder {
+        reader: ValueReader::new(*limits, max_memory_bytes, bytes.len()),
+        decoded: DecodedSpans::default(),
+    };
+    let mut request = Message::new(bytes);
+    while let Some(of_resource) = request.next_of(1)? {
+        decoder.resource_spans(of_resource)?;
+    }
+    decoder.decoded.spans.shrink_to_fit();
+    decoder.decoded.memory_bytes = decoder.reader.memory_bytes;
+    Ok(decoder.decoded)
+}
+
+/// Reads the same in OTLP's JSON. Meanwhile it also holds the request as protobuf, which is smaller than `bytes` unless
+/// the request is malformed.
+///
+/// # Errors
+/// As [`decode_protobuf`].
+pub fn decode_json(
+    bytes: &[u8],
+    limits: &SpanLimits,
+    max_memory_bytes: usize,
+) -> Result<DecodedSpans, DecodeError> {
+    let max_bytes = max_memory_bytes.max(bytes.len());
+    let protobuf =
+        push::otlp::spans_to_protobuf(push::text(bytes)?, max_bytes).map_err(|error| match error {
+            DecodeError::TooLarge { value, .. } => too_much_memory(value as usize, max_bytes),
+            error => error,
+        })?;
+    decode_protobuf(&protobuf, limits, max_memory_bytes)
+}
+
+/// The fields of a message that have numbers below `N`, by their number. Of a repeated one, it has the last.
+struct Fields<'a, const N: usize> {
+    message: Message<'a>,
+    parts: [Message<'a>; N],
+    numbers: [u64; N],
+    /// How many messages or texts each field has.
+    counts: [usize; N],
+}
+
+impl<'a, const N: usize> Fields<'a, N> {
+    #[inline(always)]
+    fn of(message: Message<'a>) -> Result<Self, DecodeError> {
+        let mut fields = Fields {
+            message,
+            parts: [Message::default(); N],
+            numbers: [0; N],
+            counts: [0; N],
+        };
+        let mut rest = message;
+        while let Some((number, field)) = rest.field()? {
+            let at = number as usize;
+            match field {
+                _ if at >= N => {}
+                Field::Bytes(part) => {
+                    fields.parts[at] = part;
+                    fields.counts[at] += 1;
+                }
+                Field::Varint(bits) | Field::Fixed(bits) => fields.numbers[at] = bits,
+                Field::Fixed32(bits) => fields.numbers[at] = bits.into(),
+                Field::Other => {}
+            }
+        }
+        Ok(fields)
+    }
+
+    fn bytes(&self, number: usize) -> &'a [u8] {
+        self.parts[number].bytes()
+    }
+
+    /// The attributes in a field, and the count of dropped ones, which OTLP always has in the next field.
+    #[inline]
+    fn attributes(
+        &self,
+        number: usize,
+        reader: &mut ValueReader,
+    ) -> Result<(Vec<Attribute>, u32), DecodeError> {
+        let (list, dropped) = reader.attributes(self.message, number as u32, self.counts[number])?;
+        Ok((list, add_dropped(self.numbers[number + 1], dropped)))
+    }
+
+    /// The same for events or links. `read` returns `None` for one that is dropped.
+    #[inline]
+    fn items<T>(
+        &self,
+        number: usize,
+        reader: &mut ValueReader,
+        read: fn(Message<'_>, &mut ValueReader) -> Result<Option<T>, DecodeError>,
+    ) -> Result<(Vec<T>, u32), DecodeError> {
+        let (mut rest, sent) = (self.message, self.counts[number]);
+        let mut list = reader.list(sent)?;
+        for _ in 0..sent {
+            if list.len() >= reader.limits.attributes {
+                reader.has_truncated = true;
+                break;
+            }
+            list.extend(read(rest.next_of(number as u32)?.unwrap_or_default(), reader)?);
+        }
+        let dropped = add_dropped(self.numbers[number + 1], sent - list.len());
+        Ok((list, dropped))
+    }
+}
+
+type SpanFields<'a> = Fields<'a, 17>;
+
+/// A stream, and what its spans need to know of it.
+struct Source {
+    stream: Arc<Stream>,
+    memory_bytes: usize,
+    is_truncated: bool,
+}
+
+struct Decoder {
+    reader: ValueReader,
+    decoded: DecodedSpans,
+}
+
+impl Decoder {
+    fn resource_spans(&mut self, mut message: Message<'_>) -> Result<(), DecodeError> {
+        let [resource, _, schema_url] = message.parts()?;
+        let [_, sent_dropped] = resource.numbers()?;
+        self.reader.has_truncated = false;
+        let (resource, dropped) = self.reader.resource(resource)?;
+        let of_resource = Stream {
+            resource,
+            dropped_resource_attributes: add_dropped(sent_dropped.unwrap_or(0), dropped),
+            resource_schema_url: self.reader.text(schema_url.bytes())?,
+            ..Stream::default()
+        };
+        let is_truncated = self.reader.has_truncated;
+        while let Some(mut of_scope) = message.next_of(2)? {
+            let fields = Fields::<4>::of(of_scope)?;
+            if fields.counts[2] == 0 {
+                continue;
+            }
+            self.reader.has_truncated = is_truncated;
+            let source = self.source(&of_resource, fields.parts[1], fields.parts[3])?;
+            while let Some(span) = of_scope.next_of(2)? {
+                self.add(span, &source)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn source(
+        &mut self,
+        of_resource: &Stream,
+        scope: Message<'_>,
+        schema_url: Message<'_>,
+    ) -> Result<Source, DecodeError> {
+        let (reader, scope) = (&mut self.reader, Fields::<5>::of(scope)?);
+        let before_bytes = reader.memory_bytes;
+        let (scope_attributes, dropped_scope_attributes) = scope.attributes(3, reader)?;
+        let stream = Arc::new(Stream {
+            scope_name: reader.text(scope.bytes(1))?,
+            scope_version: reader.text(scope.bytes(2))?,
+            scope_attributes,
+            dropped_scope_attributes,
+            scope_schema_url: reader.text(schema_url.bytes())?,
+            ..of_resource.clone()
+        });
+        // The resource counts in full for each of its scopes, because it is also stored with each.
+        let memory_bytes = stream.memory_bytes();
+        reader.spend(memory_bytes.saturating_sub(reader.memory_bytes - before_bytes))?;
+        Ok(Source {
+            stream,
+            memory_bytes,
+            is_truncated: reader.has_truncated,
+        })
+    }
+
+    fn add(&mut self, message: Message<'_>, source: &Source) -> Result<(), DecodeError> {
+        let fields = SpanFields::of(message)?;
+        let ids = match ids(&fields) {
+            Ok(ids) => ids,
+            Err(why) => {
+                self.reject(&fields, source, || why.into());
+                return Ok(());
+            }
+        };
+        let before_bytes = self.reader.memory_bytes;
+        self.reader.has_truncated = source.is_truncated;
+        let span = span(&fields, ids, source, &mut self.reader)?;
+        let bytes = span.memory_bytes() + source.memory_bytes;
+        if bytes > SpanLimits::SPAN_BYTES {
+            self.reader.memory_bytes = before_bytes;
+            self.reject(&fields, source, || {
+                let most = SpanLimits::SPAN_BYTES;
+                format!(
+                    "it takes {bytes} bytes with its resource, and at most {most} are allowed; \
+                     record fewer or shorter attributes, events and links"
+                )
+            });
+            return Ok(());
+        }
+        self.reader.spend(size_of::<Span>())?;
+        self.decoded.truncated += u64::from(self.reader.has_truncated);
+        self.decoded.spans.push(span);
+        Ok(())
+    }
+
+    #[cold]
+    fn reject(&mut self, span: &SpanFields<'_>, source: &Source, why: impl FnOnce() -> String) {
+        let decoded = &mut self.decoded;
+        decoded.rejected += 1;
+        let position = decoded.spans.len() as u64 + decoded.rejected;
+        decoded.first_rejection.get_or_insert_with(|| {
+            let (name, service) = (shown(span.bytes(5)), shown(source.stream.service().as_bytes()));
+            format!("span {position} ({name} of the service {service}): {}", why())
+        });
+    }
+}
+
+type Ids = (TraceId, SpanId, Option<SpanId>);
+
+fn ids(span: &SpanFields<'_>) -> Result<Ids, &'static str> {
+    let trace_id = TraceId::from_bytes(span.bytes(1))
+        .ok_or("its trace id must have 16 bytes, which are 32 hexadecimal digits in JSON")?;
+    let span_id = SpanId::from_bytes(span.bytes(2))
+        .ok_or("its span id must have 8 bytes, which are 16 hexadecimal digits in JSON")?;
+    let parent_id = optional_id(span.bytes(4), SpanId::from_bytes)
+        .ok_or("its parent's id must be empty or have 8 bytes, which are 16 hexadecimal digits in JSON")?;
+    match (trace_id.0, span_id.0) {
+        (0, _) => Err("its trace id must not be all zeros"),
+        (_, 0) => Err("its span id must not be all zeros"),
+        _ => Ok((trace_id, span_id, Some(parent_id).filter(|id| id.0 != 0))),
+    }
+}
+
+/// An empty id is zero.
+fn optional_id<T: Default>(bytes: &[u8], read: fn(&[u8]) -> Option<T>) -> Option<T> {
+    if bytes.is_empty() {
+        Some(T::default())
+    } else {
+        read(bytes)
+    }
+}
+
+fn span(
+    fields: &SpanFields<'_>,
+    (trace_id, span_id, parent_id): Ids,
+    source: &Source,
+    reader: &mut ValueReader,
+) -> Result<Span, DecodeError> {
+    let status = Fields::<4>::of(fields.parts[15])?;
+    let (attributes, dropped_attributes) = fields.attributes(9, reader)?;
+    let (events, dropped_events) = fields.items(11, reader, event)?;
+    let (links, dropped_links) = fields.items(13, reader, link)?;
+    Ok(Span {
+        stream: source.stream.clone(),
+        trace_id,
+        span_id,
+        parent_id,
+        trace_state: reader.text(fields.bytes(3))?,
+        flags: fields.numbers[16] as u32,
+        name: reader.text(fields.bytes(5))?,
+        kind: Kind::from_number(fields.numbers[6]).unwrap_or_default(),
+        start_ns: fields.numbers[7],
+        // A clock can be set back during a span. Rejecting the span would orphan its children.
+        duration_ns: fields.numbers[8].saturating_sub(fields.numbers[7]),
+        status: Status::from_number(status.numbers[3]).unwrap_or_default(),
+        status_message: reader.text(status.bytes(2))?,
+        attributes,
+        dropped_attributes,
+        events,
+        dropped_events,
+        links,
+        dropped_links,
+    })
+}
+
+fn event(message: Message<'_>, reader: &mut ValueReader) -> Result<Option<Event>, DecodeError> {
+    let fields = Fields::<5>::of(message)?;
+    let (attributes, dropped_attributes) = fields.attributes(3, reader)?;
+    Ok(Some(Event {
+        time_ns: fields.numbers[1],
+        name: reader.text(fields.bytes(2))?,
+        attributes,
+        dropped_attributes,
+    }))
+}
+
+/// OpenTelemetry allows a link to have empty or zero ids, since its attributes may still be of use.
+fn link(message: Message<'_>, reader: &mut ValueReader) -> Result<Option<Link>, DecodeError> {
+    let fields = Fields::<7>::of(message)?;
+    let trace_id = optional_id(fields.bytes(1), TraceId::from_bytes);
+    let Some((trace_id, span_id)) = trace_id.zip(optional_id(fields.bytes(2), SpanId::from_bytes)) else {
+        return Ok(None);
+    };
+    let (attributes, dropped_attributes) = fields.attributes(4, reader)?;
+    Ok(Some(Link {
+        trace_id,
+        span_id,
+        trace_state: reader.text(fields.bytes(3))?,
+        flags: fields.numbers[6] as u32,
+        attributes,
+        dropped_attributes,
+    }))
+}

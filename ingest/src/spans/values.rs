@@ -1,0 +1,295 @@
+//! Reads texts, values and lists of attributes within the limits, and counts their memory.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use quorate_span::{Attribute, SERVICE_NAME, Text, Value};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::decoded::SpanLimits;
+use crate::DecodeError;
+use crate::message::{Field, Message};
+
+/// Ends a text or bytes that were truncated. It is also the last item of a truncated array, and a key of a truncated map.
+pub const TRUNCATION_MARK: &str = "…[truncated]";
+/// How deep arrays and maps are nested at most. A deeper one is replaced by [`TRUNCATION_MARK`].
+pub const MAX_VALUE_DEPTH: usize = 8;
+
+/// What an item of an array or map counts towards [`SpanLimits::attribute_bytes`], besides its texts.
+const ITEM_BYTES: usize = 8;
+/// What an allocation costs besides its content.
+const ALLOCATION_BYTES: usize = 32;
+/// Longer texts are seldom repeated, so they are not shared.
+const MAX_SHARED_BYTES: usize = 128;
+/// The most texts that are remembered for sharing.
+const MAX_SHARED_TEXTS: usize = 2_048;
+/// In a longer list, a repeated key is found by its hash.
+const MAX_SCANNED_KEYS: usize = 32;
+
+#[cold]
+pub(super) fn too_much_memory(bytes: usize, max_bytes: usize) -> DecodeError {
+    let limit = "the bytes of memory for its spans (send fewer spans in each request)";
+    DecodeError::too_large(limit, bytes, max_bytes)
+}
+
+/// Adds to one of OTLP's counts of what was dropped.
+pub(super) fn add_dropped(sent: u64, dropped: usize) -> u32 {
+    u32::try_from(sent.saturating_add(dropped as u64)).unwrap_or(u32::MAX)
+}
+
+/// Attributes with distinct keys.
+#[derive(Default)]
+struct Distinct {
+    list: Vec<Attribute>,
+    /// The position of each key, once the list is longer than [`MAX_SCANNED_KEYS`].
+    positions: Option<HashMap<Text, usize>>,
+    dropped: usize,
+}
+
+impl Distinct {
+    /// The last value of a key wins, as in OpenTelemetry's SDKs.
+    #[inline]
+    fn put(&mut self, key: Text, value: Value) {
+        let list = &mut self.list;
+        let position = if list.len() <= MAX_SCANNED_KEYS {
+            list.iter().position(|known| known.key == key)
+        } else {
+            let all = || list.iter().map(|known| known.key.clone()).zip(0..).collect();
+            let positions = self.positions.get_or_insert_with(all);
+            Some(*positions.entry(key.clone()).or_insert(list.len()))
+        };
+        match position.and_then(|position| list.get_mut(position)) {
+            Some(known) => {
+                known.value = value;
+                self.dropped += 1;
+            }
+            None => list.push(Attribute { key, value }),
+        }
+    }
+}
+
+/// The state of one request.
+pub(super) struct ValueReader {
+    pub(super) limits: SpanLimits,
+    /// About how much memory has been allocated.
+    pub(super) memory_bytes: usize,
+    /// Set whenever something is lost to the limits.
+    pub(super) has_truncated: bool,
+    max_memory_bytes: usize,
+    /// Recent texts by their hash. A collision only costs an allocation, so no input can make this slow.
+    recent: Vec<Option<Text>>,
+    empty: Text,
+    mark: Text,
+}
+
+impl ValueReader {
+    pub(super) fn new(limits: SpanLimits, max_memory_bytes: usize, request_bytes: usize) -> ValueReader {
+        let slots = (request_bytes / 8).clamp(1, MAX_SHARED_TEXTS).next_power_of_two();
+        ValueReader {
+            limits,
+            memory_bytes: 0,
+            has_truncated: false,
+            max_memory_bytes,
+            recent: vec![None; slots],
+            empty: "".into(),
+            mark: TRUNCATION_MARK.into(),
+        }
+    }
+
+    /// Counts memory, and fails beyond the limit of the request.
+    #[inline]
+    pub(super) fn spend(&mut self, bytes: usize) -> Result<(), DecodeError> {
+        self.memory_bytes = self.memory_bytes.saturating_add(bytes);
+        match self.memory_bytes > self.max_memory_bytes {
+            true => Err(too_much_memory(self.memory_bytes, self.max_memory_bytes)),
+            false => Ok(()),
+        }
+    }
+
+    /// An empty list with room for as many of `sent` items as the limit allows.
+    #[inline]
+    pub(super) fn list<T>(&mut self, sent: usize) -> Result<Vec<T>, DecodeError> {
+        let items = sent.min(self.limits.attributes);
+        self.spend(items.saturating_mul(size_of::<T>()))?;
+        Ok(Vec::with_capacity(items))
+    }
+
+    #[inline]
+    pub(super) fn text(&mut self, bytes: &[u8]) -> Result<Text, DecodeError> {
+        self.text_within(bytes, self.limits.attribute_bytes)
+    }
+
+    fn text_within(&mut self, bytes: &[u8], max_bytes: usize) -> Result<Text, DecodeError> {
+        if bytes.is_empty() {
+            return Ok(self.empty.clone());
+        }
+        if bytes.len() > max_bytes.min(MAX_SHARED_BYTES) {
+            return self.new_text(bytes, max_bytes);
+        }
+        let slot = xxh3_64(bytes) as usize & (self.recent.len() - 1);
+        if let Some(known) = self.recent[slot].as_ref().filter(|it| it.as_bytes() == bytes) {
+            return Ok(known.clone());
+        }
+        let text = self.new_text(bytes, max_bytes)?;
+        self.recent[slot] = Some(text.clone());
+        Ok(text)
+    }
+
+    fn new_text(&mut self, bytes: &[u8], max_bytes: usize) -> Result<Text, DecodeError> {
+        // A character that this splits lies beyond the limit, because a replacement is never shorter than what it replaces.
+        let start = &bytes[..bytes.len().min(max_bytes.saturating_add(4))];
+        let valid = std::str::from_utf8(start).map_or_else(|_| String::from_utf8_lossy(start), Into::into);
+        let text: Text = if valid.len() <= max_bytes {
+            Arc::from(&*valid)
+        } else {
+            self.has_truncated = true;
+            let room = max_bytes.saturating_sub(TRUNCATION_MARK.len());
+            let end = (0..=room).rfind(|end| valid.is_char_boundary(*end));
+            [&valid[..end.unwrap_or(0)], TRUNCATION_MARK].concat().into()
+        };
+        self.spend(ALLOCATION_BYTES + text.len())?;
+        Ok(text)
+    }
+
+    /// The attributes in the field `number` of a message, which has `sent` of them, and how many were dropped.
+    pub(super) fn attributes(
+        &mut self,
+        mut message: Message<'_>,
+        number: u32,
+        sent: usize,
+    ) -> Result<(Vec<Attribute>, usize), DecodeError> {
+        let mut kept = Distinct {
+            list: self.list(sent)?,
+            ..Distinct::default()
+        };
+        for read in 0..sent {
+            if kept.list.len() >= self.limits.attributes {
+                self.has_truncated = true;
+                kept.dropped += sent - read;
+                break;
+            }
+            let [key, value] = message.next_of(number)?.unwrap_or_default().parts()?;
+            kept.put(self.text(key.bytes())?, self.whole_value(value)?);
+        }
+        Ok((kept.list, kept.dropped))
+    }
+
+    /// The same for a `Resource`. Its service is kept whatever the limits are, since spans are found by it.
+    pub(super) fn resource(&mut self, resource: Message<'_>) -> Result<(Vec<Attribute>, usize), DecodeError> {
+        let (mut rest, mut sent, mut service) = (resource, 0, None);
+        while let Some(attribute) = rest.next_of(1)? {
+            sent += 1;
+            let [key, value] = attribute.parts()?;
+            if key.bytes() == SERVICE_NAME.as_bytes() {
+                service = Some(value);
+            }
+        }
+        let (mut list, _) = self.attributes(resource, 1, sent)?;
+        if let Some(service) = service
+            && quorate_span::find(&list, SERVICE_NAME).is_none()
+        {
+            list.truncate(self.limits.attributes.saturating_sub(1));
+            list.push(Attribute::new(SERVICE_NAME, self.whole_value(service)?));
+        }
+        let dropped = sent.saturating_sub(list.len());
+        Ok((list, dropped))
+    }
+
+    #[inline]
+    fn whole_value(&mut self, value: Message<'_>) -> Result<Value, DecodeError> {
+        let mut left_bytes = self.limits.attribute_bytes;
+        self.value(value, 0, &mut left_bytes)
+    }
+
+    /// Reads an `AnyValue`. All that is nested in one attribute shares `left_bytes`.
+    fn value(
+        &mut self,
+        mut message: Message<'_>,
+        depth: usize,
+        left_bytes: &mut usize,
+    ) -> Result<Value, DecodeError> {
+        let mut last = None;
+        while let Some(field) = message.field()? {
+            if field.0 <= 7 {
+                last = Some(field);
+            }
+        }
+        Ok(match last {
+            Some((1, Field::Bytes(text))) => Value::Text(self.nested_text(text.bytes(), left_bytes)?),
+            Some((2, Field::Varint(bits))) => Value::Bool(bits != 0),
+            Some((3, Field::Varint(bits))) => Value::Int(bits.cast_signed()),
+            Some((4, Field::Fixed(bits))) => Value::Float(f64::from_bits(bits)),
+            Some((5 | 6, Field::Bytes(_))) if depth == MAX_VALUE_DEPTH => Value::Text(self.truncated()),
+            Some((5, Field::Bytes(items))) => self.array(items, depth + 1, left_bytes)?,
+            Some((6, Field::Bytes(items))) => self.map(items, depth + 1, left_bytes)?,
+            Some((7, Field::Bytes(bytes))) => self.bytes(bytes.bytes(), left_bytes)?,
+            _ => Value::Empty,
+        })
+    }
+
+    fn truncated(&mut self) -> Text {
+        self.has_truncated = true;
+        self.mark.clone()
+    }
+
+    #[inline]
+    fn nested_text(&mut self, bytes: &[u8], left_bytes: &mut usize) -> Result<Text, DecodeError> {
+        let text = self.text_within(bytes, *left_bytes)?;
+        *left_bytes = left_bytes.saturating_sub(text.len());
+        Ok(text)
+    }
+
+    fn bytes(&mut self, bytes: &[u8], left_bytes: &mut usize) -> Result<Value, DecodeError> {
+        let kept: Arc<[u8]> = if bytes.len() <= *left_bytes {
+            bytes.into()
+        } else {
+            let room = left_bytes.saturating_sub(TRUNCATION_MARK.len());
+            [&bytes[..room], self.truncated().as_bytes()].concat().into()
+        };
+        *left_bytes = left_bytes.saturating_sub(kept.len());
+        self.spend(ALLOCATION_BYTES + kept.len())?;
+        Ok(Value::Bytes(kept))
+    }
+
+    fn array(
+        &mut self,
+        mut items: Message<'_>,
+        depth: usize,
+        left_bytes: &mut usize,
+    ) -> Result<Value, DecodeError> {
+        let mut values = Vec::new();
+        self.spend(ALLOCATION_BYTES)?;
+        while let Some(item) = items.next_of(1)? {
+            self.spend(size_of::<Value>())?;
+            if *left_bytes < ITEM_BYTES {
+                values.push(Value::Text(self.truncated()));
+                break;
+            }
+            *left_bytes -= ITEM_BYTES;
+            values.push(self.value(item, depth, left_bytes)?);
+        }
+        Ok(Value::Array(values.into()))
+    }
+
+    fn map(
+        &mut self,
+        mut items: Message<'_>,
+        depth: usize,
+        left_bytes: &mut usize,
+    ) -> Result<Value, DecodeError> {
+        let mut kept = Distinct::default();
+        self.spend(ALLOCATION_BYTES)?;
+        while let Some(item) = items.next_of(1)? {
+            self.spend(size_of::<Attribute>())?;
+            if *left_bytes < ITEM_BYTES {
+                kept.put(self.truncated(), Value::Empty);
+                break;
+            }
+            *left_bytes -= ITEM_BYTES;
+            let [key, value] = item.parts()?;
+            let key = self.nested_text(key.bytes(), left_bytes)?;
+            kept.put(key, self.value(value, depth, left_bytes)?);
+        }
+        Ok(Value::Map(kept.list.into()))
+    }
+}
