@@ -12,3 +12,4 @@ mod no_allocation;
 mod oracle;
 mod oracle_2;
 mod push;
+mod spans;

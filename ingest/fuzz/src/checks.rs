@@ -4,6 +4,7 @@ use std::hint::black_box;
 
 use quorate_ingest::push::otlp::Translation;
 use quorate_ingest::push::{Context, Format, Naming, statsd};
+use quorate_ingest::spans::{SpanFormat, SpanLimits, decode_protobuf, encode_protobuf};
 use quorate_ingest::{
     Batch, DecodeLimits, ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample,
     ExpositionValue, TextDescription, decode_snappy_write_request, decode_snappy_write_request_2,
@@ -29,6 +30,7 @@ const NOW_MS: i64 = 1_700_000_000_000;
 #[derive(Clone, Copy)]
 pub(crate) enum Decoder {
     Push(Format),
+    Spans(SpanFormat),
     Statsd,
     Snappy,
     RemoteWrite,
@@ -40,6 +42,8 @@ pub(crate) enum Decoder {
 pub(crate) const DECODERS: &[(&str, Decoder)] = &[
     ("otlp", Push(Format::Otlp)),
     ("otlp_json", Push(Format::OtlpJson)),
+    ("otlp_spans", Spans(SpanFormat::Protobuf)),
+    ("otlp_spans_json", Spans(SpanFormat::Json)),
     ("influx", Push(Format::Influx)),
     ("graphite", Push(Format::Graphite)),
     ("graphite_pickle", Push(Format::GraphitePickle)),
@@ -74,7 +78,7 @@ pub(crate) const DECODERS: &[(&str, Decoder)] = &[
 ];
 
 impl Decoder {
-    /// Panics if something is wrong. Returns how many samples were read.
+    /// Panics if something is wrong. Returns how many samples or spans were read.
     pub(crate) fn check(self, body: &[u8]) -> usize {
         // The length chooses the settings, so that a seed is nothing but a body.
         let is_on = |bit: u32| body.len() >> bit & 1 == 1;
@@ -133,6 +137,7 @@ impl Decoder {
         let mut batch = Batch::new();
         let outcome = match self {
             Push(format) => format.decode(body, context, &mut batch).map(drop),
+            Spans(format) => return spans(format, body),
             Statsd => {
                 let mut gathered = statsd::Gathered::new(2 * LIMITS.max_decompressed_bytes);
                 _ = gathered.add(body, context, &mut batch);
@@ -166,6 +171,22 @@ impl Decoder {
         assert_eq!(samples, batch.samples(), "each sample has one series");
         samples
     }
+}
+
+/// What is decoded within limits is valid, and can be written and read again without a loss.
+fn spans(format: SpanFormat, body: &[u8]) -> usize {
+    let limits = SpanLimits {
+        attribute_bytes: body.len() % 64,
+        attributes: body.len() % 40,
+    };
+    let decoded = format
+        .decode(body, &limits, 2 * LIMITS.max_decompressed_bytes)
+        .unwrap_or_default();
+    let bytes = encode_protobuf(&decoded.spans);
+    let again = decode_protobuf(&bytes, &SpanLimits::DEFAULT, usize::MAX).unwrap();
+    assert_eq!((again.spans.len(), again.truncated), (decoded.spans.len(), 0));
+    assert_eq!(encode_protobuf(&again.spans), bytes);
+    decoded.spans.len()
 }
 
 /// No line changes how another one is read, also in a batch that was used before.

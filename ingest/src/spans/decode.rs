@@ -10,6 +10,33 @@ use crate::canonical::shown;
 use crate::message::{Field, Message};
 use crate::{DecodeError, push};
 
+/// What a request with spans is written in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SpanFormat {
+    /// See [`decode_protobuf`].
+    Protobuf,
+    /// See [`decode_json`].
+    Json,
+}
+
+impl SpanFormat {
+    /// Reads a request in this format.
+    ///
+    /// # Errors
+    /// As [`decode_protobuf`].
+    pub fn decode(
+        self,
+        bytes: &[u8],
+        limits: &SpanLimits,
+        max_memory_bytes: usize,
+    ) -> Result<DecodedSpans, DecodeError> {
+        match self {
+            SpanFormat::Protobuf => decode_protobuf(bytes, limits, max_memory_bytes),
+            SpanFormat::Json => decode_json(bytes, limits, max_memory_bytes),
+        }
+    }
+}
+
 /// Reads an `ExportTraceServiceRequest` or a `TracesData`. An invalid span is rejected, and never costs the others.
 ///
 /// # Errors

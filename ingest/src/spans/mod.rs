@@ -6,7 +6,7 @@ mod encode;
 mod encode_json;
 mod values;
 
-pub use decode::{decode_json, decode_protobuf};
+pub use decode::{SpanFormat, decode_json, decode_protobuf};
 pub use decoded::{DecodedSpans, SpanLimits};
 pub use encode::encode_protobuf;
 pub use encode_json::encode_json;

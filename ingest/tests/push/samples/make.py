@@ -7,11 +7,13 @@ from pathlib import Path
 
 from google.protobuf.json_format import Parse
 from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
 # OpenTelemetry's JSON has ids in hexadecimal, that of protobuf in base64.
-text = Path("otlp.json").read_text()
-text = re.sub(r'(?<=Id": ")\w+', lambda found: base64.b64encode(bytes.fromhex(found[0])).decode(), text)
-Path("otlp.pb").write_bytes(Parse(text, ExportMetricsServiceRequest()).SerializeToString())
+for name, request in [("otlp", ExportMetricsServiceRequest()), ("spans", ExportTraceServiceRequest())]:
+    text = Path(f"{name}.json").read_text()
+    text = re.sub(r'(?<=Id": ")\w+', lambda found: base64.b64encode(bytes.fromhex(found[0])).decode(), text)
+    Path(f"{name}.pb").write_bytes(Parse(text, request).SerializeToString())
 
 path = "größe.€;a=b"
 points = [(path, (1_700_000_000, 1.5)), (path, (300, -(2**40))), ["c", [7.25, "-3"]], ("d", (1, None)), ("e", (-1, True))]

@@ -1,0 +1,1 @@
+../../../tests/push/samples/spans.pb
