@@ -1,7 +1,28 @@
 //! Searches for traces: TraceQL, and the simple search of Jaeger's API.
+//!
+//! A [`Plan`] is a checked query. [`run`] asks a [`Source`] for the traces that the plan's filter finds,
+//! newest first, and evaluates the query on each of them as a whole. Nothing here reads a clock.
 
+mod error;
+mod evaluate;
+mod limits;
+mod necessary;
+mod overview;
+mod plan;
+mod program;
+mod property;
 mod request;
+mod run;
+mod simple;
 mod summary;
+mod traceql;
+mod tree;
 
+pub use error::{Position, QueryError};
+pub use limits::*;
+pub use overview::summarize;
+pub use plan::{Plan, parse_field, span_filter};
+pub use property::INTRINSICS;
 pub use request::{Query, Search, SimpleQuery};
+pub use run::{Source, merge, run};
 pub use summary::{Found, MatchedSpan, SearchResult, ServiceSummary, SpanSet, TraceSummary};

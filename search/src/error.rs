@@ -1,0 +1,105 @@
+//! Why a query is refused.
+
+use std::fmt;
+
+/// A place in a query.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Position {
+    /// The line, from 1.
+    pub line: usize,
+    /// The character within it, from 1.
+    pub column: usize,
+}
+
+impl Position {
+    /// The position of the character that starts at `offset`.
+    pub(crate) fn of(query: &str, offset: usize) -> Position {
+        let before = query.get(..offset).unwrap_or(query);
+        let last_line = before.rsplit('\n').next().unwrap_or_default();
+        Position {
+            line: before.matches('\n').count() + 1,
+            column: last_line.chars().count() + 1,
+        }
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}:{}", self.line, self.column)
+    }
+}
+
+/// Why a query is refused.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum QueryError {
+    /// The text is not TraceQL.
+    #[error("syntax error at {at}: expected {expected}, found {found}")]
+    Syntax {
+        /// Where.
+        at: Position,
+        /// What would be right there.
+        expected: String,
+        /// What is there.
+        found: String,
+    },
+    /// An operand has the wrong type or an impossible value.
+    #[error("type error at {at}: expected {expected}, found {found}")]
+    Type {
+        /// Where.
+        at: Position,
+        /// What would be right there.
+        expected: String,
+        /// What is there.
+        found: String,
+    },
+    /// A regular expression can't be compiled.
+    #[error("invalid regular expression at {at}: {reason}")]
+    Regex {
+        /// Where.
+        at: Position,
+        /// What is wrong with it.
+        reason: String,
+    },
+    /// The query uses a part of TraceQL that isn't evaluated.
+    #[error("unsupported at {at}: {feature}; {advice}")]
+    Unsupported {
+        /// Where.
+        at: Position,
+        /// The name of that part.
+        feature: String,
+        /// What to do instead.
+        advice: &'static str,
+    },
+    /// The query is too large.
+    #[error("the query exceeds the limit of {limit} {what}; simplify it")]
+    Limit {
+        /// What is counted.
+        what: &'static str,
+        /// The most that is allowed.
+        limit: usize,
+    },
+    /// A deletion was given a query that is more than conditions on what is stored with each span.
+    #[error("this query can't select the spans to delete: {reason}")]
+    NotASpanFilter {
+        /// What stands in the way.
+        reason: &'static str,
+    },
+}
+
+/// Refuses a `count` above its limit.
+pub(crate) fn within(count: usize, limit: usize, what: &'static str) -> Result<(), QueryError> {
+    if count > limit {
+        return Err(QueryError::Limit { what, limit });
+    }
+    Ok(())
+}
+
+/// The start of a part of the query, for a message.
+pub(crate) fn excerpt(text: &str) -> String {
+    const CHARACTERS: usize = 40;
+    match text.char_indices().nth(CHARACTERS) {
+        _ if text.is_empty() => "the end of the query".to_owned(),
+        Some((end, _)) => format!("`{}…`", &text[..end]),
+        None => format!("`{text}`"),
+    }
+}

@@ -1,0 +1,22 @@
+//! The limits of queries and results.
+
+/// The longest query, or all texts of a simple search together.
+pub const MAX_QUERY_BYTES: usize = 64 << 10;
+/// The most tokens of a query. This bounds the work for each span.
+pub const MAX_TOKENS: usize = 2048;
+/// How deeply expressions may nest. A chain of `&&`, of `||` or of `|` is one level.
+pub const MAX_DEPTH: usize = 64;
+/// The most groupings and aggregates of a query. Each adds an attribute to every span set.
+pub const MAX_COMPUTED_ATTRIBUTES: usize = 16;
+/// The most regular expressions of a query.
+pub const MAX_REGEXES: usize = 32;
+/// The memory that they may take together once they are compiled.
+pub const MAX_REGEX_BYTES: usize = 8 << 20;
+/// The most tags of a simple search.
+pub const MAX_TAGS: usize = 64;
+/// The most span sets that are returned of one trace.
+pub const MAX_SPAN_SETS: usize = 100;
+/// Once the span sets of a trace take this much memory, further spans are only counted.
+pub const MAX_TRACE_RESULT_BYTES: usize = 1 << 20;
+/// Once a result takes this much memory, the search ends and says how far back it got.
+pub const MAX_RESULT_BYTES: usize = 16 << 20;

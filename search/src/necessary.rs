@@ -1,0 +1,199 @@
+//! Finds a [`Filter`] that at least one span of each matching trace matches.
+
+use quorate_span::{Comparison, Field, Filter, Status, Test};
+
+use crate::program::{Aggregate, Condition, Expression, Form, Stage};
+use crate::property::{Derived, Property, has_one_value};
+
+pub(crate) fn filter(stage: &Stage) -> Filter {
+    bounds(stage).some
+}
+
+/// The filter that matches the same spans, or why there is none.
+pub(crate) fn exact(condition: &Condition) -> Result<Filter, &'static str> {
+    let each = |conditions: &[Condition]| conditions.iter().map(exact).collect::<Result<Vec<_>, _>>();
+    match condition {
+        Condition::All(conditions) => Ok(all(each(conditions)?)),
+        Condition::Any(conditions) => Ok(any(each(conditions)?)),
+        Condition::Stored(field, test) => Ok(Filter::Test(field.clone(), test.clone())),
+        Condition::Not(_) => Err("`!` and `= nil` also match spans that lack the value; use `!=` or `!~`"),
+        Condition::Computed(Expression::Property(_), _) => {
+            Err("it uses an intrinsic that is computed from the trace; use attributes, or `trace:id`")
+        }
+        Condition::Computed(..) | Condition::Compare(..) => {
+            Err("each condition must compare one attribute or intrinsic with a constant")
+        }
+    }
+}
+
+/// What is known if a stage returns any span.
+struct Bounds {
+    /// Each span that it returns matches this.
+    each: Filter,
+    /// Some span of the trace matches this.
+    some: Filter,
+}
+
+fn bounds(stage: &Stage) -> Bounds {
+    let apart = |stages: &[Stage]| -> (Vec<Filter>, Vec<Filter>) {
+        stages.iter().map(bounds).map(|one| (one.each, one.some)).unzip()
+    };
+    let (each, some) = match stage {
+        Stage::Spans(condition) => (of_span(condition, Subject::Span), of_trace(condition)),
+        Stage::Pipeline(stages) => return of_pipeline(stages),
+        Stage::All(stages) => {
+            let (each, some) = apart(stages);
+            (any(each), rarest(some))
+        }
+        Stage::Any(stages) => {
+            let (each, some) = apart(stages);
+            (any(each), any(some))
+        }
+        Stage::Structural(_, _, Form::Negated, right) => return bounds(right),
+        Stage::Structural(left, _, form, right) => {
+            let (left, right) = (bounds(left), bounds(right));
+            let each = match form {
+                Form::Union => any([left.each, right.each]),
+                _ => right.each,
+            };
+            (each, rarest([right.some, left.some]))
+        }
+        Stage::By(..) | Stage::Coalesce => (Filter::EVERY_SPAN, Filter::EVERY_SPAN),
+        Stage::Having(_, aggregate, comparison, value) => {
+            let some = match aggregate {
+                Aggregate::Count => Filter::EVERY_SPAN,
+                // The least and the greatest value are values of a span.
+                Aggregate::Min(expression) | Aggregate::Max(expression) => {
+                    passing(expression, &Test::Compare(*comparison, value.clone()))
+                }
+                Aggregate::Sum(expression) | Aggregate::Avg(expression) => passing(expression, &Test::Exists),
+            };
+            (Filter::EVERY_SPAN, some)
+        }
+    };
+    Bounds { each, some }
+}
+
+fn of_pipeline(stages: &[Stage]) -> Bounds {
+    let (mut each, mut some) = (Vec::new(), Vec::new());
+    for stage in stages {
+        let next = bounds(stage);
+        some.push(match stage {
+            // The span that gives an aggregate its value has passed the earlier stages.
+            Stage::Having(..) => all(each.iter().cloned().chain([next.some])),
+            _ => next.some,
+        });
+        each.push(next.each);
+    }
+    let each = all(each);
+    let some = rarest([each.clone()].into_iter().chain(some));
+    Bounds { each, some }
+}
+
+/// A filter for some span of a trace in which the condition holds for any span.
+fn of_trace(condition: &Condition) -> Filter {
+    let whole = [Subject::Span, Subject::Root].map(|subject| of_span(condition, subject));
+    match condition {
+        Condition::Any(conditions) => any(conditions.iter().map(of_trace)),
+        Condition::All(conditions) => rarest(whole.into_iter().chain(conditions.iter().map(of_trace))),
+        _ => rarest(whole),
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Subject {
+    /// The span for which a condition holds.
+    Span,
+    /// The root of its trace.
+    Root,
+}
+
+fn of_span(condition: &Condition, subject: Subject) -> Filter {
+    match (condition, subject) {
+        (Condition::All(conditions), _) => all(conditions.iter().map(|one| of_span(one, subject))),
+        (Condition::Any(conditions), _) => any(conditions.iter().map(|one| of_span(one, subject))),
+        (Condition::Stored(field, test), Subject::Span) => Filter::Test(field.clone(), test.clone()),
+        (Condition::Computed(expression, test), Subject::Span) => passing(expression, test),
+        (Condition::Compare(left, _, right), Subject::Span) => {
+            all([passing(left, &Test::Exists), passing(right, &Test::Exists)])
+        }
+        (Condition::Computed(Expression::Property(Property::Derived(derived)), test), Subject::Root) => {
+            match derived {
+                Derived::RootName => Filter::Test(Field::Name, test.clone()),
+                Derived::RootService => Filter::Test(Field::Service, test.clone()),
+                _ => Filter::EVERY_SPAN,
+            }
+        }
+        _ => Filter::EVERY_SPAN,
+    }
+}
+
+/// A filter for the spans in which a value of the expression passes the test.
+fn passing(expression: &Expression, test: &Test) -> Filter {
+    match expression {
+        Expression::Property(Property::Stored(fields)) => any(fields.iter().map(|field| match test {
+            Test::Exists if has_one_value(field) => Filter::EVERY_SPAN,
+            _ => Filter::Test(field.clone(), test.clone()),
+        })),
+        Expression::Property(Property::Derived(Derived::EventTimeSinceStart)) => {
+            Filter::Test(Field::EventName, Test::Exists)
+        }
+        Expression::Arithmetic(left, _, right) => {
+            all([passing(left, &Test::Exists), passing(right, &Test::Exists)])
+        }
+        _ => Filter::EVERY_SPAN,
+    }
+}
+
+/// [`Filter::All`] without needless nesting.
+pub(crate) fn all(filters: impl IntoIterator<Item = Filter>) -> Filter {
+    let mut flat = Vec::new();
+    for filter in filters {
+        match filter {
+            Filter::All(inner) => flat.extend(inner),
+            Filter::Any(inner) if inner.is_empty() => return Filter::Any(inner),
+            other => flat.push(other),
+        }
+    }
+    <[Filter; 1]>::try_from(flat).map_or_else(Filter::All, |[only]| only)
+}
+
+/// [`Filter::Any`] without needless nesting.
+pub(crate) fn any(filters: impl IntoIterator<Item = Filter>) -> Filter {
+    let mut flat = Vec::new();
+    for filter in filters {
+        match filter {
+            Filter::Any(inner) => flat.extend(inner),
+            Filter::All(inner) if inner.is_empty() => return Filter::EVERY_SPAN,
+            other => flat.push(other),
+        }
+    }
+    <[Filter; 1]>::try_from(flat).map_or_else(Filter::Any, |[only]| only)
+}
+
+/// The first of the filters that seem to match the fewest spans.
+fn rarest(filters: impl IntoIterator<Item = Filter>) -> Filter {
+    let shares = filters.into_iter().map(|filter| (share(&filter), filter));
+    let rarest = shares.min_by(|left, right| left.0.total_cmp(&right.0));
+    rarest.map_or(Filter::EVERY_SPAN, |(_, filter)| filter)
+}
+
+/// A guess at the share of spans that match. It looks at no data, so that all nodes choose alike.
+fn share(filter: &Filter) -> f64 {
+    match filter {
+        Filter::All(filters) => filters.iter().map(share).product(),
+        Filter::Any(filters) => filters.iter().map(share).sum::<f64>().min(0.99),
+        Filter::Test(field, Test::Compare(Comparison::Equal, value)) => match field {
+            Field::TraceId | Field::SpanId | Field::ParentId | Field::LinkTraceId | Field::LinkSpanId => 1e-6,
+            Field::Status if value.as_text() == Some(Status::Error.name()) => 0.02,
+            Field::Status | Field::Kind => 0.4,
+            Field::Service | Field::ScopeName | Field::ScopeVersion => 0.1,
+            Field::Name => 0.05,
+            _ => 0.01,
+        },
+        Filter::Test(_, Test::Matches(_)) => 0.15,
+        Filter::Test(_, Test::Compare(Comparison::NotEqual, _) | Test::DoesNotMatch(_)) => 0.9,
+        Filter::Test(_, Test::Compare(..)) => 0.2,
+        Filter::Test(_, Test::Exists) => 0.5,
+    }
+}

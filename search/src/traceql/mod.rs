@@ -1,0 +1,20 @@
+//! From the text of a TraceQL query to its [`Program`].
+
+mod conditions;
+mod lexer;
+mod literals;
+mod parser;
+mod stages;
+
+use crate::error::QueryError;
+use crate::program::Program;
+use crate::property::Property;
+
+pub(crate) fn compile(query: &str) -> Result<Program, QueryError> {
+    stages::check(query, &parser::parse(query)?)
+}
+
+/// Reads the name of one attribute or intrinsic.
+pub(crate) fn property(name: &str) -> Result<Property, QueryError> {
+    conditions::Checker::new(name).property(&parser::parse(name)?.root)
+}

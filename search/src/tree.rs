@@ -1,0 +1,141 @@
+//! The parents and children within a trace. Spans are named by their index in the trace.
+
+use std::collections::HashMap;
+
+use quorate_span::Span;
+
+use crate::program::Relation;
+
+/// The spans as a forest. Of spans with one id, the first has the children. A cycle is cut above its first span.
+pub(crate) struct Tree<'a> {
+    spans: &'a [Span],
+    nodes: Vec<Node>,
+}
+
+/// `left` and `right` are those of the nested set model: they enclose the numbers of all descendants.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Node {
+    pub(crate) parent: Option<usize>,
+    pub(crate) children: usize,
+    pub(crate) left: i64,
+    pub(crate) right: i64,
+}
+
+impl<'a> Tree<'a> {
+    pub(crate) fn new(spans: &'a [Span]) -> Tree<'a> {
+        let ids = spans
+            .iter()
+            .enumerate()
+            .rev()
+            .map(|(at, span)| (span.span_id, at));
+        let ids: HashMap<_, _> = ids.collect();
+        let parents = spans.iter().map(|span| Node {
+            parent: span.parent_id.and_then(|id| ids.get(&id).copied()),
+            ..Node::default()
+        });
+        let mut nodes: Vec<Node> = parents.collect();
+        cut_cycles(&mut nodes);
+        number(&mut nodes);
+        Tree { spans, nodes }
+    }
+
+    pub(crate) fn node(&self, at: usize) -> Node {
+        self.nodes[at]
+    }
+
+    /// Tells whether a span is the `relation` of any of `others`, which ascend.
+    ///
+    /// Its cost doesn't depend on the size of the trace, because it runs for each group of `by()`.
+    pub(crate) fn relative_of<'b>(
+        &'b self,
+        relation: Relation,
+        others: &'b [usize],
+    ) -> Box<dyn Fn(usize) -> bool + 'b> {
+        let nodes = &self.nodes;
+        let other_nodes = others.iter().map(|&other| nodes[other]);
+        match relation {
+            Relation::Child => Box::new(move |at| {
+                nodes[at]
+                    .parent
+                    .is_some_and(|parent| others.binary_search(&parent).is_ok())
+            }),
+            Relation::Parent => {
+                let parents = sorted(other_nodes.filter_map(|node| node.parent));
+                Box::new(move |at| parents.binary_search(&at).is_ok())
+            }
+            Relation::Ancestor => {
+                let lefts = sorted(other_nodes.map(|node| node.left));
+                Box::new(move |at| {
+                    let next = lefts.get(lefts.partition_point(|&left| left <= nodes[at].left));
+                    next.is_some_and(|&left| left < nodes[at].right)
+                })
+            }
+            Relation::Descendant => {
+                let mut outermost = sorted(other_nodes.map(|node| (node.left, node.right)));
+                outermost.dedup_by(|inner, outer| inner.1 < outer.1);
+                Box::new(move |at| {
+                    let before = &outermost[..outermost.partition_point(|&(left, _)| left < nodes[at].left)];
+                    before.last().is_some_and(|&(_, right)| right > nodes[at].right)
+                })
+            }
+            Relation::Sibling => {
+                let parent_id = move |at: usize| self.spans[at].parent_id;
+                let children = sorted(others.iter().map(|&other| (parent_id(other), other)));
+                Box::new(move |at| {
+                    let from = &children[children.partition_point(|&(id, _)| id < parent_id(at))..];
+                    from.iter()
+                        .take(2)
+                        .any(|&(id, other)| id == parent_id(at) && other != at)
+                })
+            }
+        }
+    }
+}
+
+fn sorted<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut items: Vec<T> = items.collect();
+    items.sort_unstable();
+    items
+}
+
+fn cut_cycles(nodes: &mut [Node]) {
+    let mut reached_from = vec![None; nodes.len()];
+    let mut path = Vec::new();
+    for start in 0..nodes.len() {
+        path.clear();
+        let mut next = Some(start);
+        while let Some(at) = next.filter(|&at| reached_from[at].is_none()) {
+            reached_from[at] = Some(start);
+            path.push(at);
+            next = nodes[at].parent;
+        }
+        // If the walk has ended at a span of its own path, the path from there on is a cycle.
+        if let Some(&first) = path.iter().skip_while(|&&at| Some(at) != next).min() {
+            nodes[first].parent = None;
+        }
+    }
+}
+
+fn number(nodes: &mut [Node]) {
+    let edges = sorted(nodes.iter().enumerate().map(|(at, node)| (node.parent, at)));
+    let children = |parent: Option<usize>| {
+        let from = &edges[edges.partition_point(|edge| edge.0 < parent)..];
+        let own = &from[..from.partition_point(|edge| edge.0 == parent)];
+        own.iter().rev().map(|edge| edge.1)
+    };
+    // A span stays on the stack until its descendants are numbered, and is then seen a second time.
+    let mut stack: Vec<usize> = children(None).collect();
+    let mut count = 0;
+    while let Some(&at) = stack.last() {
+        count += 1;
+        if nodes[at].left == 0 {
+            let own = children(Some(at));
+            nodes[at].left = count;
+            nodes[at].children = own.len();
+            stack.extend(own);
+        } else {
+            nodes[at].right = count;
+            stack.pop();
+        }
+    }
+}
