@@ -236,6 +236,10 @@ impl<'a> Checker<'a> {
         if let Some((value, found)) = literal(token) {
             return Ok((Expression::Constant(value), found));
         }
+        if matches!(token, Token::Word(word) if *word != "parent" && Property::intrinsic(word).is_none()) {
+            let expected = "a string in quotes, an intrinsic such as `name`, or an attribute such as `.key`";
+            return Err(self.misplaced(node, expected));
+        }
         let property = self.property(node)?;
         let found = Type::of(&property);
         Ok((Expression::Property(property), found))

@@ -16,5 +16,10 @@ pub(crate) fn compile(query: &str) -> Result<Program, QueryError> {
 
 /// Reads the name of one attribute or intrinsic.
 pub(crate) fn property(name: &str) -> Result<Property, QueryError> {
-    conditions::Checker::new(name).property(&parser::parse(name)?.root)
+    let parsed = parser::parse(name)?;
+    let mut checker = conditions::Checker::new(name);
+    match parsed.hints.first() {
+        Some(hint) => Err(checker.misplaced(hint, "only an attribute or an intrinsic")),
+        None => checker.property(&parsed.root),
+    }
 }

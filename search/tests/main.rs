@@ -1,0 +1,11 @@
+//! The tests of searches, over spans in memory.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod evaluation;
+mod limits;
+mod memory;
+mod properties;
+mod published;
+mod refusals;
+mod results;

@@ -1,0 +1,136 @@
+//! Windows, limits, timeouts and merges.
+
+use quorate_search::{Search, SearchResult, Source, merge, run};
+use quorate_span::{Filter, Span, TraceId, Window};
+
+use crate::memory::{Memory, answer, plan, search, span, span_ids};
+
+/// A trace of one span for each time.
+fn traces(times_ns: &[u64]) -> Vec<Span> {
+    let trace = |&time_ns: &u64| Span {
+        trace_id: TraceId(time_ns.into()),
+        ..span(time_ns, 0)
+    };
+    times_ns.iter().map(trace).collect()
+}
+
+fn outcome(result: &SearchResult) -> (Vec<u64>, Option<u64>) {
+    let times_ns = result.traces.iter().map(|found| found.time_ns);
+    (times_ns.collect(), result.searched_back_to_ns)
+}
+
+/// Fails after a number of candidates, and when one trace is read.
+struct Failing<'a> {
+    memory: Memory<'a>,
+    candidates: usize,
+    unreadable: TraceId,
+    error: &'static str,
+}
+
+impl Source for Failing<'_> {
+    type Error = &'static str;
+
+    fn candidates<'a>(
+        &'a self,
+        filter: &'a Filter,
+        window: Window,
+    ) -> Box<dyn Iterator<Item = Result<(u64, TraceId), Self::Error>> + 'a> {
+        Box::new(
+            self.memory
+                .candidates(filter, window)
+                .take(self.candidates)
+                .chain([Err(self.error)]),
+        )
+    }
+
+    fn trace(&self, id: TraceId) -> Result<Vec<Span>, Self::Error> {
+        if id == self.unreadable {
+            return Err(self.error);
+        }
+        self.memory.trace(id)
+    }
+
+    fn is_timeout(&self, error: &Self::Error) -> bool {
+        self.memory.is_timeout(error)
+    }
+}
+
+#[test]
+fn a_timeout_says_how_far_the_search_got() {
+    let spans = traces(&[10, 20, 30, 40]);
+    let source = |candidates, unreadable, error| Failing {
+        memory: Memory(&spans),
+        candidates,
+        unreadable: TraceId(unreadable),
+        error,
+    };
+    let mut search = search("{}");
+    search.window.end_ns = 35;
+    let until = |candidates, unreadable| answer(&search, &source(candidates, unreadable, "timeout"));
+    assert_eq!(outcome(&until(0, 0)), (vec![], Some(35)));
+    assert_eq!(outcome(&until(2, 0)), (vec![30, 20], Some(20)));
+    assert_eq!(outcome(&until(3, 20)), (vec![30], Some(20)));
+    assert_eq!(
+        run(&search, &plan("{}").unwrap(), &source(2, 0, "corrupt")),
+        Err("corrupt")
+    );
+
+    search.limit = 2;
+    let complete = answer(&search, &source(2, 0, "timeout"));
+    assert_eq!(
+        (outcome(&complete), complete.inspected_traces),
+        ((vec![30, 20], None), 2)
+    );
+}
+
+#[test]
+fn a_merge_has_no_gaps() {
+    let result = |times_ns: &[u64], searched_back_to_ns| SearchResult {
+        searched_back_to_ns,
+        ..answer(&search("{}"), &Memory(&traces(times_ns)))
+    };
+    let merged = |reached_ns, limit| {
+        merge(
+            vec![result(&[50, 30, 10], None), result(&[40], reached_ns)],
+            limit,
+        )
+    };
+    assert_eq!(outcome(&merged(None, 3)), (vec![50, 40, 30], None));
+    assert_eq!(outcome(&merged(Some(35), 3)), (vec![50, 40], Some(35)));
+    assert_eq!(outcome(&merged(Some(35), 2)), (vec![50, 40], None));
+    assert_eq!(outcome(&merged(Some(40), 2)), (vec![50, 40], Some(40)));
+    assert_eq!(merged(None, 1).inspected_traces, 4);
+    assert_eq!(merge(Vec::new(), 5), SearchResult::default());
+}
+
+#[test]
+fn a_trace_is_found_by_spans_in_the_window_and_evaluated_whole() {
+    let spans = [span(1, 0), span(2, 1), span(3, 2)];
+    let within = |query| {
+        let window = Window {
+            start_ns: 2,
+            end_ns: 2,
+        };
+        span_ids(&answer(
+            &Search {
+                window,
+                ..search(query)
+            },
+            &Memory(&spans),
+        ))
+    };
+    assert_eq!(within("{} | count() = 3"), [1, 2, 3]);
+    assert_eq!(within("{ nestedSetParent < 0 } > {}"), [2]);
+    assert_eq!(within("{ nestedSetParent < 0 }"), [0; 0]);
+}
+
+#[test]
+fn spans_beyond_the_limit_of_a_set_are_counted() {
+    let mut search = search("{}");
+    search.spans_per_set = 2;
+    let result = answer(&search, &Memory(&[span(1, 0), span(2, 1), span(3, 2)]));
+    assert_eq!(
+        (span_ids(&result), result.traces[0].span_sets[0].matched),
+        (vec![1, 2], 3)
+    );
+}
