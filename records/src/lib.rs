@@ -1,1 +1,47 @@
-//! The columnar store of spans.
+//! The columnar store of spans: the state machine of one replica. It is deterministic and synchronous, and has no clock.
+//!
+//! A write is a list of *parts*. Apply keeps them in the *head*, in memory. A flush sorts the head by trace and writes a
+//! *generation*: an immutable file of *slabs*, with an index that names the slabs in which a value may occur. Parts and
+//! slabs are both tables of columns. The *manifest* names the files that make up the durable state.
+//! `docs/reference/formats.md` specifies all formats.
+
+mod arrivals;
+mod block;
+mod builder;
+mod columns;
+mod compaction;
+mod dictionary;
+mod entry;
+mod error;
+mod extent;
+mod fields;
+mod files;
+mod fingerprints;
+mod flush;
+mod generation;
+mod head;
+mod index;
+mod install;
+mod listings;
+mod manifest;
+mod masks;
+mod part;
+mod reader;
+mod retention;
+mod rows;
+mod scan;
+mod select;
+mod snapshot;
+mod store;
+mod table;
+mod values;
+mod writer;
+
+pub use arrivals::VisitTrace;
+pub use entry::{Command, Mark, Position, encode_entry};
+pub use error::StoreError;
+pub use install::Install;
+pub use part::{decode_spans, encode_part, encode_spans};
+pub use reader::{MAX_FURTHER_FAILED_SPANS, Reader};
+pub use snapshot::Snapshot;
+pub use store::{MAX_PENDING_DELETIONS, Options, PartOutcome, Stats, Store};

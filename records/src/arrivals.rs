@@ -1,0 +1,192 @@
+//! Reads spans by when they arrived, for the metrics that are made of them.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use hashbrown::HashMap;
+use quorate_span::{Span, Text};
+
+use crate::columns::Arrival;
+use crate::error::{Result, StoreError};
+use crate::extent::Extent;
+use crate::rows::SpanDecoder;
+use crate::scan::{Scanner, Source};
+use crate::select::keep;
+use crate::store::Store;
+use crate::table::Table;
+
+/// Takes a tenant, and spans of one of its traces, each with the index of its entry.
+pub type VisitTrace<'a> = dyn FnMut(&str, &[(u64, Span)]) + 'a;
+
+struct Trace {
+    /// When its first entry in the range arrived.
+    first_ms: i64,
+    spans: Vec<(u64, Span)>,
+    earlier: Vec<(u64, Span)>,
+}
+
+impl Trace {
+    /// Keeps the latest of the earlier spans. Copies keep their order.
+    fn trim_earlier(&mut self, max_spans: usize) {
+        if self.earlier.len() > max_spans {
+            self.earlier
+                .sort_by_key(|(index, span)| (Reverse(*index), span.span_id, span.start_ns));
+            self.earlier.truncate(max_spans);
+        }
+    }
+}
+
+type Traces = HashMap<u128, Trace>;
+
+impl Store {
+    /// An index through which about `max_spans` arrived after `after_index`, and at least one entry with spans. It is the
+    /// applied index if fewer arrived. Flushed entries are counted in steps of about a slab.
+    pub fn arrivals(&self, after_index: u64, max_spans: usize) -> u64 {
+        let (view, mut spans) = (self.view(), 0);
+        let mut later = view
+            .intervals()
+            .filter(|interval| interval.last_index > after_index);
+        let enough = later.find(|interval| {
+            spans += interval.spans;
+            spans >= max_spans as u64
+        });
+        let applied = view.position.map_or(0, |position| position.index);
+        enough.map_or(applied, |interval| interval.last_index)
+    }
+
+    /// Visits each trace with a span in the entries after `after_index` through `through_index`, by tenant and id.
+    ///
+    /// It gives those spans, and the trace's spans of earlier entries that arrived at most `lookback_ms` before its first
+    /// entry in the range, up to [`Options::max_lookback_spans`](crate::Options::max_lookback_spans) of the latest. They
+    /// are in the order of their ids. An id that came twice appears once, with its first entry.
+    pub fn visit_arrivals(
+        &self,
+        after_index: u64,
+        through_index: u64,
+        lookback_ms: i64,
+        visit: &mut VisitTrace<'_>,
+    ) -> Result<(), StoreError> {
+        let (scanner, max_earlier) = (Scanner::new(self.view()), self.options.max_lookback_spans);
+        let mut tenants: BTreeMap<Text, Traces> = BTreeMap::new();
+        let is_in_range =
+            |extent: &Extent| extent.index.max > after_index && extent.index.min <= through_index;
+        scanner.each_source(is_in_range, |source| {
+            let traces = tenants.entry(source.tenant().clone()).or_default();
+            add_new(&scanner, &source, traces, |arrival| {
+                arrival.index > after_index && arrival.index <= through_index
+            })
+        })?;
+        let Some(first_ms) = tenants
+            .values()
+            .flat_map(Traces::values)
+            .map(|trace| trace.first_ms)
+            .min()
+        else {
+            return Ok(());
+        };
+        let from_ms = first_ms.saturating_sub(lookback_ms);
+        let is_earlier =
+            |extent: &Extent| extent.index.min <= after_index && extent.arrival_ms.max >= from_ms;
+        scanner.each_source(is_earlier, |source| {
+            let Some(traces) = tenants.get_mut(source.tenant()) else {
+                return Ok(());
+            };
+            add_earlier(&scanner, &source, traces, max_earlier, |trace, arrival| {
+                arrival.index <= after_index && arrival.time_ms >= trace.first_ms.saturating_sub(lookback_ms)
+            })
+        })?;
+        for (tenant, traces) in tenants {
+            let mut traces: Vec<(u128, Trace)> = traces.into_iter().collect();
+            traces.sort_unstable_by_key(|(id, _)| *id);
+            for (_, mut trace) in traces {
+                trace.trim_earlier(max_earlier);
+                trace.spans.append(&mut trace.earlier);
+                trace
+                    .spans
+                    .sort_by_cached_key(|(index, span)| (span.span_id, *index, span.start_ns));
+                trace.spans.dedup_by_key(|(_, span)| span.span_id);
+                visit(&tenant, &trace.spans);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Hides rows, and returns a decoder if any is left.
+fn decoder<'a>(
+    scanner: &Scanner,
+    source: &Source,
+    table: &'a Table,
+    selection: &mut [bool],
+) -> Result<Option<SpanDecoder<'a>>> {
+    scanner.mask(source).keep_visible(table, selection)?;
+    selection
+        .contains(&true)
+        .then(|| SpanDecoder::of(table))
+        .transpose()
+}
+
+fn add_new(
+    scanner: &Scanner,
+    source: &Source,
+    traces: &mut Traces,
+    wanted: impl Fn(&Arrival) -> bool,
+) -> Result<()> {
+    let table = scanner.table(source)?;
+    let (arrivals, mut selection) = (table.arrivals()?, vec![true; table.rows]);
+    keep(&mut selection, arrivals, wanted);
+    let Some(mut decoder) = decoder(scanner, source, &table, &mut selection)? else {
+        return Ok(());
+    };
+    for run in table
+        .runs()?
+        .iter()
+        .filter(|run| selection[run.rows.clone()].contains(&true))
+    {
+        let trace = traces.entry(run.trace_id).or_insert_with(|| Trace {
+            first_ms: i64::MAX,
+            spans: Vec::with_capacity(run.rows.len()),
+            earlier: Vec::new(),
+        });
+        for row in run.rows.clone().filter(|row| selection[*row]) {
+            trace.first_ms = trace.first_ms.min(arrivals[row].time_ms);
+            trace.spans.push((arrivals[row].index, decoder.span(row)?));
+        }
+    }
+    Ok(())
+}
+
+fn add_earlier(
+    scanner: &Scanner,
+    source: &Source,
+    traces: &mut Traces,
+    max_spans: usize,
+    wanted: impl Fn(&Trace, &Arrival) -> bool,
+) -> Result<()> {
+    let table = scanner.table(source)?;
+    let mut selection = vec![false; table.rows];
+    for run in table.runs()? {
+        if let Some(trace) = traces.get(&run.trace_id) {
+            let arrivals = table.arrivals()?;
+            run.rows
+                .clone()
+                .for_each(|row| selection[row] = wanted(trace, &arrivals[row]));
+        }
+    }
+    let Some(mut decoder) = decoder(scanner, source, &table, &mut selection)? else {
+        return Ok(());
+    };
+    let arrivals = table.arrivals()?;
+    for run in table.runs()? {
+        let Some(trace) = traces.get_mut(&run.trace_id) else {
+            continue;
+        };
+        for row in run.rows.clone().filter(|row| selection[*row]) {
+            trace.earlier.push((arrivals[row].index, decoder.span(row)?));
+        }
+        if trace.earlier.len() / 2 > max_spans {
+            trace.trim_earlier(max_spans);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,136 @@
+//! The list of a table's columns. Each has a tag and two pieces, which are in the list or follow it as blocks.
+
+use bytes::Bytes;
+use quorate_series::varint::{Reader, put_bytes, put_u64};
+
+use crate::block::{Packer, list, text, whole};
+
+/// The columns that every table has, in their order. The number is the tag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Tag {
+    Stream = 0,
+    Name = 1,
+    Kind = 2,
+    Status = 3,
+    Details = 4,
+    Events = 5,
+    Links = 6,
+    /// The keys of the span's attributes, as the numbers of their columns.
+    Shape = 7,
+    /// The index and time of the entry. It has no rows in a part.
+    Arrival = 8,
+    TraceId = 9,
+    SpanId = 10,
+    Parent = 11,
+    /// The starts and the durations.
+    Times = 12,
+}
+
+/// The columns whose items mean the same in every table.
+pub(crate) const PROPERTIES: [Tag; 7] = [
+    Tag::Stream,
+    Tag::Name,
+    Tag::Kind,
+    Tag::Status,
+    Tag::Details,
+    Tag::Events,
+    Tag::Links,
+];
+/// The number of columns before those of attributes, and the tag of these.
+pub(crate) const FIXED: usize = 13;
+/// In a slab, a piece of at most so many bytes stays in the list, because a block of its own would be larger.
+const MAX_INLINE_BYTES: usize = 128;
+/// Far more than the bytes of a part or slab allow.
+const MAX_ROWS: usize = 1 << 26;
+
+/// The log entry that brought a span.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Arrival {
+    pub(crate) index: u64,
+    pub(crate) time_ms: i64,
+}
+
+pub(crate) enum Piece {
+    Inline(Bytes),
+    /// The offset counts from the first block.
+    Block {
+        offset: u64,
+        length: usize,
+    },
+}
+
+pub(crate) struct Column {
+    /// The key of an attribute, in UTF-8.
+    pub(crate) key: Bytes,
+    pub(crate) pieces: [Piece; 2],
+}
+
+/// A table that was just built.
+pub(crate) struct Encoded {
+    pub(crate) rows: usize,
+    pub(crate) columns: Vec<(Vec<u8>, [Vec<u8>; 2])>,
+}
+
+impl Encoded {
+    /// The list with all pieces in it.
+    pub(crate) fn inline(&self) -> Vec<u8> {
+        self.list(|_| None)
+    }
+
+    /// The blocks of the list and of the large pieces.
+    pub(crate) fn blocks(&self, packer: &mut Packer) -> (Vec<u8>, Vec<u8>) {
+        let mut blocks = Vec::new();
+        let list = self.list(|piece| {
+            let block = (piece.len() > MAX_INLINE_BYTES).then(|| packer.pack(piece))?;
+            blocks.extend_from_slice(&block);
+            Some(block.len())
+        });
+        (packer.pack(&list), blocks)
+    }
+
+    /// `as_block` returns the length of the block that it made of a piece, if it made one.
+    fn list(&self, mut as_block: impl FnMut(&[u8]) -> Option<usize>) -> Vec<u8> {
+        let mut out = Vec::new();
+        put_u64(&mut out, self.rows as u64);
+        put_u64(&mut out, self.columns.len() as u64);
+        for (number, (key, pieces)) in self.columns.iter().enumerate() {
+            out.push(number.min(FIXED) as u8);
+            put_bytes(&mut out, key);
+            for piece in pieces {
+                if let Some(length) = as_block(piece) {
+                    put_u64(&mut out, (length as u64) << 1 | 1);
+                } else {
+                    put_u64(&mut out, (piece.len() as u64) << 1);
+                    out.extend_from_slice(piece);
+                }
+            }
+        }
+        out
+    }
+}
+
+/// The number of rows, and at least [`FIXED`] columns.
+pub(crate) fn decode_list(bytes: &Bytes) -> Option<(usize, Vec<Column>)> {
+    let (mut number, mut end) = (0, 0u64);
+    let mut piece = |reader: &mut Reader<'_>| {
+        let word = reader.varint_usize()?;
+        let (offset, length) = (end, word >> 1);
+        if word & 1 == 0 {
+            return Some(Piece::Inline(bytes.slice_ref(reader.take(length)?)));
+        }
+        end = end.checked_add(length as u64)?;
+        Some(Piece::Block { offset, length })
+    };
+    whole(bytes, |reader| {
+        let rows = reader.varint_usize().filter(|rows| *rows <= MAX_ROWS)?;
+        let columns: Vec<Column> = list(reader, |reader| {
+            reader.u8().filter(|tag| usize::from(*tag) == number.min(FIXED))?;
+            number += 1;
+            Some(Column {
+                key: bytes.slice_ref(text(reader)?.as_bytes()),
+                pieces: [piece(reader)?, piece(reader)?],
+            })
+        })?;
+        (columns.len() >= FIXED).then_some((rows, columns))
+    })
+}

@@ -1,0 +1,147 @@
+//! A column as its distinct items, and a code for each row.
+
+use std::hash::BuildHasher;
+
+use bytes::Bytes;
+use hashbrown::{DefaultHashBuilder, HashTable};
+use quorate_packing::ints::{self, IntsEncoder};
+use quorate_series::varint::{Reader, put_u64};
+
+use crate::block::rest;
+
+/// Numbers byte strings in the order in which they first come.
+#[derive(Default)]
+pub(crate) struct Interner {
+    bytes: Vec<u8>,
+    ends: Vec<usize>,
+    codes: HashTable<u32>,
+    hasher: DefaultHashBuilder,
+}
+
+fn item<'a>(bytes: &'a [u8], ends: &[usize], code: u32) -> &'a [u8] {
+    let start = code.checked_sub(1).map_or(0, |before| ends[before as usize]);
+    &bytes[start..ends[code as usize]]
+}
+
+impl Interner {
+    pub(crate) fn get(&self, code: u32) -> &[u8] {
+        item(&self.bytes, &self.ends, code)
+    }
+
+    pub(crate) fn intern(&mut self, new: &[u8]) -> u32 {
+        let hash = self.hasher.hash_one(new);
+        if let Some(code) = self.codes.find(hash, |code| self.get(*code) == new) {
+            return *code;
+        }
+        let code = self.ends.len() as u32;
+        self.bytes.extend_from_slice(new);
+        self.ends.push(self.bytes.len());
+        let rehash = |code: &u32| self.hasher.hash_one(item(&self.bytes, &self.ends, *code));
+        self.codes.insert_unique(hash, code, rehash);
+        code
+    }
+}
+
+/// How many bytes a code takes. Each byte has a plane of its own, which suits the entropy coder of zstd.
+fn planes(distinct: usize) -> usize {
+    (usize::BITS - distinct.leading_zeros()).div_ceil(8).max(1) as usize
+}
+
+#[derive(Default)]
+pub(crate) struct DictionaryBuilder {
+    items: Interner,
+    /// 0 for an item that is new, so that unique items need no space for their codes. Otherwise the code plus 1.
+    symbols: Vec<u32>,
+    last: Option<u32>,
+}
+
+impl DictionaryBuilder {
+    /// Adds a row, and returns by about how many bytes the column grew.
+    pub(crate) fn push(&mut self, item: &[u8]) -> usize {
+        let known = self.items.ends.len();
+        let code = match self.last {
+            Some(last) if self.items.get(last) == item => last,
+            _ => self.items.intern(item),
+        };
+        self.last = Some(code);
+        let is_new = code as usize == known;
+        self.symbols.push(if is_new { 0 } else { code + 1 });
+        if is_new { 2 + item.len() } else { 1 }
+    }
+
+    /// The codes and the items.
+    pub(crate) fn finish(&self, encoder: &mut IntsEncoder) -> [Vec<u8>; 2] {
+        let distinct = self.items.ends.len();
+        let mut codes = Vec::with_capacity(4 + self.symbols.len() * planes(distinct));
+        put_u64(&mut codes, distinct as u64);
+        for plane in 0..planes(distinct) {
+            codes.extend(self.symbols.iter().map(|symbol| (symbol >> (8 * plane)) as u8));
+        }
+        let lengths: Vec<i64> = (0..distinct as u32)
+            .map(|code| self.items.get(code).len() as i64)
+            .collect();
+        let mut items = Vec::with_capacity(16 + distinct + self.items.bytes.len());
+        encoder.encode(&lengths, &mut items);
+        items.extend_from_slice(&self.items.bytes);
+        [codes, items]
+    }
+}
+
+/// A decoded column. Each code has an item, and each item is used.
+pub(crate) struct Dictionary {
+    bytes: Bytes,
+    ends: Vec<usize>,
+    pub(crate) codes: Vec<u32>,
+}
+
+impl Dictionary {
+    pub(crate) fn decode(codes: &[u8], items: &Bytes) -> Option<Dictionary> {
+        let mut reader = Reader::new(codes);
+        let distinct = u32::try_from(reader.varint()?).ok()? as usize;
+        let symbols = rest(&mut reader);
+        let count = symbols.len() / planes(distinct);
+        if count * planes(distinct) != symbols.len() || distinct > count {
+            return None;
+        }
+        let mut codes = vec![0u32; count];
+        for (plane, bytes) in symbols.chunks(count.max(1)).enumerate() {
+            for (code, byte) in codes.iter_mut().zip(bytes) {
+                *code |= u32::from(*byte) << (8 * plane);
+            }
+        }
+        let mut known = 0;
+        for code in &mut codes {
+            if *code > known {
+                return None;
+            }
+            let is_new = *code == 0;
+            *code = if is_new { known } else { *code - 1 };
+            known += u32::from(is_new);
+        }
+        let (mut reader, mut ends) = (Reader::new(items), Vec::new());
+        ints::decode_column(&mut reader, distinct, &mut ends, |length| length as usize)?;
+        let mut end = 0usize;
+        for length in &mut ends {
+            end = end.checked_add(*length)?;
+            *length = end;
+        }
+        let bytes = items.slice(reader.position()..);
+        (known as usize == distinct && end == bytes.len()).then_some(Dictionary { bytes, ends, codes })
+    }
+
+    pub(crate) fn distinct(&self) -> usize {
+        self.ends.len()
+    }
+
+    pub(crate) fn get(&self, code: u32) -> &[u8] {
+        item(&self.bytes, &self.ends, code)
+    }
+
+    pub(crate) fn of_row(&self, row: usize) -> &[u8] {
+        self.get(self.codes[row])
+    }
+
+    pub(crate) fn items(&self) -> impl Iterator<Item = &[u8]> {
+        (0..self.ends.len() as u32).map(|code| self.get(code))
+    }
+}

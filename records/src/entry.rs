@@ -1,0 +1,242 @@
+//! The commands in the log.
+
+use bytes::Bytes;
+use quorate_series::GoRegex;
+use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
+use quorate_span::{Comparison, Filter, Test, Window};
+
+use crate::block::{content, header, list, seal, text, whole};
+use crate::fields::FieldRef;
+use crate::values::{put_value, value};
+
+const ENTRY: &[u8; 4] = b"QREN";
+const WRITE: u8 = 1;
+const CUT: u8 = 2;
+const DELETE: u8 = 3;
+const MARK: u8 = 4;
+
+const ALL: u8 = 0;
+const ANY: u8 = 1;
+const EXISTS: u8 = 2;
+const MATCHES: u8 = 3;
+const DOES_NOT_MATCH: u8 = 4;
+/// The first of [`COMPARISONS`].
+const COMPARE: u8 = 5;
+const COMPARISONS: [Comparison; 6] = [
+    Comparison::Equal,
+    Comparison::NotEqual,
+    Comparison::Less,
+    Comparison::LessOrEqual,
+    Comparison::Greater,
+    Comparison::GreaterOrEqual,
+];
+/// A filter that is nested deeper makes its entry malformed.
+const MAX_FILTER_DEPTH: usize = 128;
+
+/// The place of an entry in the log.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Position {
+    /// The term of the leader that appended it.
+    pub term: u64,
+    /// Its index.
+    pub index: u64,
+}
+
+/// How far the leader has turned spans into metrics. The store only keeps it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Mark {
+    /// The last entry that is done.
+    pub index: u64,
+    /// The time of that step.
+    pub time_ms: i64,
+    /// The index and time of a step that has begun.
+    pub pending: Option<(u64, i64)>,
+}
+
+/// What an entry does.
+#[derive(Debug, Clone)]
+pub enum Command {
+    /// Stores parts that [`encode_part`](crate::encode_part) has made.
+    Write(Vec<Bytes>),
+    /// Hides the spans of earlier entries up to an index.
+    Cut {
+        /// `None` for all tenants.
+        tenant: Option<String>,
+        /// The last entry whose spans are hidden.
+        through_index: u64,
+    },
+    /// Hides the matching spans of earlier entries.
+    Delete {
+        /// Whose spans.
+        tenant: String,
+        /// Which of them. It is nested at most 128 deep.
+        filter: Filter,
+        /// When they start.
+        window: Window,
+    },
+    /// Replaces the mark.
+    Mark(Mark),
+}
+
+/// Encodes a command, with the leader's time in milliseconds since the Unix epoch.
+pub fn encode_entry(now_ms: i64, command: &Command) -> Bytes {
+    let mut out = header(ENTRY);
+    put_i64(&mut out, now_ms);
+    match command {
+        Command::Write(parts) => {
+            out.reserve(parts.iter().map(|part| part.len() + 5).sum::<usize>() + 16);
+            out.push(WRITE);
+            put_u64(&mut out, parts.len() as u64);
+            parts.iter().for_each(|part| put_bytes(&mut out, part));
+        }
+        Command::Cut {
+            tenant,
+            through_index,
+        } => {
+            out.push(CUT);
+            put_option(&mut out, tenant.as_ref(), |out, tenant| {
+                put_bytes(out, tenant.as_bytes())
+            });
+            put_u64(&mut out, *through_index);
+        }
+        Command::Delete {
+            tenant,
+            filter,
+            window,
+        } => {
+            out.push(DELETE);
+            put_deletion(&mut out, tenant, filter, *window);
+        }
+        Command::Mark(mark) => {
+            out.push(MARK);
+            put_mark(&mut out, mark);
+        }
+    }
+    seal(out).into()
+}
+
+/// A [`Command`] whose parts are still in the entry.
+pub(crate) enum Decoded<'a> {
+    Write(Vec<&'a [u8]>),
+    Cut(Option<&'a str>, u64),
+    Delete(&'a str, Filter, Window),
+    Mark(Mark),
+}
+
+pub(crate) fn decode_entry(bytes: &[u8]) -> Option<(i64, Decoded<'_>)> {
+    whole(content(ENTRY, bytes, "an entry").ok()?, |reader| {
+        let now_ms = reader.varint_i64()?;
+        let command = match reader.u8()? {
+            WRITE => Decoded::Write(list(reader, Reader::bytes)?),
+            CUT => Decoded::Cut(option(reader, text)?, reader.varint()?),
+            DELETE => {
+                deletion(reader).map(|(tenant, filter, window)| Decoded::Delete(tenant, filter, window))?
+            }
+            MARK => Decoded::Mark(mark(reader)?),
+            _ => return None,
+        };
+        Some((now_ms, command))
+    })
+}
+
+pub(crate) fn put_option<T>(out: &mut Vec<u8>, option: Option<T>, put: impl FnOnce(&mut Vec<u8>, T)) {
+    out.push(option.is_some().into());
+    if let Some(value) = option {
+        put(out, value);
+    }
+}
+
+pub(crate) fn option<'a, T>(
+    reader: &mut Reader<'a>,
+    read: impl FnOnce(&mut Reader<'a>) -> Option<T>,
+) -> Option<Option<T>> {
+    match reader.u8()? {
+        0 => Some(None),
+        1 => read(reader).map(Some),
+        _ => None,
+    }
+}
+
+pub(crate) fn put_mark(out: &mut Vec<u8>, mark: &Mark) {
+    let put = |out: &mut Vec<u8>, (index, time_ms)| {
+        put_u64(out, index);
+        put_i64(out, time_ms);
+    };
+    put(out, (mark.index, mark.time_ms));
+    put_option(out, mark.pending, put);
+}
+
+pub(crate) fn mark(reader: &mut Reader<'_>) -> Option<Mark> {
+    Some(Mark {
+        index: reader.varint()?,
+        time_ms: reader.varint_i64()?,
+        pending: option(reader, |reader| Some((reader.varint()?, reader.varint_i64()?)))?,
+    })
+}
+
+pub(crate) fn put_deletion(out: &mut Vec<u8>, tenant: &str, filter: &Filter, window: Window) {
+    put_bytes(out, tenant.as_bytes());
+    put_u64(out, window.start_ns);
+    put_u64(out, window.end_ns);
+    put_filter(out, filter);
+}
+
+pub(crate) fn deletion<'a>(reader: &mut Reader<'a>) -> Option<(&'a str, Filter, Window)> {
+    let (tenant, start_ns, end_ns) = (text(reader)?, reader.varint()?, reader.varint()?);
+    Some((tenant, filter(reader, 0)?, Window { start_ns, end_ns }))
+}
+
+fn put_filter(out: &mut Vec<u8>, filter: &Filter) {
+    let (field, test) = match filter {
+        Filter::All(filters) | Filter::Any(filters) => {
+            out.push(if matches!(filter, Filter::All(_)) {
+                ALL
+            } else {
+                ANY
+            });
+            put_u64(out, filters.len() as u64);
+            return filters.iter().for_each(|filter| put_filter(out, filter));
+        }
+        Filter::Test(field, test) => (FieldRef::of(field), test),
+    };
+    match test {
+        Test::Exists => out.push(EXISTS),
+        Test::Matches(regex) | Test::DoesNotMatch(regex) => {
+            out.push(if matches!(test, Test::Matches(_)) {
+                MATCHES
+            } else {
+                DOES_NOT_MATCH
+            });
+            put_bytes(out, regex.pattern().as_bytes());
+        }
+        Test::Compare(comparison, value) => {
+            out.push(
+                COMPARE
+                    + COMPARISONS
+                        .iter()
+                        .take_while(|other| *other != comparison)
+                        .count() as u8,
+            );
+            put_value(out, value, 0);
+        }
+    }
+    out.push(field.number);
+    put_bytes(out, field.key.as_bytes());
+}
+
+fn filter(reader: &mut Reader<'_>, depth: usize) -> Option<Filter> {
+    let inner = |reader: &mut Reader<'_>| filter(reader, depth + 1);
+    let test = match reader.u8()? {
+        ALL if depth < MAX_FILTER_DEPTH => return list(reader, inner).map(Filter::All),
+        ANY if depth < MAX_FILTER_DEPTH => return list(reader, inner).map(Filter::Any),
+        EXISTS => Test::Exists,
+        MATCHES => Test::Matches(GoRegex::new_anchored(text(reader)?).ok()?),
+        DOES_NOT_MATCH => Test::DoesNotMatch(GoRegex::new_anchored(text(reader)?).ok()?),
+        tag => Test::Compare(
+            *COMPARISONS.get(usize::from(tag.checked_sub(COMPARE)?))?,
+            value(reader, 0)?,
+        ),
+    };
+    let (number, key) = (reader.u8()?, text(reader)?);
+    Some(Filter::Test(FieldRef { number, key }.to_field()?, test))
+}

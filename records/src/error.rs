@@ -1,0 +1,67 @@
+//! Why the store fails.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// Why a call of the store failed.
+#[derive(Debug, thiserror::Error)]
+pub enum StoreError {
+    /// The file system refused.
+    #[error("cannot access {}: {source}", path.display())]
+    Io {
+        /// The file or directory.
+        path: PathBuf,
+        /// What the system said.
+        source: io::Error,
+    },
+    /// Bytes are missing, or are not those that were written.
+    #[error("{place} is damaged: {problem}; get the spans from another replica or from a backup")]
+    Damaged {
+        /// The file or message.
+        place: String,
+        /// What is wrong with it.
+        problem: &'static str,
+    },
+    /// An intact file has a format that this program doesn't know.
+    #[error("{place} has version {version} and signal {signal}, which this program lacks; run a newer one")]
+    UnknownFormat {
+        /// The file or message.
+        place: String,
+        /// The version of its format.
+        version: u8,
+        /// The number of its signal.
+        signal: u8,
+    },
+    /// A snapshot can't be taken or installed. The state of the replica is unharmed.
+    #[error("the snapshot of spans failed: {0}; try again")]
+    Snapshot(String),
+    /// The caller's `stop` returned true.
+    #[error("the read of spans was stopped before its end")]
+    Stopped,
+}
+
+impl StoreError {
+    /// Whether stored bytes are lost or changed, so that another attempt won't help.
+    pub fn is_damage(&self) -> bool {
+        matches!(self, StoreError::Damaged { .. })
+    }
+
+    pub(crate) fn damaged(place: impl ToString, problem: &'static str) -> StoreError {
+        let place = place.to_string();
+        StoreError::Damaged { place, problem }
+    }
+
+    pub(crate) fn io(path: &Path) -> impl Fn(io::Error) -> StoreError + '_ {
+        move |source| StoreError::Io {
+            path: path.to_owned(),
+            source,
+        }
+    }
+
+    /// Fails if `stop` says so.
+    pub(crate) fn unless(stop: &dyn Fn() -> bool) -> Result<()> {
+        if stop() { Err(StoreError::Stopped) } else { Ok(()) }
+    }
+}
+
+pub(crate) type Result<T, E = StoreError> = std::result::Result<T, E>;

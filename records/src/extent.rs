@@ -1,0 +1,215 @@
+//! What is known about a part, a slab or a generation without reading it.
+
+use std::collections::BTreeMap;
+
+use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
+use quorate_span::{Comparison, Field, Filter, Test, Text, Window};
+
+use crate::block::{list, text};
+use crate::columns::Tag;
+use crate::error::Result;
+use crate::fields::duration_value;
+use crate::table::Table;
+use crate::values::service_of;
+
+/// With more services than this, a generation doesn't list those of a tenant, because the lists stay in memory.
+const MAX_SERVICES: usize = 1_000;
+
+/// The least and the greatest of some numbers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Bounds<T> {
+    pub(crate) min: T,
+    pub(crate) max: T,
+}
+
+impl<T: Ord + Copy + Default> Bounds<T> {
+    fn of(numbers: impl Iterator<Item = T>) -> Bounds<T> {
+        let each = numbers.map(|number| Bounds {
+            min: number,
+            max: number,
+        });
+        let (min, max) = (T::default(), T::default());
+        each.reduce(Bounds::join).unwrap_or(Bounds { min, max })
+    }
+
+    fn join(self, other: Bounds<T>) -> Bounds<T> {
+        Bounds {
+            min: self.min.min(other.min),
+            max: self.max.max(other.max),
+        }
+    }
+}
+
+impl Bounds<u64> {
+    pub(crate) fn overlaps(self, window: Window) -> bool {
+        self.min.max(window.start_ns) <= self.max.min(window.end_ns)
+    }
+
+    pub(crate) fn is_within(self, window: Window) -> bool {
+        window.contains(self.min) && window.contains(self.max)
+    }
+
+    fn put(self, out: &mut Vec<u8>) {
+        put_u64(out, self.min);
+        put_u64(out, self.max - self.min);
+    }
+
+    fn read(reader: &mut Reader<'_>) -> Option<Bounds<u64>> {
+        let min = reader.varint()?;
+        let max = min.checked_add(reader.varint()?)?;
+        Some(Bounds { min, max })
+    }
+}
+
+/// The bounds of some spans.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Extent {
+    pub(crate) spans: u64,
+    pub(crate) start_ns: Bounds<u64>,
+    pub(crate) duration_ns: Bounds<u64>,
+    /// Of the entries that brought them.
+    pub(crate) index: Bounds<u64>,
+    pub(crate) arrival_ms: Bounds<i64>,
+}
+
+impl Extent {
+    pub(crate) fn of(table: &Table) -> Result<Extent> {
+        let arrivals = table.arrivals()?;
+        Ok(Extent {
+            spans: table.rows as u64,
+            start_ns: Bounds::of(table.starts()?.iter().copied()),
+            duration_ns: Bounds::of(table.durations()?.iter().copied()),
+            index: Bounds::of(arrivals.iter().map(|arrival| arrival.index)),
+            arrival_ms: Bounds::of(arrivals.iter().map(|arrival| arrival.time_ms)),
+        })
+    }
+
+    pub(crate) fn join(self, other: Extent) -> Extent {
+        Extent {
+            spans: self.spans.saturating_add(other.spans),
+            start_ns: self.start_ns.join(other.start_ns),
+            duration_ns: self.duration_ns.join(other.duration_ns),
+            index: self.index.join(other.index),
+            arrival_ms: self.arrival_ms.join(other.arrival_ms),
+        }
+    }
+
+    /// False if none of the spans is in the window and matches.
+    pub(crate) fn may_match(&self, filter: &Filter, window: Window) -> bool {
+        self.start_ns.overlaps(window) && self.durations_may_match(filter)
+    }
+
+    fn durations_may_match(&self, filter: &Filter) -> bool {
+        match filter {
+            Filter::All(filters) => filters.iter().all(|filter| self.durations_may_match(filter)),
+            Filter::Any(filters) => filters.iter().any(|filter| self.durations_may_match(filter)),
+            Filter::Test(Field::Duration, test @ Test::Compare(comparison, _)) => match comparison {
+                Comparison::Greater | Comparison::GreaterOrEqual => {
+                    test.passes(duration_value(self.duration_ns.max))
+                }
+                Comparison::Less | Comparison::LessOrEqual => {
+                    test.passes(duration_value(self.duration_ns.min))
+                }
+                Comparison::Equal | Comparison::NotEqual => true,
+            },
+            Filter::Test(..) => true,
+        }
+    }
+
+    pub(crate) fn put(&self, out: &mut Vec<u8>) {
+        put_u64(out, self.spans);
+        [self.start_ns, self.duration_ns, self.index]
+            .iter()
+            .for_each(|bounds| bounds.put(out));
+        put_i64(out, self.arrival_ms.min);
+        put_i64(out, self.arrival_ms.max);
+    }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Extent> {
+        Some(Extent {
+            spans: reader.varint()?,
+            start_ns: Bounds::read(reader)?,
+            duration_ns: Bounds::read(reader)?,
+            index: Bounds::read(reader)?,
+            arrival_ms: Bounds {
+                min: reader.varint_i64()?,
+                max: reader.varint_i64()?,
+            },
+        })
+    }
+}
+
+/// The services of some spans in the order of their names, each with the bounds of its starts. `None` if they are too many.
+pub(crate) struct Services(pub(crate) Option<Vec<(Text, Bounds<u64>)>>);
+
+impl Services {
+    pub(crate) fn of(table: &Table) -> Result<Services> {
+        let streams = table.property(Tag::Stream)?;
+        let mut starts = vec![
+            Bounds {
+                min: u64::MAX,
+                max: 0
+            };
+            streams.distinct()
+        ];
+        for (code, start) in streams.codes.iter().zip(table.starts()?) {
+            let bounds = &mut starts[*code as usize];
+            *bounds = bounds.join(Bounds {
+                min: *start,
+                max: *start,
+            });
+        }
+        let names: Vec<&str> = table.intact(streams.items().map(service_of).collect())?;
+        Ok(Services::collect(names.into_iter().zip(starts)))
+    }
+
+    fn collect<'a>(services: impl Iterator<Item = (&'a str, Bounds<u64>)>) -> Services {
+        let mut joined = BTreeMap::new();
+        for (name, starts) in services {
+            let bounds = joined.entry(name).or_insert(starts);
+            *bounds = bounds.join(starts);
+        }
+        let fits = joined.len() <= MAX_SERVICES;
+        Services(fits.then(|| {
+            joined
+                .into_iter()
+                .map(|(name, starts)| (name.into(), starts))
+                .collect()
+        }))
+    }
+
+    pub(crate) fn join(&self, other: &Services) -> Services {
+        let (Some(these), Some(others)) = (&self.0, &other.0) else {
+            return Services(None);
+        };
+        Services::collect(
+            these
+                .iter()
+                .chain(others)
+                .map(|(name, starts)| (&**name, *starts)),
+        )
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.0
+            .iter()
+            .flatten()
+            .map(|service| size_of_val(service) + 32 + service.0.len())
+            .sum()
+    }
+
+    pub(crate) fn put(&self, out: &mut Vec<u8>) {
+        put_u64(out, self.0.as_ref().map_or(0, Vec::len) as u64);
+        for (name, starts) in self.0.iter().flatten() {
+            put_bytes(out, name.as_bytes());
+            starts.put(out);
+        }
+    }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Services> {
+        let services: Vec<_> = list(reader, |reader| {
+            Some((text(reader)?.into(), Bounds::read(reader)?))
+        })?;
+        Some(Services((!services.is_empty()).then_some(services)))
+    }
+}

@@ -1,0 +1,355 @@
+//! The directory of a replica: immutable files that are named by a hash of their content, and the manifest.
+
+use std::collections::{HashMap, HashSet};
+use std::fs::{self, File};
+use std::io::{self, BufWriter, ErrorKind, Write};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::error::{Result, StoreError};
+
+const MANIFEST: &str = "MANIFEST";
+/// While this file exists, all others are void.
+const ERASED: &str = "ERASED";
+const TEMPORARY: &str = ".tmp";
+/// Files are verified and sent in pieces of this size.
+pub(crate) const CHUNK_BYTES: usize = 1 << 20;
+
+/// What identifies an immutable file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct FileId {
+    pub(crate) hash: u128,
+    pub(crate) bytes: u64,
+}
+
+pub(crate) fn name_of(hash: u128) -> String {
+    format!("{hash:032x}")
+}
+
+pub(crate) fn hash_in(path: &Path) -> Option<u128> {
+    let name = path.file_name()?.to_str()?;
+    u128::from_str_radix(name, 16)
+        .ok()
+        .filter(|hash| name_of(*hash) == name)
+}
+
+pub(crate) fn sync_directory(path: &Path) -> Result<()> {
+    let path = if path.as_os_str().is_empty() {
+        Path::new(".")
+    } else {
+        path
+    };
+    File::open(path)
+        .and_then(|directory| directory.sync_all())
+        .map_err(StoreError::io(path))
+}
+
+pub(crate) fn create_directory(path: &Path) -> Result<()> {
+    let parent = path.parent().unwrap_or(path);
+    if !parent.as_os_str().is_empty() && !parent.exists() {
+        create_directory(parent)?;
+    }
+    match fs::create_dir(path) {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(StoreError::io(path)(error)),
+        _ => sync_directory(parent),
+    }
+}
+
+/// What is in a directory; nothing if it is missing.
+pub(crate) fn paths_in(path: &Path) -> Result<Vec<PathBuf>> {
+    let paths = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    match paths {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        paths => paths.map_err(StoreError::io(path)),
+    }
+}
+
+/// Removes a file or directory, if it exists.
+pub(crate) fn remove(path: &Path) -> Result<()> {
+    match if path.is_dir() {
+        fs::remove_dir_all(path)
+    } else {
+        fs::remove_file(path)
+    } {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(StoreError::io(path)(error)),
+        _ => Ok(()),
+    }
+}
+
+/// Removes the directory of a replica. After a crash it is whole, or the next open or erase finishes the work.
+pub(crate) fn erase(path: &Path) -> Result<()> {
+    if !path.try_exists().map_err(StoreError::io(path))? {
+        return Ok(());
+    }
+    let marker = path.join(ERASED);
+    File::create(&marker).map_err(StoreError::io(&marker))?;
+    sync_directory(path)?;
+    let mut others = paths_in(path)?.into_iter().filter(|other| *other != marker);
+    others.try_for_each(|other| remove(&other))?;
+    sync_directory(path)?;
+    remove(path)?;
+    sync_directory(path.parent().unwrap_or(path))
+}
+
+#[derive(Default)]
+struct Uses {
+    /// How many [`Pinned`] each file has. The same content can be written or installed twice.
+    pins: HashMap<u128, usize>,
+    /// The files that the manifest on disk may name.
+    named: HashSet<u128>,
+    /// The directory may belong to another store by now.
+    is_closed: bool,
+}
+
+pub(crate) struct Directory {
+    pub(crate) path: PathBuf,
+    uses: Mutex<Uses>,
+    temporaries: AtomicU64,
+}
+
+impl Directory {
+    pub(crate) fn open(path: &Path) -> Result<Arc<Directory>> {
+        if path.join(ERASED).exists() {
+            erase(path)?;
+        }
+        create_directory(path)?;
+        // A killed process may have renamed a manifest without syncing that. It must be durable before orphans go.
+        sync_directory(path)?;
+        Ok(Arc::new(Directory {
+            path: path.to_owned(),
+            uses: Mutex::default(),
+            temporaries: AtomicU64::new(0),
+        }))
+    }
+
+    pub(crate) fn close(&self) {
+        self.uses.lock().is_closed = true;
+    }
+
+    pub(crate) fn manifest_path(&self) -> PathBuf {
+        self.path.join(MANIFEST)
+    }
+
+    /// `None` in a new directory.
+    pub(crate) fn read_manifest(&self) -> Result<Option<Vec<u8>>> {
+        let path = self.manifest_path();
+        match fs::read(&path) {
+            Ok(bytes) => Ok(Some(bytes)),
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(StoreError::io(&path)(error)),
+            Err(_) if paths_in(&self.path)?.iter().all(|file| hash_in(file).is_none()) => Ok(None),
+            Err(_) => Err(StoreError::damaged(path.display(), "it is missing")),
+        }
+    }
+
+    /// Replaces the manifest, atomically and durably. The caller has pinned the files that it names.
+    pub(crate) fn write_manifest(&self, bytes: &[u8], named: HashSet<u128>) -> Result<()> {
+        sync_directory(&self.path)?;
+        // If a step fails, either manifest may be the one that a restart finds.
+        self.uses.lock().named.extend(&named);
+        let mut file = self.create()?;
+        file.write(bytes)?;
+        file.sync()?;
+        file.rename(&self.manifest_path())?;
+        sync_directory(&self.path)?;
+        self.uses.lock().named = named;
+        Ok(())
+    }
+
+    /// Removes what a crash has left.
+    pub(crate) fn keep_only(&self, named: HashSet<u128>) -> Result<()> {
+        for path in paths_in(&self.path)? {
+            let is_temporary = path.to_string_lossy().ends_with(TEMPORARY);
+            if is_temporary || hash_in(&path).is_some_and(|hash| !named.contains(&hash)) {
+                remove(&path)?;
+            }
+        }
+        self.uses.lock().named = named;
+        Ok(())
+    }
+
+    pub(crate) fn create(&self) -> Result<NewFile> {
+        let number = self.temporaries.fetch_add(1, Ordering::Relaxed);
+        let path = self.path.join(format!("{number}{TEMPORARY}"));
+        let file = File::create(&path).map_err(StoreError::io(&path))?;
+        Ok(NewFile {
+            out: BufWriter::with_capacity(CHUNK_BYTES / 4, file),
+            path,
+            is_renamed: false,
+            hasher: Box::default(),
+            bytes: 0,
+        })
+    }
+
+    /// Syncs a file and gives it its name.
+    pub(crate) fn finish(self: &Arc<Self>, mut file: NewFile) -> Result<Arc<Pinned>> {
+        file.sync()?;
+        let pinned = self.pin(file.id());
+        file.rename(&pinned.path)?;
+        Ok(pinned)
+    }
+
+    /// Keeps the file of this name from being removed. It need not exist yet.
+    pub(crate) fn pin(self: &Arc<Self>, id: FileId) -> Arc<Pinned> {
+        *self.uses.lock().pins.entry(id.hash).or_default() += 1;
+        Arc::new(Pinned {
+            directory: self.clone(),
+            path: self.path.join(name_of(id.hash)),
+            id,
+        })
+    }
+}
+
+/// A file that is being written. It is removed unless it is renamed.
+pub(crate) struct NewFile {
+    out: BufWriter<File>,
+    path: PathBuf,
+    is_renamed: bool,
+    hasher: Box<Xxh3>,
+    pub(crate) bytes: u64,
+}
+
+impl NewFile {
+    pub(crate) fn write(&mut self, bytes: &[u8]) -> Result<()> {
+        self.hasher.update(bytes);
+        self.bytes += bytes.len() as u64;
+        self.out.write_all(bytes).map_err(StoreError::io(&self.path))
+    }
+
+    pub(crate) fn id(&self) -> FileId {
+        FileId {
+            hash: self.hasher.digest128(),
+            bytes: self.bytes,
+        }
+    }
+
+    pub(crate) fn sync(&mut self) -> Result<()> {
+        let synced = self.out.flush().and_then(|()| self.out.get_ref().sync_all());
+        synced.map_err(StoreError::io(&self.path))
+    }
+
+    pub(crate) fn rename(mut self, to: &Path) -> Result<()> {
+        fs::rename(&self.path, to).map_err(StoreError::io(to))?;
+        self.is_renamed = true;
+        Ok(())
+    }
+}
+
+impl Drop for NewFile {
+    fn drop(&mut self) {
+        if !self.is_renamed {
+            // If this fails, the next open removes the file.
+            let _ = fs::remove_file(&self.path);
+        }
+    }
+}
+
+/// A file that stays as long as this does, or a manifest names it. It holds no file descriptor.
+pub(crate) struct Pinned {
+    directory: Arc<Directory>,
+    pub(crate) path: PathBuf,
+    pub(crate) id: FileId,
+}
+
+impl Pinned {
+    pub(crate) fn open(&self) -> Result<OpenFile> {
+        OpenFile::open(&self.path, self.id).map_err(|error| match self.directory.uses.lock().is_closed {
+            true => StoreError::io(&self.path)(io::Error::other("the replica was closed")),
+            false => error,
+        })
+    }
+}
+
+impl Drop for Pinned {
+    fn drop(&mut self) {
+        let (mut uses, hash) = (self.directory.uses.lock(), self.id.hash);
+        let pins = uses.pins.remove(&hash).unwrap_or(1);
+        if pins > 1 {
+            uses.pins.insert(hash, pins - 1);
+        } else if !uses.is_closed && !uses.named.contains(&hash) {
+            // If this fails, the next open removes the file.
+            let _ = fs::remove_file(&self.path);
+        }
+    }
+}
+
+pub(crate) struct OpenFile {
+    file: File,
+    pub(crate) path: PathBuf,
+    pub(crate) id: FileId,
+}
+
+impl OpenFile {
+    pub(crate) fn open(path: &Path, id: FileId) -> Result<OpenFile> {
+        let file = File::open(path).map_err(|error| match error.kind() {
+            ErrorKind::NotFound => StoreError::damaged(path.display(), "it is missing"),
+            _ => StoreError::io(path)(error),
+        })?;
+        let path = path.to_owned();
+        Ok(OpenFile { file, path, id })
+    }
+
+    pub(crate) fn damaged(&self, problem: &'static str) -> StoreError {
+        StoreError::damaged(self.path.display(), problem)
+    }
+
+    pub(crate) fn read(&self, offset: u64, length: usize) -> Result<Vec<u8>> {
+        if offset.saturating_add(length as u64) > self.id.bytes {
+            return Err(self.damaged("a block is beyond its end"));
+        }
+        let mut bytes = vec![0; length];
+        match self.file.read_exact_at(&mut bytes, offset) {
+            Ok(()) => Ok(bytes),
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => Err(self.damaged("it is too short")),
+            Err(error) => Err(StoreError::io(&self.path)(error)),
+        }
+    }
+
+    pub(crate) fn chunks(self) -> Chunks {
+        Chunks {
+            file: self,
+            offset: 0,
+            hasher: Box::default(),
+        }
+    }
+
+    /// Compares all of its bytes with its name.
+    pub(crate) fn verify(self, stop: &dyn Fn() -> bool) -> Result<()> {
+        let mut chunks = self.chunks();
+        while !chunks.is_done() {
+            StoreError::unless(stop)?;
+            chunks.next()?;
+        }
+        Ok(())
+    }
+}
+
+/// Reads a file from its beginning. The last chunk is returned only if the whole file is intact.
+pub(crate) struct Chunks {
+    pub(crate) file: OpenFile,
+    pub(crate) offset: u64,
+    hasher: Box<Xxh3>,
+}
+
+impl Chunks {
+    pub(crate) fn is_done(&self) -> bool {
+        self.offset == self.file.id.bytes
+    }
+
+    pub(crate) fn next(&mut self) -> Result<Vec<u8>> {
+        let left = self.file.id.bytes - self.offset;
+        let chunk = self
+            .file
+            .read(self.offset, left.min(CHUNK_BYTES as u64) as usize)?;
+        self.hasher.update(&chunk);
+        if chunk.len() as u64 == left && self.hasher.digest128() != self.file.id.hash {
+            return Err(self.file.damaged("its content doesn't have the hash in its name"));
+        }
+        self.offset += chunk.len() as u64;
+        Ok(chunk)
+    }
+}

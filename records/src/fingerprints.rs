@@ -1,0 +1,151 @@
+//! The fingerprints of recent parts, by which apply knows a repeat. They are numbered in the order of their arrival, so
+//! that a flush writes only the new ones.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::BuildHasher;
+use std::ops::Range;
+use std::sync::Arc;
+
+use hashbrown::{DefaultHashBuilder, HashTable};
+use quorate_series::varint::{Reader, put_i64, put_u64};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::block::{content, header, list, seal, whole};
+use crate::error::{Result, StoreError};
+use crate::files::Pinned;
+
+const FINGERPRINTS: &[u8; 4] = b"QRFP";
+/// How long a part is remembered, in the time of the log.
+const REMEMBERED_MS: i64 = 60 * 60 * 1_000;
+/// A flush joins files up to so many fingerprints.
+const MAX_JOINED: u64 = 65_536;
+
+/// A fingerprint, and when it arrived.
+pub(crate) type Stamped = ([u8; 16], i64);
+
+/// Which fingerprints count.
+#[derive(Clone, Default)]
+pub(crate) struct Validity {
+    /// The numbers of those that are remembered.
+    pub(crate) numbers: Range<u64>,
+    /// By the hash of a tenant, the first number after its last deletion.
+    pub(crate) cleared_before: BTreeMap<u64, u64>,
+}
+
+/// A file with consecutive fingerprints.
+#[derive(Clone)]
+pub(crate) struct Segment {
+    pub(crate) file: Arc<Pinned>,
+    pub(crate) numbers: Range<u64>,
+}
+
+#[derive(Default)]
+pub(crate) struct Fingerprints {
+    pub(crate) validity: Validity,
+    queue: VecDeque<Stamped>,
+    numbers: HashTable<u64>,
+    hasher: DefaultHashBuilder,
+}
+
+impl Fingerprints {
+    pub(crate) fn load(validity: &Validity, segments: &[Segment]) -> Result<Fingerprints> {
+        let mut loaded = Fingerprints::default();
+        loaded.validity.numbers = validity.numbers.start..validity.numbers.start;
+        loaded.validity.cleared_before = validity.cleared_before.clone();
+        for Segment { file, numbers } in segments {
+            let bytes = file.open()?.read(0, file.id.bytes as usize)?;
+            let mut time_ms = 0i64;
+            let stamped = |reader: &mut Reader<'_>| {
+                time_ms = time_ms.wrapping_add(reader.varint_i64()?);
+                Some((reader.array()?, time_ms))
+            };
+            let content = content(FINGERPRINTS, &bytes, file.path.display())?;
+            let all: Vec<Stamped> = whole(content, |reader| list(reader, stamped)).unwrap_or_default();
+            for (number, stamped) in numbers.clone().zip(all) {
+                if number == loaded.validity.numbers.end {
+                    loaded.push(stamped);
+                }
+            }
+        }
+        match loaded.validity.numbers == validity.numbers {
+            true => Ok(loaded),
+            false => Err(StoreError::damaged(
+                "a file of fingerprints",
+                "it lacks some that the manifest names",
+            )),
+        }
+    }
+
+    pub(crate) fn contains(&self, tenant: &str, fingerprint: [u8; 16]) -> bool {
+        let cleared = self.validity.cleared_before.get(&xxh3_64(tenant.as_bytes()));
+        let is_it = |number: &u64| {
+            self.queue[(number - self.validity.numbers.start) as usize].0 == fingerprint
+                && cleared.is_none_or(|before| number >= before)
+        };
+        self.numbers
+            .find(self.hasher.hash_one(fingerprint), is_it)
+            .is_some()
+    }
+
+    pub(crate) fn push(&mut self, stamped: Stamped) {
+        let Range { start, end } = self.validity.numbers;
+        self.queue.push_back(stamped);
+        self.validity.numbers.end += 1;
+        let hash = |number: &u64| self.hasher.hash_one(self.queue[(number - start) as usize].0);
+        self.numbers.insert_unique(hash(&end), end, hash);
+    }
+
+    /// Forgets those that are too old, or too many.
+    pub(crate) fn expire(&mut self, now_ms: i64, max: usize) {
+        while let Some((fingerprint, time_ms)) = self.queue.front()
+            && (self.queue.len() > max || now_ms.saturating_sub(*time_ms) > REMEMBERED_MS)
+        {
+            let first = self.validity.numbers.start;
+            if let Ok(entry) = self
+                .numbers
+                .find_entry(self.hasher.hash_one(fingerprint), |number| *number == first)
+            {
+                entry.remove();
+            }
+            self.queue.pop_front();
+            self.validity.numbers.start += 1;
+        }
+    }
+
+    /// Forgets those of a tenant.
+    pub(crate) fn clear(&mut self, tenant: &str) {
+        let Validity {
+            numbers,
+            cleared_before,
+        } = &mut self.validity;
+        cleared_before.insert(xxh3_64(tenant.as_bytes()), numbers.end);
+        cleared_before.retain(|_, before| *before > numbers.start);
+    }
+
+    /// Removes the segments that are obsolete, and returns the fingerprints that the others lack. A segment is also
+    /// replaced if it is no larger than the new one, so that files are few and a fingerprint is seldom written again.
+    pub(crate) fn unsaved(&self, segments: &mut Vec<Segment>) -> Vec<Stamped> {
+        let Range { start, end } = self.validity.numbers;
+        segments.retain(|segment| segment.numbers.end > start);
+        let mut from = segments.last().map_or(start, |last| last.numbers.end);
+        while let Some(last) = segments.last()
+            && from - last.numbers.start <= end - from
+            && end - last.numbers.start <= MAX_JOINED
+        {
+            from = last.numbers.start.max(start);
+            segments.pop();
+        }
+        self.queue.range((from - start) as usize..).copied().collect()
+    }
+}
+
+pub(crate) fn encode_segment(fingerprints: &[Stamped]) -> Vec<u8> {
+    let (mut out, mut before_ms) = (header(FINGERPRINTS), 0);
+    put_u64(&mut out, fingerprints.len() as u64);
+    for (fingerprint, time_ms) in fingerprints {
+        put_i64(&mut out, time_ms.wrapping_sub(before_ms));
+        out.extend(fingerprint);
+        before_ms = *time_ms;
+    }
+    seal(out)
+}

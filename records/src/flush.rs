@@ -1,0 +1,170 @@
+//! Makes the head durable.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_fault::mutant;
+use quorate_span::Text;
+
+use crate::builder::TableBuilder;
+use crate::error::{Result, StoreError};
+use crate::fingerprints::{Segment, encode_segment};
+use crate::generation::{Generation, Interval, MAX_ARRIVAL_MS, join_intervals};
+use crate::manifest::Listed;
+use crate::masks::Masks;
+use crate::part::Part;
+use crate::rows::Rows;
+use crate::store::Store;
+use crate::writer::{GenerationWriter, sorted_rows};
+
+/// The spans of about so many slabs are decoded and sorted at once.
+const SORTED_SLABS: u64 = 64;
+/// And those of at most so many parts, since a decoded part takes some kilobytes however small it is.
+const SORTED_PARTS: usize = 8_192;
+
+impl Store {
+    /// Makes all applied entries durable, and returns the index of the last. `None` if there was nothing to do.
+    pub fn flush(&self) -> Result<Option<u64>, StoreError> {
+        let _flushing = self.flushing.lock();
+        let state = self.state.lock();
+        let (progress, head, masks) = (state.progress.clone(), state.head.clone(), state.masks.clone());
+        let Some(position) = progress
+            .position
+            .filter(|_| progress.position != state.manifest.progress.position)
+        else {
+            return Ok(None);
+        };
+        // This keeps the files pinned, so that none is unlinked under the lock.
+        let before = state.manifest.clone();
+        let (validity, mut segments) = (state.fingerprints.validity.clone(), before.segments.clone());
+        let (unsaved, installs) = (state.fingerprints.unsaved(&mut segments), state.installs);
+        drop(state);
+
+        let mut parts: Vec<&Part> = head.parts().map(|part| &**part).collect();
+        if mutant!("span_flush_drops_last_entry") {
+            parts.retain(|part| part.arrival.index != position.index);
+        }
+        let mut generations = Vec::new();
+        for parts in split_into_generations(&parts, self.max_generation_bytes()) {
+            self.write_within_limit(parts, &masks, &mut generations)?;
+        }
+        if !unsaved.is_empty() {
+            let mut file = self.directory.create()?;
+            file.write(&encode_segment(&unsaved))?;
+            segments.push(Segment {
+                file: self.directory.finish(file)?,
+                numbers: validity.numbers.end - unsaved.len() as u64..validity.numbers.end,
+            });
+        }
+        let is_committed = self.commit(installs, |manifest| {
+            let purged_before = progress.next_index();
+            let listed = generations.into_iter().map(|generation| Listed {
+                generation,
+                purged_before,
+            });
+            manifest.generations.extend(listed);
+            (manifest.progress, manifest.masks) = (progress, masks);
+            (manifest.validity, manifest.segments) = (validity, segments);
+        })?;
+        Ok(is_committed.then_some(position.index))
+    }
+
+    /// Spans nearly always take less on disk than in the head. Those whose index makes them larger are written in halves.
+    fn write_within_limit(
+        &self,
+        parts: &[&Part],
+        masks: &Masks,
+        out: &mut Vec<Arc<Generation>>,
+    ) -> Result<()> {
+        let generation = self.write_generation(parts, masks)?;
+        let entries: Vec<usize> = entries(parts).map(<[_]>::len).collect();
+        if entries.len() > 1
+            && generation
+                .as_ref()
+                .is_some_and(|new| new.bytes() > self.max_generation_bytes())
+        {
+            let (first, second) = parts.split_at(entries[..entries.len() / 2].iter().sum());
+            self.write_within_limit(first, masks, out)?;
+            return self.write_within_limit(second, masks, out);
+        }
+        out.extend(generation);
+        Ok(())
+    }
+
+    fn write_generation(&self, parts: &[&Part], masks: &Masks) -> Result<Option<Arc<Generation>>> {
+        let mut tenants: BTreeMap<&Text, Vec<&Part>> = BTreeMap::new();
+        for part in parts {
+            tenants.entry(&part.tenant).or_default().push(part);
+        }
+        let mut writer = GenerationWriter::create(&self.directory)?;
+        let max_spans = SORTED_SLABS.saturating_mul(self.options.slab_spans as u64);
+        for (tenant, parts) in tenants {
+            let (mut from, mut spans) = (0, 0);
+            for (place, part) in parts.iter().enumerate() {
+                spans += part.extent.spans;
+                if spans >= max_spans || place + 1 - from == SORTED_PARTS || place + 1 == parts.len() {
+                    self.write_slabs(&mut writer, tenant, &parts[from..=place], masks)?;
+                    (from, spans) = (place + 1, 0);
+                }
+            }
+        }
+        let intervals = join_intervals(
+            parts.iter().map(|part| Interval::of(part)),
+            self.options.slab_spans,
+        );
+        writer.finish(intervals, Vec::new(), &|| false)
+    }
+
+    fn write_slabs(
+        &self,
+        writer: &mut GenerationWriter,
+        tenant: &Text,
+        parts: &[&Part],
+        masks: &Masks,
+    ) -> Result<()> {
+        let mut tables = Vec::with_capacity(parts.len());
+        for part in parts {
+            let table = part.table()?;
+            let mut selection = vec![true; table.rows];
+            masks
+                .of(tenant, &part.extent, 0)
+                .keep_visible(&table, &mut selection)?;
+            tables.push((table, selection));
+        }
+        let rows: Vec<Rows<'_>> = tables
+            .iter()
+            .map(|(table, _)| Rows::of(table))
+            .collect::<Result<_>>()?;
+        let mut builder = TableBuilder::default();
+        for (table, row) in sorted_rows(&tables)? {
+            builder.push_row(&rows[table], row);
+            if builder.rows() >= self.options.slab_spans || builder.bytes >= self.options.slab_bytes {
+                writer.add(tenant, std::mem::take(&mut builder), true)?;
+            }
+        }
+        if builder.rows() > 0 {
+            writer.add(tenant, builder, true)?;
+        }
+        Ok(())
+    }
+}
+
+fn entries<'a, 'b>(parts: &'a [&'b Part]) -> impl Iterator<Item = &'a [&'b Part]> {
+    parts.chunk_by(|one, next| one.arrival.index == next.arrival.index)
+}
+
+/// Splits between entries, so that each piece has at most `max_bytes` and one day of arrival.
+fn split_into_generations<'a, 'b>(parts: &'a [&'b Part], max_bytes: u64) -> Vec<&'a [&'b Part]> {
+    let (mut pieces, mut from, mut to, mut bytes) = (Vec::new(), 0, 0, 0);
+    for entry in entries(parts) {
+        let entry_bytes: u64 = entry.iter().map(|part| part.memory_bytes()).sum();
+        let is_late = entry[0].arrival.time_ms.abs_diff(parts[from].arrival.time_ms) > MAX_ARRIVAL_MS;
+        if to > from && (is_late || bytes + entry_bytes > max_bytes) {
+            pieces.push(&parts[from..to]);
+            (from, bytes) = (to, 0);
+        }
+        (to, bytes) = (to + entry.len(), bytes + entry_bytes);
+    }
+    pieces.extend((to > from).then(|| &parts[from..to]));
+    pieces
+}

@@ -1,0 +1,260 @@
+//! Lists the distinct keys, values and operations of spans.
+//!
+//! Each listing reads the newest slabs first. It also returns whether it ended early, because there are more than
+//! `limit` results or because the reader's `stop` said so.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_span::{Field, Filter, Kind, Scope, Text, Value, ValueRef, Window};
+
+use crate::columns::Tag;
+use crate::error::{Result, StoreError};
+use crate::extent::Services;
+use crate::fields::walk_property;
+use crate::reader::Reader;
+use crate::scan::{NewestFirst, Source};
+use crate::select::{distinct, selected, visit_values};
+use crate::table::Table;
+use crate::values::put_last_value;
+
+/// Distinct results, in the order of their keys.
+struct Found<T> {
+    results: BTreeMap<Vec<u8>, T>,
+    limit: usize,
+    is_partial: bool,
+    key: Vec<u8>,
+}
+
+impl<T> Found<T> {
+    fn new(limit: usize) -> Found<T> {
+        Found {
+            results: BTreeMap::new(),
+            limit,
+            is_partial: false,
+            key: Vec::new(),
+        }
+    }
+
+    fn has(&mut self, key: &[&[u8]]) -> bool {
+        self.key.clear();
+        key.iter().for_each(|piece| self.key.extend_from_slice(piece));
+        self.results.contains_key(&self.key)
+    }
+
+    fn add(&mut self, key: &[&[u8]], result: impl FnOnce() -> T) {
+        if self.has(key) {
+            return;
+        }
+        if self.results.len() < self.limit {
+            self.results.insert(self.key.clone(), result());
+        } else {
+            self.is_partial = true;
+        }
+    }
+
+    fn finish(self) -> (Vec<T>, bool) {
+        (self.results.into_values().collect(), self.is_partial)
+    }
+}
+
+impl Found<Value> {
+    /// Texts sort before other values.
+    const TEXT: &'static [u8] = &[0];
+
+    fn add_value(&mut self, value: ValueRef<'_>) {
+        let value = match value {
+            ValueRef::Text(text) => return self.add(&[Self::TEXT, text.as_bytes()], || text.into()),
+            ValueRef::Bool(value) => Value::Bool(value),
+            ValueRef::Int(value) => Value::Int(value),
+            ValueRef::Float(value) => Value::Float(value),
+            ValueRef::Other => return,
+        };
+        let mut key = Vec::new();
+        put_last_value(&mut key, &value);
+        self.add(&[&key], || value);
+    }
+}
+
+impl Reader {
+    /// The keys of the attributes of matching spans, and whether the limit or `stop` ended the list early.
+    pub fn keys(
+        &self,
+        filter: &Filter,
+        window: Window,
+        limit: usize,
+    ) -> Result<(Vec<(Scope, Text)>, bool), StoreError> {
+        self.list(filter, window, limit, |table, selection, found| {
+            let mut add = |scope: Scope, key: &str| {
+                found.add(&[&[scope as u8], key.as_bytes()], || (scope, key.into()))
+            };
+            let codes = |tag| {
+                let column = table.property(tag)?;
+                Ok(distinct(
+                    selected(selection).map(|row| column.codes[row]),
+                    column.distinct(),
+                ))
+            };
+            let shapes = table.shapes()?;
+            let attributes = codes(Tag::Shape)?
+                .flat_map(|shape| &shapes[shape as usize])
+                .copied();
+            for attribute in distinct(attributes, table.attributes()) {
+                add(Scope::Span, table.key(attribute as usize));
+            }
+            for tag in [Tag::Stream, Tag::Events, Tag::Links] {
+                for code in codes(tag)? {
+                    table.intact(walk_property(tag, table.property(tag)?.get(code), |field, _| {
+                        field.scope().into_iter().for_each(|scope| add(scope, field.key));
+                    }))?;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// The values of any of `fields` in matching spans, and whether the limit or `stop` ended the list early. An array
+    /// gives its elements. Values that no filter can compare are left out.
+    pub fn values(
+        &self,
+        fields: &[Field],
+        filter: &Filter,
+        window: Window,
+        limit: usize,
+    ) -> Result<(Vec<Value>, bool), StoreError> {
+        if fields == [Field::Service] && matches!(filter, Filter::All(filters) if filters.is_empty()) {
+            return self.services(window, limit);
+        }
+        // The index then skips the slabs that have none of the fields.
+        let exists = fields
+            .iter()
+            .map(|field| Filter::Test(field.clone(), quorate_span::Test::Exists));
+        let filter = Filter::All(vec![filter.clone(), Filter::Any(exists.collect())]);
+        self.list(&filter, window, limit, |table, selection, found| {
+            let mut fields = fields.iter();
+            fields.try_for_each(|field| visit_values(table, field, selection, |value| found.add_value(value)))
+        })
+    }
+
+    /// The names and kinds of the spans of a service, and whether the limit or `stop` ended the list early.
+    pub fn operations(
+        &self,
+        service: &str,
+        window: Window,
+        limit: usize,
+    ) -> Result<(Vec<(Text, Kind)>, bool), StoreError> {
+        self.list(
+            &Filter::equal(Field::Service, service),
+            window,
+            limit,
+            |table, selection, found| {
+                let (names, kinds) = (table.property(Tag::Name)?, table.property(Tag::Kind)?);
+                let pairs: BTreeSet<_> = selected(selection)
+                    .map(|row| (names.codes[row], kinds.codes[row]))
+                    .collect();
+                for (name, kind) in pairs {
+                    let name = table.intact(str::from_utf8(names.get(name)).ok())?;
+                    let kind = table.intact(
+                        kinds
+                            .get(kind)
+                            .first()
+                            .and_then(|kind| Kind::from_number((*kind).into())),
+                    )?;
+                    found.add(&[name.as_bytes(), &[kind as u8]], || (name.into(), kind));
+                }
+                Ok(())
+            },
+        )
+    }
+
+    fn list<T>(
+        &self,
+        filter: &Filter,
+        window: Window,
+        limit: usize,
+        mut add: impl FnMut(&Table, &[bool], &mut Found<T>) -> Result<()>,
+    ) -> Result<(Vec<T>, bool)> {
+        let mut walk = NewestFirst::new(&self.scanner, &self.tenant, filter, window);
+        let mut found = Found::new(limit);
+        while walk.latest_ns().is_some() && !self.has_ended(&mut found) {
+            if let Some((table, selection)) = walk.step()? {
+                add(&table, &selection, &mut found)?;
+            }
+        }
+        Ok(found.finish())
+    }
+
+    fn has_ended<T>(&self, found: &mut Found<T>) -> bool {
+        found.is_partial = found.is_partial || (self.stop)();
+        found.is_partial
+    }
+
+    /// Answers from the summaries. It reads spans only for a service that a window or a mask leaves in doubt.
+    fn services(&self, window: Window, limit: usize) -> Result<(Vec<Value>, bool)> {
+        let (scanner, tenant, mut found) = (&self.scanner, &*self.tenant, Found::new(limit));
+        let parts: Vec<_> = scanner
+            .parts(tenant)
+            .filter(|part| part.extent.start_ns.overlaps(window))
+            .collect();
+        for part in parts.into_iter().rev() {
+            let source = Source::Part(part.clone());
+            let is_masked = !scanner.mask(&source).is_empty();
+            self.add_services(&part.services, is_masked, window, &mut found, |_| {
+                Ok(vec![source.clone()])
+            })?;
+        }
+        let holdings = scanner
+            .holdings(tenant)
+            .filter(|(_, holding)| holding.extent.start_ns.overlaps(window));
+        for (number, holding) in holdings.collect::<Vec<_>>().into_iter().rev() {
+            let purged_before = scanner.view.manifest.generations[number].purged_before;
+            let is_masked = !scanner
+                .view
+                .masks
+                .of(tenant, &holding.extent, purged_before)
+                .is_empty();
+            let slabs = |filter: &Filter| scanner.slabs(number, tenant, filter, window);
+            self.add_services(&holding.services, is_masked, window, &mut found, slabs)?;
+        }
+        Ok(found.finish())
+    }
+
+    fn add_services(
+        &self,
+        services: &Services,
+        is_masked: bool,
+        window: Window,
+        found: &mut Found<Value>,
+        sources: impl Fn(&Filter) -> Result<Vec<Source>>,
+    ) -> Result<()> {
+        let read = |filter: &Filter, found: &mut Found<Value>, is_one: bool| {
+            for source in sources(filter)?.iter().rev() {
+                if self.has_ended(found) {
+                    break;
+                }
+                if let Some((table, selection)) = self.scanner.select(source, filter, window)? {
+                    visit_values(&table, &Field::Service, &selection, |value| {
+                        found.add_value(value)
+                    })?;
+                    if is_one {
+                        break;
+                    }
+                }
+            }
+            Ok(())
+        };
+        let Some(services) = &services.0 else {
+            return read(&Filter::EVERY_SPAN, found, false);
+        };
+        for (name, starts) in services {
+            if found.is_partial || !starts.overlaps(window) || found.has(&[Found::TEXT, name.as_bytes()]) {
+                continue;
+            }
+            if !is_masked && (window.contains(starts.min) || window.contains(starts.max)) {
+                found.add_value(ValueRef::Text(name));
+            } else {
+                read(&Filter::equal(Field::Service, &**name), found, true)?;
+            }
+        }
+        Ok(())
+    }
+}

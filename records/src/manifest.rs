@@ -1,0 +1,248 @@
+//! The durable state of a replica.
+
+use std::collections::HashSet;
+use std::fmt::Display;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
+
+use crate::block::{content, header, list, seal, text, whole};
+use crate::entry::{self, Mark, Position, option, put_deletion, put_mark, put_option};
+use crate::error::{Result, StoreError};
+use crate::files::{FileId, Pinned};
+use crate::fingerprints::{Segment, Validity};
+use crate::generation::Generation;
+use crate::masks::{Deletion, Masks};
+
+const MANIFEST: &[u8; 4] = b"QRMF";
+
+/// How far the log is applied, and the small values that it has set.
+#[derive(Clone, Default)]
+pub(crate) struct Progress {
+    pub(crate) position: Option<Position>,
+    pub(crate) membership: Option<Bytes>,
+    pub(crate) now_ms: i64,
+    pub(crate) mark: Mark,
+}
+
+impl Progress {
+    /// The first entry that is not applied.
+    pub(crate) fn next_index(&self) -> u64 {
+        self.position
+            .map_or(0, |position| position.index.saturating_add(1))
+    }
+}
+
+/// A generation in the manifest.
+#[derive(Clone)]
+pub(crate) struct Listed {
+    pub(crate) generation: Arc<Generation>,
+    /// It has no span that the deletion of an earlier entry hides.
+    pub(crate) purged_before: u64,
+}
+
+impl Listed {
+    pub(crate) fn awaits(&self, deletion: &Deletion) -> bool {
+        let holding = self.generation.summary.tenants.get(&*deletion.tenant);
+        holding
+            .is_some_and(|holding| deletion.may_hide(&deletion.tenant, &holding.extent, self.purged_before))
+    }
+
+    /// Whether all of its spans are cut.
+    pub(crate) fn is_cut(&self, masks: &Masks) -> bool {
+        let mut tenants = self.generation.summary.tenants.iter();
+        tenants.all(|(tenant, holding)| masks.cuts_all(tenant, &holding.extent))
+    }
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Manifest {
+    pub(crate) progress: Progress,
+    pub(crate) masks: Arc<Masks>,
+    /// In the order of their entries.
+    pub(crate) generations: Vec<Listed>,
+    pub(crate) validity: Validity,
+    pub(crate) segments: Vec<Segment>,
+}
+
+impl Manifest {
+    pub(crate) fn files(&self) -> impl Iterator<Item = &Arc<Pinned>> {
+        let generations = self.generations.iter().map(|listed| &listed.generation.file);
+        generations.chain(self.segments.iter().map(|segment| &segment.file))
+    }
+
+    pub(crate) fn hashes(&self) -> HashSet<u128> {
+        self.files().map(|file| file.id.hash).collect()
+    }
+
+    pub(crate) fn disk_bytes(&self) -> u64 {
+        self.files().map(|file| file.id.bytes).sum()
+    }
+
+    /// `masks` without what hides nothing in the generations, and can't hide anything of later entries.
+    pub(crate) fn still_needed(&self, masks: &Masks) -> Arc<Masks> {
+        let (mut masks, next_index) = (masks.clone(), self.progress.next_index());
+        masks.deletions.retain(|deletion| {
+            deletion.index >= next_index || self.generations.iter().any(|listed| listed.awaits(deletion))
+        });
+        masks.first_index_of.retain(|tenant, first_index| {
+            let holdings = self
+                .generations
+                .iter()
+                .map(|listed| listed.generation.summary.tenants.get(&**tenant));
+            let oldest = holdings.flatten().next();
+            *first_index > next_index || oldest.is_some_and(|holding| holding.extent.index.min < *first_index)
+        });
+        Arc::new(masks)
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let (mut bytes, progress) = (header(MANIFEST), &self.progress);
+        let out = &mut bytes;
+        put_option(out, progress.position, |out, position| {
+            put_u64(out, position.term);
+            put_u64(out, position.index);
+        });
+        put_option(out, progress.membership.as_deref(), put_bytes);
+        put_i64(out, progress.now_ms);
+        put_mark(out, &progress.mark);
+        put_masks(out, &self.masks);
+        put_range(out, &self.validity.numbers);
+        put_u64(out, self.validity.cleared_before.len() as u64);
+        for (tenant_hash, before) in &self.validity.cleared_before {
+            put_u64(out, *tenant_hash);
+            put_u64(out, *before);
+        }
+        put_u64(out, self.generations.len() as u64);
+        for listed in &self.generations {
+            put_file(out, listed.generation.file.id);
+            put_u64(out, listed.purged_before);
+        }
+        put_u64(out, self.segments.len() as u64);
+        for segment in &self.segments {
+            put_file(out, segment.file.id);
+            put_range(out, &segment.numbers);
+        }
+        seal(bytes)
+    }
+}
+
+/// A manifest whose files have not been looked at.
+pub(crate) struct Decoded {
+    pub(crate) progress: Progress,
+    masks: Masks,
+    validity: Validity,
+    generations: Vec<(FileId, u64)>,
+    segments: Vec<(FileId, Range<u64>)>,
+}
+
+impl Decoded {
+    pub(crate) fn new(bytes: &[u8], place: impl Display) -> Result<Decoded> {
+        let decoded = whole(content(MANIFEST, bytes, &place)?, |reader| {
+            Some(Decoded {
+                progress: Progress {
+                    position: option(reader, |reader| {
+                        let (term, index) = (reader.varint()?, reader.varint()?);
+                        Some(Position { term, index })
+                    })?,
+                    membership: option(reader, Reader::bytes)?.map(Bytes::copy_from_slice),
+                    now_ms: reader.varint_i64()?,
+                    mark: entry::mark(reader)?,
+                },
+                masks: masks(reader)?,
+                validity: Validity {
+                    numbers: range(reader)?,
+                    cleared_before: list(reader, |reader| Some((reader.varint()?, reader.varint()?)))?,
+                },
+                generations: list(reader, |reader| Some((file(reader)?, reader.varint()?)))?,
+                segments: list(reader, |reader| Some((file(reader)?, range(reader)?)))?,
+            })
+        });
+        decoded.ok_or_else(|| StoreError::damaged(place, "it is malformed"))
+    }
+
+    pub(crate) fn files(&self) -> impl Iterator<Item = FileId> {
+        self.generations
+            .iter()
+            .map(|(id, _)| *id)
+            .chain(self.segments.iter().map(|(id, _)| *id))
+    }
+
+    /// Reads the summaries of the generations.
+    pub(crate) fn load(self, pin: impl Fn(FileId) -> Arc<Pinned>) -> Result<Manifest> {
+        let generations = self.generations.into_iter().map(|(id, purged_before)| {
+            Generation::load(pin(id)).map(|generation| Listed {
+                generation,
+                purged_before,
+            })
+        });
+        let segments = self.segments.into_iter().map(|(id, numbers)| Segment {
+            file: pin(id),
+            numbers,
+        });
+        Ok(Manifest {
+            progress: self.progress,
+            masks: Arc::new(self.masks),
+            generations: generations.collect::<Result<_>>()?,
+            validity: self.validity,
+            segments: segments.collect(),
+        })
+    }
+}
+
+pub(crate) fn put_file(out: &mut Vec<u8>, id: FileId) {
+    out.extend(id.hash.to_le_bytes());
+    put_u64(out, id.bytes);
+}
+
+pub(crate) fn file(reader: &mut Reader<'_>) -> Option<FileId> {
+    let (hash, bytes) = (u128::from_le_bytes(reader.array()?), reader.varint()?);
+    Some(FileId { hash, bytes })
+}
+
+fn put_range(out: &mut Vec<u8>, range: &Range<u64>) {
+    put_u64(out, range.start);
+    put_u64(out, range.end - range.start);
+}
+
+fn range(reader: &mut Reader<'_>) -> Option<Range<u64>> {
+    let start = reader.varint()?;
+    Some(start..start.checked_add(reader.varint()?)?)
+}
+
+fn put_masks(out: &mut Vec<u8>, masks: &Masks) {
+    put_u64(out, masks.first_index);
+    put_u64(out, masks.first_index_of.len() as u64);
+    for (tenant, first_index) in &masks.first_index_of {
+        put_bytes(out, tenant.as_bytes());
+        put_u64(out, *first_index);
+    }
+    let is_lost = !masks.deletions.is_empty() && quorate_fault::mutant!("span_deletion_not_durable");
+    let deletions = if is_lost { &[] } else { &masks.deletions[..] };
+    put_u64(out, deletions.len() as u64);
+    for deletion in deletions {
+        put_u64(out, deletion.index);
+        put_deletion(out, &deletion.tenant, &deletion.filter, deletion.window);
+    }
+}
+
+fn masks(reader: &mut Reader<'_>) -> Option<Masks> {
+    Some(Masks {
+        first_index: reader.varint()?,
+        first_index_of: list(reader, |reader| {
+            Some((text(reader)?.to_owned(), reader.varint()?))
+        })?,
+        deletions: list(reader, |reader| {
+            let (index, (tenant, filter, window)) = (reader.varint()?, entry::deletion(reader)?);
+            let tenant = tenant.to_owned();
+            Some(Arc::new(Deletion {
+                index,
+                tenant,
+                filter,
+                window,
+            }))
+        })?,
+    })
+}

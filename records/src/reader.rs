@@ -1,0 +1,207 @@
+//! Reads and finds the traces of one tenant.
+
+use std::collections::{BTreeMap, BinaryHeap};
+use std::sync::Arc;
+
+use hashbrown::HashSet;
+use quorate_span::{Filter, Span, Status, TraceId, Window};
+
+use crate::columns::Tag;
+use crate::error::{Result, StoreError};
+use crate::rows::SpanDecoder;
+use crate::scan::{NewestFirst, Scanner, Source, View};
+use crate::select::selected;
+
+/// Beyond its limits, [`Reader::trace`] returns at most so many failed spans.
+pub const MAX_FURTHER_FAILED_SPANS: usize = 1_000;
+/// These may take so much memory.
+const MAX_FURTHER_FAILED_BYTES: usize = 16 << 20;
+
+/// The spans of one tenant, as they were when the reader was made.
+pub struct Reader {
+    pub(crate) scanner: Scanner,
+    pub(crate) tenant: String,
+    pub(crate) stop: Arc<dyn Fn() -> bool + Send + Sync>,
+}
+
+/// The start, id and kind of a span. Spans that agree in these are copies.
+type SpanKey = (u64, u64, Option<u8>);
+
+/// The longest beginning of a trace that fits the limits, in whatever order its spans are offered.
+struct FirstSpans {
+    max_spans: usize,
+    max_bytes: usize,
+    /// Each with the number of its copies.
+    spans: BTreeMap<SpanKey, (Span, u64)>,
+    bytes: usize,
+    /// The first span that is known not to fit.
+    end: Option<SpanKey>,
+}
+
+impl FirstSpans {
+    fn new(max_spans: usize, max_bytes: usize) -> FirstSpans {
+        FirstSpans {
+            max_spans,
+            max_bytes,
+            spans: BTreeMap::new(),
+            bytes: 0,
+            end: None,
+        }
+    }
+
+    fn offer(&mut self, key: SpanKey, decode: impl FnOnce() -> Result<Span>) -> Result<()> {
+        if let Some((_, copies)) = self.spans.get_mut(&key) {
+            *copies += 1;
+        } else if self.end.is_none_or(|end| key < end) {
+            let span = decode()?;
+            self.bytes += span.memory_bytes();
+            self.spans.insert(key, (span, 1));
+        }
+        while (self.spans.len() > self.max_spans || self.bytes > self.max_bytes && self.spans.len() > 1)
+            && let Some((key, (span, _))) = self.spans.pop_last()
+        {
+            self.bytes -= span.memory_bytes();
+            self.end = Some(key);
+        }
+        Ok(())
+    }
+}
+
+impl Reader {
+    pub(crate) fn new(view: View, tenant: &str, stop: Arc<dyn Fn() -> bool + Send + Sync>) -> Reader {
+        let (scanner, tenant) = (Scanner::new(view), tenant.to_owned());
+        Reader {
+            scanner,
+            tenant,
+            stop,
+        }
+    }
+
+    /// The spans of a trace by start and id, and how many were omitted. Of spans with the same id, kind and start, only
+    /// the one that arrived first is returned.
+    ///
+    /// Beyond `max_spans`, or `max_bytes` of [`Span::memory_bytes`], these are the first spans and up to
+    /// [`MAX_FURTHER_FAILED_SPANS`] failed ones. The very first span is returned whatever its size. Each copy of an
+    /// omitted span counts, because telling them apart would take unbounded memory.
+    pub fn trace(
+        &self,
+        id: TraceId,
+        max_spans: usize,
+        max_bytes: usize,
+    ) -> Result<(Vec<Span>, u64), StoreError> {
+        let mut first = FirstSpans::new(max_spans, max_bytes);
+        let mut failed = FirstSpans::new(
+            max_spans.saturating_add(MAX_FURTHER_FAILED_SPANS),
+            max_bytes.saturating_add(MAX_FURTHER_FAILED_BYTES),
+        );
+        let mut stored = 0;
+        self.scanner.each_source_of_trace(&self.tenant, id, |source| {
+            StoreError::unless(&*self.stop)?;
+            stored += self.offer_spans(&source, id, &mut first, &mut failed)?;
+            Ok(())
+        })?;
+        let further = first
+            .end
+            .map(|end| failed.spans.split_off(&end))
+            .unwrap_or_default();
+        let further = further.into_values().take(MAX_FURTHER_FAILED_SPANS);
+        let (spans, copies): (Vec<Span>, Vec<u64>) = first.spans.into_values().chain(further).unzip();
+        Ok((spans, stored - copies.iter().sum::<u64>()))
+    }
+
+    /// Returns how many spans of the trace it has offered.
+    fn offer_spans(
+        &self,
+        source: &Source,
+        id: TraceId,
+        first: &mut FirstSpans,
+        failed: &mut FirstSpans,
+    ) -> Result<u64> {
+        let table = self.scanner.table(source)?;
+        let mut selection = vec![false; table.rows];
+        for run in table.runs()?.iter().filter(|run| run.trace_id == id.0) {
+            selection[run.rows.clone()].fill(true);
+        }
+        self.scanner.mask(source).keep_visible(&table, &mut selection)?;
+        if !selection.contains(&true) {
+            return Ok(0);
+        }
+        let (starts, ids) = (table.starts()?, table.span_ids()?);
+        let (kinds, statuses) = (table.property(Tag::Kind)?, table.property(Tag::Status)?);
+        // Of most slabs of a huge trace, no span is needed.
+        let mut decoder = None;
+        let mut decode = |row| match &mut decoder {
+            Some(decoder) => SpanDecoder::span(decoder, row),
+            None => decoder.insert(SpanDecoder::of(&table)?).span(row),
+        };
+        for row in selected(&selection) {
+            let key = (starts[row], ids[row], kinds.of_row(row).first().copied());
+            first.offer(key, || decode(row))?;
+            if statuses.of_row(row).first() == Some(&(Status::Error as u8)) {
+                failed.offer(key, || decode(row))?;
+            }
+        }
+        Ok(selected(&selection).count() as u64)
+    }
+
+    /// Each trace that has a matching span in the window, once, with the start of the latest such span. They come by
+    /// descending start and id, and slabs are read only as far as the caller goes. Nothing follows an error.
+    pub fn candidates<'a>(
+        &'a self,
+        filter: &'a Filter,
+        window: Window,
+    ) -> impl Iterator<Item = Result<(u64, TraceId), StoreError>> + 'a {
+        let mut candidates = Some(Candidates {
+            walk: NewestFirst::new(&self.scanner, &self.tenant, filter, window),
+            found: BinaryHeap::new(),
+            returned: HashSet::new(),
+        });
+        std::iter::from_fn(move || {
+            let next = candidates.as_mut()?.next(&*self.stop);
+            if next.is_err() {
+                candidates = None;
+            }
+            next.transpose()
+        })
+    }
+}
+
+struct Candidates<'a> {
+    walk: NewestFirst<'a>,
+    found: BinaryHeap<(u64, TraceId)>,
+    returned: HashSet<TraceId>,
+}
+
+impl Candidates<'_> {
+    fn next(&mut self, stop: &dyn Fn() -> bool) -> Result<Option<(u64, TraceId)>> {
+        loop {
+            let unread_ns = self.walk.latest_ns();
+            if let Some(&(start_ns, id)) = self.found.peek()
+                && unread_ns.is_none_or(|unread_ns| unread_ns < start_ns)
+            {
+                self.found.pop();
+                if self.returned.insert(id) {
+                    return Ok(Some((start_ns, id)));
+                }
+                continue;
+            }
+            if unread_ns.is_none() {
+                return Ok(None);
+            }
+            StoreError::unless(stop)?;
+            if let Some((table, selection)) = self.walk.step()? {
+                let starts = table.starts()?;
+                for run in table.runs()? {
+                    let latest_ns = run
+                        .rows
+                        .clone()
+                        .filter(|row| selection[*row])
+                        .map(|row| starts[row])
+                        .max();
+                    self.found
+                        .extend(latest_ns.map(|start_ns| (start_ns, TraceId(run.trace_id))));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,228 @@
+//! Whole rows of a table, as bytes and as spans.
+
+use std::sync::Arc;
+
+use quorate_span::{Attribute, Kind, Span, SpanId, Status, Stream, Text, TraceId, Value};
+use xxhash_rust::xxh3::xxh3_128;
+
+use crate::block::whole;
+use crate::columns::{Arrival, PROPERTIES, Tag};
+use crate::dictionary::Dictionary;
+use crate::error::Result;
+use crate::table::Table;
+use crate::values::{self, Details};
+
+/// The numbers of a row.
+#[derive(Clone, Copy)]
+pub(crate) struct Numbers {
+    pub(crate) trace_id: u128,
+    pub(crate) span_id: u64,
+    /// 0 for a root.
+    pub(crate) parent_id: u64,
+    pub(crate) start_ns: u64,
+    pub(crate) duration_ns: u64,
+}
+
+/// A table of which all columns are decoded.
+pub(crate) struct Rows<'a> {
+    pub(crate) table: &'a Table,
+    trace_ids: Vec<u128>,
+    span_ids: &'a [u64],
+    parent_ids: &'a [u64],
+    starts: &'a [u64],
+    durations: &'a [u64],
+    pub(crate) arrivals: &'a [Arrival],
+    /// In the order of [`PROPERTIES`].
+    pub(crate) properties: Vec<&'a Dictionary>,
+    pub(crate) attributes: Vec<(&'a str, &'a Dictionary)>,
+    /// The attribute and the code of all values, row by row.
+    cells: Vec<(u32, u32)>,
+    /// Where the cells of each row begin, and where the last ones end.
+    cell_starts: Vec<usize>,
+}
+
+impl<'a> Rows<'a> {
+    pub(crate) fn of(table: &'a Table) -> Result<Rows<'a>> {
+        let attributes =
+            (0..table.attributes()).map(|number| Ok((table.key(number), table.attribute(number)?)));
+        let attributes: Vec<(&str, &Dictionary)> = attributes.collect::<Result<_>>()?;
+        let mut codes: Vec<_> = attributes.iter().map(|(_, column)| column.codes.iter()).collect();
+        let mut cells = Vec::with_capacity(codes.iter().map(|codes| codes.len()).sum());
+        let (shapes, mut cell_starts) = (table.shapes()?, Vec::with_capacity(table.rows + 1));
+        for shape in &table.property(Tag::Shape)?.codes {
+            cell_starts.push(cells.len());
+            for attribute in &shapes[*shape as usize] {
+                cells.push((*attribute, *table.intact(codes[*attribute as usize].next())?));
+            }
+        }
+        cell_starts.push(cells.len());
+        table.intact(codes.iter().all(|left| left.len() == 0).then_some(()))?;
+        let mut trace_ids = Vec::with_capacity(table.rows);
+        table
+            .runs()?
+            .iter()
+            .for_each(|run| trace_ids.resize(run.rows.end, run.trace_id));
+        Ok(Rows {
+            table,
+            trace_ids,
+            span_ids: table.span_ids()?,
+            parent_ids: table.parent_ids()?,
+            starts: table.starts()?,
+            durations: table.durations()?,
+            arrivals: table.arrivals()?,
+            properties: PROPERTIES
+                .iter()
+                .map(|tag| table.property(*tag))
+                .collect::<Result<_>>()?,
+            attributes,
+            cells,
+            cell_starts,
+        })
+    }
+
+    pub(crate) fn numbers(&self, row: usize) -> Numbers {
+        Numbers {
+            trace_id: self.trace_ids[row],
+            span_id: self.span_ids[row],
+            parent_id: self.parent_ids[row],
+            start_ns: self.starts[row],
+            duration_ns: self.durations[row],
+        }
+    }
+
+    fn cells(&self, row: usize) -> &[(u32, u32)] {
+        &self.cells[self.cell_starts[row]..self.cell_starts[row + 1]]
+    }
+
+    /// The keys and items of a row's attributes.
+    pub(crate) fn attributes_of(&self, row: usize) -> impl Iterator<Item = (&'a str, &'a [u8])> {
+        self.cells(row).iter().map(|(attribute, code)| {
+            let (key, column) = self.attributes[*attribute as usize];
+            (key, column.get(*code))
+        })
+    }
+
+    /// A hash of all that a row holds, which is the same in every table.
+    pub(crate) fn hash(&self, row: usize, tenant: &str, scratch: &mut Vec<u8>) -> u128 {
+        let (numbers, arrival) = (self.numbers(row), self.arrivals[row]);
+        scratch.clear();
+        scratch.extend(numbers.trace_id.to_le_bytes());
+        let times = [numbers.start_ns, numbers.duration_ns, arrival.time_ms as u64];
+        for number in [numbers.span_id, numbers.parent_id, arrival.index]
+            .into_iter()
+            .chain(times)
+        {
+            scratch.extend(number.to_le_bytes());
+        }
+        let properties = self.properties.iter().map(|column| column.of_row(row));
+        let attributes = self
+            .attributes_of(row)
+            .flat_map(|(key, item)| [key.as_bytes(), item]);
+        for item in [tenant.as_bytes()]
+            .into_iter()
+            .chain(properties)
+            .chain(attributes)
+        {
+            quorate_series::varint::put_bytes(scratch, item);
+        }
+        xxh3_128(scratch)
+    }
+}
+
+/// The decoded items of a dictionary.
+struct Decoded<T>(Vec<Option<T>>);
+
+impl<T: Clone> Decoded<T> {
+    fn get(&mut self, column: &Dictionary, code: u32, decode: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
+        if self.0.is_empty() {
+            self.0.resize(column.distinct(), None);
+        }
+        let decoded = &mut self.0[code as usize];
+        if decoded.is_none() {
+            *decoded = decode(column.get(code));
+        }
+        decoded.clone()
+    }
+
+    fn of_row(
+        &mut self,
+        column: &Dictionary,
+        row: usize,
+        decode: impl FnOnce(&[u8]) -> Option<T>,
+    ) -> Option<T> {
+        self.get(column, column.codes[row], decode)
+    }
+}
+
+/// Makes spans of rows. They share their streams and texts.
+pub(crate) struct SpanDecoder<'a> {
+    rows: Rows<'a>,
+    streams: Decoded<Arc<Stream>>,
+    names: Decoded<Text>,
+    statuses: Decoded<(Status, Text)>,
+    details: Decoded<Details>,
+    attributes: Vec<(Text, Decoded<Value>)>,
+}
+
+impl<'a> SpanDecoder<'a> {
+    pub(crate) fn of(table: &'a Table) -> Result<SpanDecoder<'a>> {
+        let rows = Rows::of(table)?;
+        Ok(SpanDecoder {
+            streams: Decoded(Vec::new()),
+            names: Decoded(Vec::new()),
+            statuses: Decoded(Vec::new()),
+            details: Decoded(Vec::new()),
+            attributes: rows
+                .attributes
+                .iter()
+                .map(|(key, _)| ((*key).into(), Decoded(Vec::new())))
+                .collect(),
+            rows,
+        })
+    }
+
+    pub(crate) fn span(&mut self, row: usize) -> Result<Span> {
+        let span = self.decode(row);
+        self.rows.table.intact(span)
+    }
+
+    fn decode(&mut self, row: usize) -> Option<Span> {
+        let (rows, numbers) = (&self.rows, self.rows.numbers(row));
+        let column = |tag: Tag| rows.properties[tag as usize];
+        let text = |item: &[u8]| str::from_utf8(item).ok().map(Text::from);
+        let (status, status_message) = self.statuses.of_row(column(Tag::Status), row, |item| {
+            let (status, message) = item.split_first()?;
+            Some((Status::from_number((*status).into())?, text(message)?))
+        })?;
+        let details = self.details.of_row(column(Tag::Details), row, values::details)?;
+        let mut attributes = Vec::with_capacity(rows.cells(row).len());
+        for (attribute, code) in rows.cells(row) {
+            let (key, decoded) = &mut self.attributes[*attribute as usize];
+            let decode = |item: &[u8]| whole(item, |reader| values::value(reader, 0));
+            let value = decoded.get(rows.attributes[*attribute as usize].1, *code, decode)?;
+            attributes.push(Attribute::new(key.clone(), value));
+        }
+        Some(Span {
+            stream: self.streams.of_row(column(Tag::Stream), row, |item| {
+                values::stream(item).map(Arc::new)
+            })?,
+            trace_id: TraceId(numbers.trace_id),
+            span_id: SpanId(numbers.span_id),
+            parent_id: (numbers.parent_id != 0).then_some(SpanId(numbers.parent_id)),
+            trace_state: details.trace_state,
+            flags: details.flags,
+            name: self.names.of_row(column(Tag::Name), row, text)?,
+            kind: Kind::from_number((*column(Tag::Kind).of_row(row).first()?).into())?,
+            start_ns: numbers.start_ns,
+            duration_ns: numbers.duration_ns,
+            status,
+            status_message,
+            attributes,
+            dropped_attributes: details.dropped_attributes,
+            events: values::events(column(Tag::Events).of_row(row), numbers.start_ns)?,
+            dropped_events: details.dropped_events,
+            links: values::links(column(Tag::Links).of_row(row))?,
+            dropped_links: details.dropped_links,
+        })
+    }
+}

@@ -1,0 +1,335 @@
+//! Finds the parts and slabs that a read has to look at, and the rows in them that it may see.
+
+use std::cell::RefCell;
+use std::collections::{BinaryHeap, VecDeque};
+use std::sync::Arc;
+
+use quorate_span::{Filter, Text, TraceId, Window};
+
+use crate::entry::Position;
+use crate::error::Result;
+use crate::extent::Extent;
+use crate::generation::{Holding, Interval, OpenGeneration, Slab};
+use crate::head::Head;
+use crate::manifest::Manifest;
+use crate::masks::{Mask, Masks};
+use crate::part::{Part, short_id};
+use crate::select::{Selection, keep_matching, keep_window};
+use crate::table::Table;
+
+/// A read keeps so many files open, with their directories.
+const CACHED_GENERATIONS: usize = 24;
+/// A read keeps so many slabs, with the columns that it has decoded.
+const CACHED_SLABS: usize = 8;
+
+/// The state of a replica at one position. It pins its files.
+#[derive(Clone, Default)]
+pub(crate) struct View {
+    pub(crate) position: Option<Position>,
+    pub(crate) head: Head,
+    pub(crate) manifest: Arc<Manifest>,
+    pub(crate) masks: Arc<Masks>,
+}
+
+impl View {
+    /// The tenant and extent of each part, and of each tenant's spans in each generation.
+    pub(crate) fn extents(&self) -> impl Iterator<Item = (&str, &Extent)> {
+        let holdings = self
+            .manifest
+            .generations
+            .iter()
+            .flat_map(|listed| &listed.generation.summary.tenants);
+        let flushed = holdings.map(|(tenant, holding)| (&**tenant, &holding.extent));
+        flushed.chain(self.head.parts().map(|part| (&*part.tenant, &part.extent)))
+    }
+
+    /// The intervals of the generations, and one for each part, in the order of their entries.
+    pub(crate) fn intervals(&self) -> impl Iterator<Item = Interval> {
+        let flushed = self
+            .manifest
+            .generations
+            .iter()
+            .flat_map(|listed| &listed.generation.summary.intervals);
+        flushed
+            .copied()
+            .chain(self.head.parts().map(|part| Interval::of(part)))
+    }
+}
+
+#[derive(Clone)]
+pub(crate) enum Source {
+    Part(Arc<Part>),
+    /// With the number of its generation.
+    Slab(usize, Slab),
+}
+
+impl Source {
+    pub(crate) fn tenant(&self) -> &Text {
+        match self {
+            Source::Part(part) => &part.tenant,
+            Source::Slab(_, slab) => &slab.tenant,
+        }
+    }
+
+    pub(crate) fn extent(&self) -> &Extent {
+        match self {
+            Source::Part(part) => &part.extent,
+            Source::Slab(_, slab) => &slab.extent,
+        }
+    }
+}
+
+/// Keeps what was used last.
+struct Cache<K, V>(RefCell<VecDeque<(K, Arc<V>)>>);
+
+impl<K: PartialEq, V> Cache<K, V> {
+    fn get(&self, key: K, capacity: usize, load: impl FnOnce() -> Result<V>) -> Result<Arc<V>> {
+        let mut entries = self.0.borrow_mut();
+        let found = entries.iter().position(|(other, _)| *other == key);
+        let value = match found.and_then(|place| entries.remove(place)) {
+            Some((_, value)) => value,
+            None => Arc::new(load()?),
+        };
+        entries.truncate(capacity - 1);
+        entries.push_front((key, value.clone()));
+        Ok(value)
+    }
+}
+
+pub(crate) struct Scanner {
+    pub(crate) view: View,
+    generations: Cache<usize, OpenGeneration>,
+    slabs: Cache<(usize, u64), Table>,
+}
+
+impl Scanner {
+    pub(crate) fn new(view: View) -> Scanner {
+        Scanner {
+            view,
+            generations: Cache(RefCell::default()),
+            slabs: Cache(RefCell::default()),
+        }
+    }
+
+    pub(crate) fn generation(&self, number: usize) -> Result<Arc<OpenGeneration>> {
+        let open = || self.view.manifest.generations[number].generation.open();
+        self.generations.get(number, CACHED_GENERATIONS, open)
+    }
+
+    /// The generations with spans of a tenant that are not cut, oldest first.
+    pub(crate) fn holdings(&self, tenant: &str) -> impl Iterator<Item = (usize, &Holding)> {
+        self.view
+            .manifest
+            .generations
+            .iter()
+            .enumerate()
+            .filter_map(move |(number, listed)| {
+                let holding = listed.generation.summary.tenants.get(tenant)?;
+                (!self.view.masks.cuts_all(tenant, &holding.extent)).then_some((number, holding))
+            })
+    }
+
+    /// The parts of a tenant that are not cut, oldest first.
+    pub(crate) fn parts(&self, tenant: &str) -> impl Iterator<Item = &Arc<Part>> {
+        let first_index = self.view.masks.first_visible(tenant);
+        self.view
+            .head
+            .parts()
+            .filter(move |part| *part.tenant == *tenant && part.arrival.index >= first_index)
+    }
+
+    /// Visits the parts and slabs of all tenants, oldest first. `wanted` is asked for generations too.
+    pub(crate) fn each_source(
+        &self,
+        wanted: impl Fn(&Extent) -> bool,
+        mut visit: impl FnMut(Source) -> Result<()>,
+    ) -> Result<()> {
+        let is_wanted =
+            |tenant: &str, extent: &Extent| wanted(extent) && !self.view.masks.cuts_all(tenant, extent);
+        for (number, listed) in self.view.manifest.generations.iter().enumerate() {
+            if wanted(&listed.generation.extent) {
+                let generation = self.generation(number)?;
+                let mut slabs = generation
+                    .slabs()?
+                    .iter()
+                    .filter(|slab| is_wanted(&slab.tenant, &slab.extent));
+                slabs.try_for_each(|slab| visit(Source::Slab(number, slab.clone())))?;
+            }
+        }
+        let mut parts = self
+            .view
+            .head
+            .parts()
+            .filter(|part| is_wanted(&part.tenant, &part.extent));
+        parts.try_for_each(|part| visit(Source::Part(part.clone())))
+    }
+
+    /// The slabs of a generation that may have matching spans, in their order.
+    pub(crate) fn slabs(
+        &self,
+        number: usize,
+        tenant: &str,
+        filter: &Filter,
+        window: Window,
+    ) -> Result<Vec<Source>> {
+        let open = self.generation(number)?;
+        let index = open.generation.summary.index;
+        let slabs = index
+            .slabs_for(&open.file, filter)?
+            .unwrap_or_else(|| (0..index.slabs).collect());
+        self.sources(number, tenant, &slabs, |extent| extent.may_match(filter, window))
+    }
+
+    fn sources(
+        &self,
+        number: usize,
+        tenant: &str,
+        slabs: &[u32],
+        wanted: impl Fn(&Extent) -> bool,
+    ) -> Result<Vec<Source>> {
+        if slabs.is_empty() {
+            return Ok(Vec::new());
+        }
+        let open = self.generation(number)?;
+        let all = open.slabs()?;
+        let slabs = slabs.iter().map(|slab| &all[*slab as usize]).filter(|slab| {
+            *slab.tenant == *tenant && wanted(&slab.extent) && !self.view.masks.cuts_all(tenant, &slab.extent)
+        });
+        Ok(slabs.map(|slab| Source::Slab(number, slab.clone())).collect())
+    }
+
+    /// Visits the parts and slabs that may have a trace, oldest first.
+    pub(crate) fn each_source_of_trace(
+        &self,
+        tenant: &str,
+        trace_id: TraceId,
+        mut visit: impl FnMut(Source) -> Result<()>,
+    ) -> Result<()> {
+        for (number, _) in self.holdings(tenant) {
+            let open = self.generation(number)?;
+            let slabs = open
+                .generation
+                .summary
+                .index
+                .slabs_of_trace(&open.file, trace_id)?;
+            self.sources(number, tenant, &slabs, |_| true)?
+                .into_iter()
+                .try_for_each(&mut visit)?;
+        }
+        let short_id = short_id(trace_id.0);
+        let mut parts = self
+            .parts(tenant)
+            .filter(|part| part.short_ids.binary_search(&short_id).is_ok());
+        parts.try_for_each(|part| visit(Source::Part(part.clone())))
+    }
+
+    pub(crate) fn table(&self, source: &Source) -> Result<Arc<Table>> {
+        match source {
+            Source::Part(part) => part.table().map(Arc::new),
+            Source::Slab(number, slab) => self.slabs.get((*number, slab.offset), CACHED_SLABS, || {
+                self.generation(*number)?.table(slab)
+            }),
+        }
+    }
+
+    pub(crate) fn mask(&self, source: &Source) -> Mask<'_> {
+        let purged_before = match source {
+            Source::Part(_) => 0,
+            Source::Slab(number, _) => self.view.manifest.generations[*number].purged_before,
+        };
+        self.view
+            .masks
+            .of(source.tenant(), source.extent(), purged_before)
+    }
+
+    /// The visible rows that are in the window and match. `None` if there is none.
+    pub(crate) fn select(
+        &self,
+        source: &Source,
+        filter: &Filter,
+        window: Window,
+    ) -> Result<Option<(Arc<Table>, Selection)>> {
+        let table = self.table(source)?;
+        let mut selection = vec![true; table.rows];
+        keep_matching(&table, filter, &mut selection)?;
+        if !selection.contains(&true) {
+            return Ok(None);
+        }
+        if !source.extent().start_ns.is_within(window) {
+            keep_window(&table, window, &mut selection)?;
+        }
+        self.mask(source).keep_visible(&table, &mut selection)?;
+        Ok(selection.contains(&true).then_some((table, selection)))
+    }
+}
+
+enum Pending {
+    Generation(usize),
+    Source(Source),
+}
+
+/// Goes through the parts and slabs that may match, by their latest start. A generation is opened when its turn comes.
+pub(crate) struct NewestFirst<'a> {
+    scanner: &'a Scanner,
+    tenant: &'a str,
+    filter: &'a Filter,
+    window: Window,
+    /// The latest start in the window, and the place in `pending`.
+    order: BinaryHeap<(u64, usize)>,
+    pending: Vec<Option<Pending>>,
+}
+
+impl<'a> NewestFirst<'a> {
+    pub(crate) fn new(
+        scanner: &'a Scanner,
+        tenant: &'a str,
+        filter: &'a Filter,
+        window: Window,
+    ) -> NewestFirst<'a> {
+        let mut walk = NewestFirst {
+            scanner,
+            tenant,
+            filter,
+            window,
+            order: BinaryHeap::new(),
+            pending: Vec::new(),
+        };
+        for (number, holding) in scanner.holdings(tenant) {
+            walk.push(holding.extent, Pending::Generation(number));
+        }
+        for part in scanner.parts(tenant) {
+            walk.push(part.extent, Pending::Source(Source::Part(part.clone())));
+        }
+        walk
+    }
+
+    fn push(&mut self, extent: Extent, pending: Pending) {
+        if extent.may_match(self.filter, self.window) {
+            self.order
+                .push((extent.start_ns.max.min(self.window.end_ns), self.pending.len()));
+            self.pending.push(Some(pending));
+        }
+    }
+
+    /// No span that is still to come starts later. `None` at the end.
+    pub(crate) fn latest_ns(&self) -> Option<u64> {
+        self.order.peek().map(|(latest_ns, _)| *latest_ns)
+    }
+
+    /// Opens one generation, or reads one part or slab, and returns the rows if it has found any.
+    pub(crate) fn step(&mut self) -> Result<Option<(Arc<Table>, Selection)>> {
+        match self.order.pop().and_then(|(_, place)| self.pending[place].take()) {
+            Some(Pending::Source(source)) => self.scanner.select(&source, self.filter, self.window),
+            Some(Pending::Generation(number)) => {
+                for source in self
+                    .scanner
+                    .slabs(number, self.tenant, self.filter, self.window)?
+                {
+                    self.push(*source.extent(), Pending::Source(source));
+                }
+                Ok(None)
+            }
+            None => Ok(None),
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! Evaluates filters on columns. A test runs once for each item of a dictionary, not for each row.
+
+use quorate_span::{Comparison, Field, Filter, SpanId, Test, Value, ValueRef, Window};
+
+use crate::error::Result;
+use crate::fields::{FieldRef, Place, duration_value, place_of, walk_attribute, walk_property, with_digits};
+use crate::table::Table;
+use crate::values::service_of;
+
+/// For each row of a table, whether it is selected.
+pub(crate) type Selection = Vec<bool>;
+
+/// The numbers of the selected rows.
+pub(crate) fn selected(selection: &[bool]) -> impl Iterator<Item = usize> {
+    (0..selection.len()).filter(|row| selection[*row])
+}
+
+/// Leaves the rows selected that start in the window.
+pub(crate) fn keep_window(table: &Table, window: Window, selection: &mut [bool]) -> Result<()> {
+    keep(selection, table.starts()?, |start| window.contains(*start));
+    Ok(())
+}
+
+/// Leaves the rows selected for which [`Filter::matches`] holds.
+pub(crate) fn keep_matching(table: &Table, filter: &Filter, selection: &mut [bool]) -> Result<()> {
+    if !selection.contains(&true) {
+        return Ok(());
+    }
+    match filter {
+        Filter::All(filters) => filters
+            .iter()
+            .try_for_each(|filter| keep_matching(table, filter, selection)),
+        Filter::Any(filters) => {
+            let mut undecided = selection.to_vec();
+            for filter in filters {
+                let mut matching = undecided.clone();
+                keep_matching(table, filter, &mut matching)?;
+                keep(&mut undecided, &matching, |matches| !matches);
+            }
+            keep(selection, &undecided, |undecided| !undecided);
+            Ok(())
+        }
+        Filter::Test(field, test) => keep_passing(table, field, test, selection),
+    }
+}
+
+pub(crate) fn keep<T>(selection: &mut [bool], column: &[T], mut holds: impl FnMut(&T) -> bool) {
+    for (is_selected, value) in selection.iter_mut().zip(column) {
+        *is_selected = *is_selected && holds(value);
+    }
+}
+
+fn keep_passing(table: &Table, field: &Field, test: &Test, selection: &mut [bool]) -> Result<()> {
+    match place_of(field) {
+        Place::Property(tag) => {
+            let (column, wanted) = (table.property(tag)?, FieldRef::of(field));
+            let passing = column.items().map(|item| {
+                if *field == Field::Service {
+                    return Some(test.passes(ValueRef::Text(service_of(item)?)));
+                }
+                let mut passes = false;
+                walk_property(tag, item, |field, value| {
+                    passes = passes || field == wanted && test.passes(value)
+                })?;
+                Some(passes)
+            });
+            let passing: Vec<bool> = table.intact(passing.collect())?;
+            keep(selection, &column.codes, |code| passing[*code as usize]);
+        }
+        Place::Attribute(key) => {
+            let rows = attribute_passes(table, key, test)?;
+            keep(selection, &rows, |passes| *passes);
+        }
+        Place::Duration => keep(selection, table.durations()?, |ns| {
+            test.passes(duration_value(*ns))
+        }),
+        Place::TraceId => {
+            for run in table.runs()? {
+                if !with_digits(&run.trace_id.to_be_bytes(), |id| test.passes(id)) {
+                    selection[run.rows.clone()].fill(false);
+                }
+            }
+        }
+        Place::SpanId => keep(selection, table.span_ids()?, id_test(test)),
+        Place::ParentId => {
+            let passes = id_test(test);
+            keep(selection, table.parent_ids()?, |id| *id != 0 && passes(id));
+        }
+    }
+    Ok(())
+}
+
+fn attribute_passes(table: &Table, key: &str, test: &Test) -> Result<Selection> {
+    let mut rows = vec![false; table.rows];
+    let Some(attribute) = table.find_attribute(key) else {
+        return Ok(rows);
+    };
+    let column = table.attribute(attribute)?;
+    let passing = column.items().map(|item| {
+        let mut passes = false;
+        walk_attribute(item, |value| passes = passes || test.passes(value))?;
+        Some(passes)
+    });
+    let passing: Vec<bool> = table.intact(passing.collect())?;
+    if passing.contains(&true) {
+        for (row, code) in table.rows_with(attribute)?.into_iter().zip(&column.codes) {
+            rows[row] = passing[*code as usize];
+        }
+    }
+    Ok(rows)
+}
+
+/// A test of span ids. For equality, only the one id that can pass is turned into digits.
+fn id_test(test: &Test) -> impl Fn(&u64) -> bool {
+    let only = match test {
+        Test::Compare(Comparison::Equal, Value::Text(digits)) => digits.parse::<SpanId>().ok(),
+        _ => None,
+    };
+    move |id| only.is_none_or(|only| only.0 == *id) && with_digits(&id.to_be_bytes(), |id| test.passes(id))
+}
+
+/// Visits the values that a field has in the selected rows, most of them once.
+pub(crate) fn visit_values(
+    table: &Table,
+    field: &Field,
+    selection: &[bool],
+    mut visit: impl FnMut(ValueRef<'_>),
+) -> Result<()> {
+    match place_of(field) {
+        Place::Property(tag) => {
+            let (column, wanted) = (table.property(tag)?, FieldRef::of(field));
+            for code in distinct(
+                selected(selection).map(|row| column.codes[row]),
+                column.distinct(),
+            ) {
+                table.intact(walk_property(tag, column.get(code), |field, value| {
+                    if field == wanted {
+                        visit(value);
+                    }
+                }))?;
+            }
+        }
+        Place::Attribute(key) => {
+            let Some(attribute) = table.find_attribute(key) else {
+                return Ok(());
+            };
+            let column = table.attribute(attribute)?;
+            let cells = table.rows_with(attribute)?.into_iter().zip(&column.codes);
+            let codes = cells.filter(|(row, _)| selection[*row]).map(|(_, code)| *code);
+            for code in distinct(codes, column.distinct()) {
+                table.intact(walk_attribute(column.get(code), &mut visit))?;
+            }
+        }
+        Place::Duration => {
+            let durations = table.durations()?;
+            selected(selection).for_each(|row| visit(duration_value(durations[row])));
+        }
+        Place::TraceId => {
+            let runs = table
+                .runs()?
+                .iter()
+                .filter(|run| selection[run.rows.clone()].contains(&true));
+            runs.for_each(|run| with_digits(&run.trace_id.to_be_bytes(), &mut visit));
+        }
+        Place::SpanId => {
+            let ids = table.span_ids()?;
+            selected(selection).for_each(|row| with_digits(&ids[row].to_be_bytes(), &mut visit));
+        }
+        Place::ParentId => {
+            let ids = table.parent_ids()?;
+            let ids = selected(selection).map(|row| ids[row]).filter(|id| *id != 0);
+            ids.for_each(|id| with_digits(&id.to_be_bytes(), &mut visit));
+        }
+    }
+    Ok(())
+}
+
+/// Each of the codes once. They are below `count`.
+pub(crate) fn distinct(codes: impl Iterator<Item = u32>, count: usize) -> impl Iterator<Item = u32> {
+    let mut is_new = vec![true; count];
+    codes.filter(move |code| std::mem::take(&mut is_new[*code as usize]))
+}

@@ -1,0 +1,151 @@
+//! Sends the durable state: each immutable file and then the manifest, each as a *section* of chunks.
+
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_series::varint::put_u64;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::block::{header, seal};
+use crate::entry::Position;
+use crate::error::{Result, StoreError};
+use crate::files::{CHUNK_BYTES, Chunks, Pinned};
+use crate::manifest::put_file;
+use crate::store::Store;
+
+pub(crate) const CHUNK: &[u8; 4] = b"QRSN";
+/// The hashes of the staged files that the snapshot leaves out.
+pub(crate) const KEEP: u8 = 1;
+/// A piece of a file.
+pub(crate) const FILE: u8 = 2;
+/// A piece of the manifest.
+pub(crate) const MANIFEST: u8 = 3;
+
+/// The hashes in a description of staged files.
+pub(crate) fn hashes_in(description: &[u8]) -> HashSet<u128> {
+    description
+        .as_chunks()
+        .0
+        .iter()
+        .map(|hash| u128::from_le_bytes(*hash))
+        .collect()
+}
+
+/// The durable state of a store. Its files stay until it is dropped.
+pub struct Snapshot {
+    /// The last entry in it.
+    pub position: Position,
+    /// The membership at that entry; empty if there is none.
+    pub membership: Bytes,
+    disk_bytes: u64,
+    skipped_bytes: u64,
+    kept: Vec<u8>,
+    /// The files that are not sent in full.
+    files: VecDeque<Arc<Pinned>>,
+    /// Reads the first of them.
+    reading: Option<Chunks>,
+    /// What is not sent of it.
+    manifest: Bytes,
+    /// Until its first chunk is sent.
+    manifest_hash: Option<u64>,
+}
+
+impl Store {
+    /// The durable state. It fails if no entry is durable.
+    pub fn snapshot(&self) -> Result<Snapshot, StoreError> {
+        let manifest = self.state.lock().manifest.clone();
+        let (position, encoded) = (manifest.progress.position, manifest.encode());
+        Ok(Snapshot {
+            position: position.ok_or_else(|| StoreError::Snapshot("nothing has been flushed yet".into()))?,
+            membership: manifest.progress.membership.clone().unwrap_or_default(),
+            disk_bytes: manifest.disk_bytes(),
+            skipped_bytes: 0,
+            kept: Vec::new(),
+            files: manifest.files().cloned().collect(),
+            reading: None,
+            manifest_hash: Some(xxh3_64(&encoded)),
+            manifest: encoded.into(),
+        })
+    }
+}
+
+impl Snapshot {
+    /// The size of its files.
+    pub fn disk_bytes(&self) -> u64 {
+        self.disk_bytes
+    }
+
+    /// The size of the files that were left out.
+    pub fn skipped_bytes(&self) -> u64 {
+        self.skipped_bytes
+    }
+
+    /// Leaves out the files that the receiver has [staged](Store::staged). Call it before the first chunk.
+    pub fn resume(&mut self, description: &[u8]) {
+        let (staged, begun) = (
+            hashes_in(description),
+            self.reading.as_ref().map(|chunks| chunks.file.id),
+        );
+        self.files.retain(|file| {
+            let is_sent = !staged.contains(&file.id.hash) || Some(file.id) == begun;
+            if !is_sent {
+                self.kept.extend(file.id.hash.to_le_bytes());
+                self.skipped_bytes += file.id.bytes;
+            }
+            is_sent
+        });
+    }
+
+    /// A hash of its content, if the next chunk begins a section. The chunks of a section depend only on that content.
+    /// The sections are the generations, the files of fingerprints and, last, the manifest.
+    pub fn next_section(&self) -> Option<u64> {
+        if !self.kept.is_empty() || self.reading.is_some() {
+            return None;
+        }
+        self.files
+            .front()
+            .map(|file| file.id.hash as u64)
+            .or(self.manifest_hash)
+    }
+
+    /// Leaves out the section that the next chunk would begin, if there is one.
+    pub fn skip_section(&mut self) {
+        if self.next_section().is_none() {
+            return;
+        }
+        match self.files.pop_front() {
+            Some(file) => self.skipped_bytes += file.id.bytes,
+            None => (self.manifest, self.manifest_hash) = (Bytes::new(), None),
+        }
+    }
+
+    /// The next chunk, of at most about 1 MiB. `None` at the end.
+    pub fn next_chunk(&mut self) -> Result<Option<Bytes>, StoreError> {
+        let mut out = header(CHUNK);
+        if !self.kept.is_empty() {
+            out.push(KEEP);
+            out.append(&mut self.kept);
+        } else if let Some(file) = self.files.front() {
+            let chunks = match &mut self.reading {
+                Some(chunks) => chunks,
+                none => none.insert(file.open()?.chunks()),
+            };
+            out.push(FILE);
+            put_file(&mut out, file.id);
+            put_u64(&mut out, chunks.offset);
+            out.extend(chunks.next()?);
+            if chunks.is_done() {
+                self.reading = None;
+                self.files.pop_front();
+            }
+        } else if !self.manifest.is_empty() {
+            self.manifest_hash = None;
+            out.push(MANIFEST);
+            out.extend_from_slice(&self.manifest.split_to(self.manifest.len().min(CHUNK_BYTES)));
+        } else {
+            return Ok(None);
+        }
+        Ok(Some(seal(out).into()))
+    }
+}

@@ -1,0 +1,363 @@
+//! The state machine: what it holds in memory, how entries change that, and how a new manifest takes effect.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use quorate_fault::mutant;
+use quorate_span::{Filter, Window};
+
+use crate::columns::Arrival;
+use crate::entry::{self, Mark, Position, decode_entry};
+use crate::error::{Result, StoreError};
+use crate::files::{self, Directory};
+use crate::fingerprints::Fingerprints;
+use crate::head::Head;
+use crate::manifest::{Decoded, Manifest, Progress};
+use crate::masks::{Deletion, Masks};
+use crate::part::Part;
+use crate::reader::Reader;
+use crate::rows::Rows;
+use crate::scan::{Scanner, View};
+use crate::select::selected;
+
+/// A leader proposes no deletion while [`Store::pending_deletions`] has reached this number, because every read evaluates
+/// them all. Apply can't refuse one, since replicas compact at different times.
+pub const MAX_PENDING_DELETIONS: usize = 100;
+
+/// The sizes of a store.
+#[derive(Debug, Clone)]
+pub struct Options {
+    /// A slab has at most so many spans.
+    pub slab_spans: usize,
+    /// A slab ends when it has so many bytes without compression.
+    pub slab_bytes: usize,
+    /// A generation has at most so many bytes, unless the spans of one entry take more.
+    pub max_generation_bytes: u64,
+    /// Compaction joins at least so many generations.
+    pub min_compacted_generations: usize,
+    /// So many parts are remembered, to know their repeats. It must be the same on all replicas.
+    pub max_fingerprints: usize,
+    /// [`Store::visit_arrivals`] gives at most so many earlier spans of a trace. It must be the same on all replicas.
+    pub max_lookback_spans: usize,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            slab_spans: 4_096,
+            slab_bytes: 2 << 20,
+            max_generation_bytes: 256 << 20,
+            min_compacted_generations: 4,
+            max_fingerprints: 1_000_000,
+            max_lookback_spans: 50_000,
+        }
+    }
+}
+
+/// What became of a part.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PartOutcome {
+    /// Its spans were stored.
+    Stored,
+    /// The same part was stored before.
+    Repeated,
+    /// It can't be decoded, and nothing of it was stored.
+    Malformed,
+}
+
+/// How much a store holds.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Stats {
+    /// The memory of the spans that are not flushed.
+    pub head_bytes: u64,
+    /// The size of the files that the manifest names.
+    pub disk_bytes: u64,
+    /// The spans in the head and on disk, with those that are hidden and not erased yet.
+    pub spans: u64,
+    /// The number of generations.
+    pub generations: u64,
+}
+
+pub(crate) struct State {
+    pub(crate) progress: Progress,
+    pub(crate) head: Head,
+    pub(crate) masks: Arc<Masks>,
+    pub(crate) fingerprints: Fingerprints,
+    pub(crate) manifest: Arc<Manifest>,
+    /// Counts the installed snapshots. A flush or compaction that began before the last one is void.
+    pub(crate) installs: u64,
+}
+
+impl State {
+    pub(crate) fn load(manifest: Manifest) -> Result<State> {
+        Ok(State {
+            progress: manifest.progress.clone(),
+            head: Head::default(),
+            masks: manifest.masks.clone(),
+            fingerprints: Fingerprints::load(&manifest.validity, &manifest.segments)?,
+            manifest: Arc::new(manifest),
+            installs: 0,
+        })
+    }
+
+    fn store(&mut self, part: Option<Part>, max_fingerprints: usize) -> PartOutcome {
+        let Some(part) = part else {
+            return PartOutcome::Malformed;
+        };
+        if self.fingerprints.contains(&part.tenant, part.fingerprint) && !mutant!("span_part_stored_twice") {
+            return PartOutcome::Repeated;
+        }
+        if part.extent.spans > 0 {
+            self.fingerprints.push((part.fingerprint, part.arrival.time_ms));
+            self.fingerprints.expire(part.arrival.time_ms, max_fingerprints);
+            self.head.push(Arc::new(part));
+        }
+        PartOutcome::Stored
+    }
+}
+
+/// The spans of one replica.
+///
+/// Entries are applied, and snapshots installed, by one thread at a time. All other calls may run beside that.
+pub struct Store {
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) options: Options,
+    max_generation_bytes: AtomicU64,
+    /// It is never held during I/O.
+    pub(crate) state: Mutex<State>,
+    /// Held while the manifest is replaced.
+    pub(crate) committing: Mutex<()>,
+    pub(crate) flushing: Mutex<()>,
+    pub(crate) compacting: Mutex<()>,
+    /// The number of the latest install. Held while staged files change.
+    pub(crate) staging: Mutex<u64>,
+}
+
+impl Store {
+    /// Opens the store in a directory, which is created if it is missing.
+    pub fn open(dir: &Path, options: Options) -> Result<Arc<Store>, StoreError> {
+        let directory = Directory::open(dir)?;
+        let manifest = match directory.read_manifest()? {
+            Some(bytes) => {
+                let decoded = Decoded::new(&bytes, directory.manifest_path().display())?;
+                directory.keep_only(decoded.files().map(|id| id.hash).collect())?;
+                decoded.load(|id| directory.pin(id))?
+            }
+            None => {
+                // From now on, files without a manifest are damage.
+                let empty = Manifest::default();
+                directory.write_manifest(&empty.encode(), empty.hashes())?;
+                empty
+            }
+        };
+        Ok(Arc::new(Store {
+            directory,
+            max_generation_bytes: AtomicU64::new(options.max_generation_bytes),
+            options,
+            state: Mutex::new(State::load(manifest)?),
+            committing: Mutex::default(),
+            flushing: Mutex::default(),
+            compacting: Mutex::default(),
+            staging: Mutex::default(),
+        }))
+    }
+
+    /// Removes the directory of a store that nothing writes to any more, durably. It may be missing, or partly removed.
+    pub fn erase(dir: &Path) -> Result<(), StoreError> {
+        files::erase(dir)
+    }
+
+    /// Changes [`Options::max_generation_bytes`] for the generations that are written from now on.
+    pub fn set_max_generation_bytes(&self, bytes: u64) {
+        self.max_generation_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn max_generation_bytes(&self) -> u64 {
+        self.max_generation_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Applies an entry, and returns the outcome of each part. Other commands have none. An entry that can't be decoded
+    /// changes only the position, and has the one outcome [`PartOutcome::Malformed`].
+    pub fn apply(&self, position: Position, entry: &[u8]) -> Result<Vec<PartOutcome>, StoreError> {
+        let Some((time_ms, command)) = decode_entry(entry) else {
+            self.apply_blank(position);
+            return Ok(vec![PartOutcome::Malformed]);
+        };
+        let (index, time_ms) = (position.index, time_ms.max(self.now_ms()));
+        let parts: Vec<Option<Part>> = match &command {
+            entry::Decoded::Write(parts) => parts
+                .iter()
+                .map(|part| Part::decode(part, Arrival { index, time_ms }))
+                .collect(),
+            _ => Vec::new(),
+        };
+        let (mut state, max_fingerprints) = (self.state.lock(), self.options.max_fingerprints);
+        state.progress.position = Some(position);
+        state.progress.now_ms = time_ms;
+        state.fingerprints.expire(time_ms, max_fingerprints);
+        match command {
+            entry::Decoded::Write(_) => {}
+            entry::Decoded::Cut(tenant, through_index) => {
+                Arc::make_mut(&mut state.masks).cut(tenant, through_index.saturating_add(1).min(index));
+            }
+            entry::Decoded::Delete(tenant, filter, window) => {
+                state.fingerprints.clear(tenant);
+                let tenant = tenant.to_owned();
+                let deletion = Deletion {
+                    index,
+                    tenant,
+                    filter,
+                    window,
+                };
+                Arc::make_mut(&mut state.masks).deletions.push(Arc::new(deletion));
+            }
+            entry::Decoded::Mark(mark) => state.progress.mark = mark,
+        }
+        Ok(parts
+            .into_iter()
+            .map(|part| state.store(part, max_fingerprints))
+            .collect())
+    }
+
+    /// Applies an entry without a command.
+    pub fn apply_blank(&self, position: Position) {
+        self.state.lock().progress.position = Some(position);
+    }
+
+    /// Applies a membership, which is only kept.
+    pub fn apply_membership(&self, position: Position, membership: Bytes) {
+        let progress = &mut self.state.lock().progress;
+        (progress.position, progress.membership) = (Some(position), Some(membership));
+    }
+
+    /// The last entry that was applied.
+    pub fn applied(&self) -> Option<Position> {
+        self.state.lock().progress.position
+    }
+
+    /// The last entry whose effect survives a restart, and the membership at it.
+    pub fn durable(&self) -> (Option<Position>, Option<Bytes>) {
+        let progress = self.state.lock().manifest.progress.clone();
+        (progress.position, progress.membership)
+    }
+
+    /// The last mark that was applied.
+    pub fn mark(&self) -> Mark {
+        self.state.lock().progress.mark
+    }
+
+    /// The time of the log: the latest that an applied entry had, or 0.
+    pub fn now_ms(&self) -> i64 {
+        self.state.lock().progress.now_ms
+    }
+
+    /// How many deletions may still hide spans that are not erased. Flushes and compaction bring it to 0.
+    pub fn pending_deletions(&self) -> usize {
+        self.state.lock().masks.deletions.len()
+    }
+
+    /// How much it holds.
+    pub fn stats(&self) -> Stats {
+        let (head_bytes, head_spans, manifest) = {
+            let state = self.state.lock();
+            (state.head.bytes, state.head.spans, state.manifest.clone())
+        };
+        let flushed = manifest
+            .generations
+            .iter()
+            .map(|listed| listed.generation.extent.spans);
+        Stats {
+            head_bytes,
+            disk_bytes: manifest.disk_bytes(),
+            spans: head_spans + flushed.sum::<u64>(),
+            generations: manifest.generations.len() as u64,
+        }
+    }
+
+    /// The tenants that have spans which are not cut, in the order of their names.
+    pub fn tenants(&self) -> Vec<String> {
+        let view = self.view();
+        let uncut = view
+            .extents()
+            .filter(|(tenant, extent)| !view.masks.cuts_all(tenant, extent));
+        let tenants: BTreeSet<&str> = uncut.map(|(tenant, _)| tenant).collect();
+        tenants.into_iter().map(str::to_owned).collect()
+    }
+
+    pub(crate) fn view(&self) -> View {
+        let state = self.state.lock();
+        View {
+            position: state.progress.position,
+            head: state.head.clone(),
+            manifest: state.manifest.clone(),
+            masks: state.masks.clone(),
+        }
+    }
+
+    /// A reader of a tenant's spans as they are now. Its long calls poll `stop`, and fail with [`StoreError::Stopped`].
+    pub fn reader(&self, tenant: &str, stop: Arc<dyn Fn() -> bool + Send + Sync>) -> Reader {
+        Reader::new(self.view(), tenant, stop)
+    }
+
+    /// The applied position, and a checksum of the visible spans. Replicas at one position have the same.
+    pub fn checksum(&self) -> Result<(Option<Position>, u128), StoreError> {
+        let (scanner, mut sum, mut scratch) = (Scanner::new(self.view()), 0u128, Vec::new());
+        let add = |source| {
+            if let Some((table, selection)) = scanner.select(&source, &Filter::EVERY_SPAN, Window::ALL)? {
+                let rows = Rows::of(&table)?;
+                let hashes = selected(&selection).map(|row| rows.hash(row, source.tenant(), &mut scratch));
+                sum = hashes.fold(sum, u128::wrapping_add);
+            }
+            Ok(())
+        };
+        scanner.each_source(|_| true, add)?;
+        Ok((scanner.view.position, sum))
+    }
+
+    /// Reads all files, and fails if one is damaged.
+    pub fn verify(&self, stop: &dyn Fn() -> bool) -> Result<(), StoreError> {
+        let bytes = self.directory.read_manifest()?.unwrap_or_default();
+        Decoded::new(&bytes, self.directory.manifest_path().display())?;
+        let manifest = self.state.lock().manifest.clone();
+        manifest.files().try_for_each(|file| file.open()?.verify(stop))
+    }
+
+    /// Changes the manifest, durably, and drops from memory what it now covers. It does nothing, and returns false, if
+    /// the number of `installs` has changed.
+    pub(crate) fn commit(&self, installs: u64, change: impl FnOnce(&mut Manifest)) -> Result<bool> {
+        let _committing = self.committing.lock();
+        // The old manifest outlives the lock of the state, because dropping it may unlink files.
+        let old = {
+            let state = self.state.lock();
+            if state.installs != installs {
+                return Ok(false);
+            }
+            state.manifest.clone()
+        };
+        let mut manifest = Manifest::clone(&old);
+        change(&mut manifest);
+        manifest.masks = manifest.still_needed(&manifest.masks);
+        self.directory
+            .write_manifest(&manifest.encode(), manifest.hashes())?;
+        let mut state = self.state.lock();
+        if let Some(position) = manifest.progress.position
+            && manifest.progress.position != old.progress.position
+        {
+            state.head = state.head.after(position.index);
+        }
+        state.masks = manifest.still_needed(&state.masks);
+        state.manifest = Arc::new(manifest);
+        drop(state);
+        Ok(true)
+    }
+}
+
+impl Drop for Store {
+    fn drop(&mut self) {
+        self.directory.close();
+    }
+}
