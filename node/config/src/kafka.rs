@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_api::check_tenant;
 use quorate_ingest::push::Format;
+use quorate_ingest::spans::SpanFormat;
 
 use super::push::{List, Listed};
 use super::slot::{leaf, section, wrong};
@@ -16,8 +17,8 @@ section! {
         /// The bootstrap brokers, as host:port. Give a list, or separate the values by commas.
         pub brokers: List<HostPort> = List(Vec::new()),
         /// The topics to consume, as `TOPIC=FORMAT` or `TOPIC=FORMAT@TENANT`. The formats are remote_write,
-        /// otlp, otlp_json, influx, graphite, opentsdb, collectd, text and json_lines. Give a list, or
-        /// separate the values by commas.
+        /// otlp, otlp_json, influx, graphite, opentsdb, collectd, text and json_lines for samples, and
+        /// otlp_spans and otlp_spans_json for spans. Give a list, or separate the values by commas.
         pub topics: List<KafkaTopic> = List(Vec::new()),
         /// Where to start in a partition that has no stored offset: earliest or latest.
         pub start: KafkaStart = KafkaStart::Earliest,
@@ -66,7 +67,7 @@ pub struct KafkaTopic {
     pub name: String,
     /// The format of its messages.
     pub format: MessageFormat,
-    /// The tenant that gets the samples.
+    /// The tenant that gets the samples or spans.
     pub tenant: String,
 }
 
@@ -77,9 +78,11 @@ pub enum MessageFormat {
     RemoteWrite,
     /// The request body of another push protocol.
     Push(Format),
+    /// An OTLP request with spans.
+    Spans(SpanFormat),
 }
 
-const FORMATS: [(&str, MessageFormat); 9] = [
+const FORMATS: [(&str, MessageFormat); 11] = [
     ("remote_write", MessageFormat::RemoteWrite),
     ("otlp", MessageFormat::Push(Format::Otlp)),
     ("otlp_json", MessageFormat::Push(Format::OtlpJson)),
@@ -89,6 +92,8 @@ const FORMATS: [(&str, MessageFormat); 9] = [
     ("collectd", MessageFormat::Push(Format::Collectd)),
     ("text", MessageFormat::Push(Format::Text)),
     ("json_lines", MessageFormat::Push(Format::JsonLines)),
+    ("otlp_spans", MessageFormat::Spans(SpanFormat::Protobuf)),
+    ("otlp_spans_json", MessageFormat::Spans(SpanFormat::Json)),
 ];
 /// Kafka's own bound.
 const MAX_TOPIC_BYTES: usize = 249;

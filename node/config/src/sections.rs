@@ -233,6 +233,7 @@ section! {
         /// How a node chooses the peer to forward a write to when it doesn't know the shard's leader.
         pub balance: Balance = Balance::RoundRobin,
         /// Maximum memory for write requests that are being received and decoded. Beyond it, senders get 503.
+        /// Requests with spans have a separate budget of the same size.
         pub max_bytes_in_flight: ByteSize = ByteSize::mib(256),
         /// Maximum size of a request body before decompression.
         pub max_request_bytes: ByteSize = ByteSize::mib(32),

@@ -11,6 +11,8 @@ use tonic::Status;
 use tonic::body::Body;
 use tower::{Layer, Service};
 
+use crate::otlp::{METRICS_SERVICE, TRACE_SERVICE};
+
 /// The call that agents keep open.
 pub(super) const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
 
@@ -18,7 +20,7 @@ pub(super) const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
 fn need(path: &str) -> Option<Need> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     Some(match (service, method) {
-        ("quorate.v1.Write", _) | (crate::otlp::SERVICE, "Export") => Need::Tenant(Role::Write),
+        ("quorate.v1.Write", _) | (METRICS_SERVICE | TRACE_SERVICE, "Export") => Need::Tenant(Role::Write),
         ("quorate.v1.Query" | "quorate.v1.StreamingQuery", _) | ("quorate.v1.Cluster", "Cardinality") => {
             Need::Tenant(Role::Read)
         }

@@ -1,5 +1,5 @@
 //! The gRPC frontend: the public services Write, Query, StreamingQuery, Cluster, Membership, Backups, Recovery, Alerts,
-//! Scrape and Cleaning, and that of OpenTelemetry.
+//! Scrape and Cleaning, and those of OpenTelemetry.
 //!
 //! The node behind them is reached through the traits in [`quorate_api`] alone.
 
@@ -57,7 +57,7 @@ pub struct Frontend {
     pub gate: PublicGate,
     /// What the node offers. Filled when the node is up.
     pub apis: Arc<OnceLock<Apis>>,
-    /// The bound on memory that write requests hold.
+    /// The bound on memory that requests with samples hold. That for spans is in `metrics`.
     pub bytes_in_flight: BytesInFlight,
     /// Counts the values that are skipped.
     pub metrics: Arc<Metrics>,
@@ -82,6 +82,11 @@ impl Frontend {
 
     /// OpenTelemetry's `MetricsService`.
     pub fn otlp(&self) -> OtlpService {
+        OtlpService(self.clone())
+    }
+
+    /// OpenTelemetry's `TraceService`.
+    pub fn otlp_traces(&self) -> OtlpService<true> {
         OtlpService(self.clone())
     }
 

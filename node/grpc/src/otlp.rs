@@ -1,12 +1,13 @@
-//! OpenTelemetry's `MetricsService`. Nothing is generated for it: `ingest` reads the bytes of its one message.
+//! OpenTelemetry's `MetricsService` and `TraceService`. Nothing is generated for them: `ingest` reads their requests' bytes.
 
 use std::convert::Infallible;
 use std::task::{Context, Poll};
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt as _};
 use prost::bytes::Bytes;
 use quorate_ingest::push::{self, Format, otlp};
-use quorate_intake::{Options, Received};
+use quorate_ingest::spans::SpanFormat;
+use quorate_intake::{Options, Received, spans};
 use quorate_proto::DEFAULT_TENANT;
 use tonic::body::Body;
 use tonic::codec::CompressionEncoding;
@@ -18,17 +19,22 @@ use super::Frontend;
 use super::caller::caller;
 use super::raw::Raw;
 
-pub(super) const SERVICE: &str = "opentelemetry.proto.collector.metrics.v1.MetricsService";
+pub(super) const METRICS_SERVICE: &str = "opentelemetry.proto.collector.metrics.v1.MetricsService";
+pub(super) const TRACE_SERVICE: &str = "opentelemetry.proto.collector.trace.v1.TraceService";
 
-/// The service. [`Admission`](super::Admission) lets only its method `Export` through.
+/// One of the two services. [`Admission`](super::Admission) lets only its method `Export` through.
 #[derive(Clone)]
-pub struct OtlpService(pub(super) Frontend);
+pub struct OtlpService<const TAKES_SPANS: bool = false>(pub(super) Frontend);
 
-impl NamedService for OtlpService {
-    const NAME: &str = SERVICE;
+impl<const TAKES_SPANS: bool> NamedService for OtlpService<TAKES_SPANS> {
+    const NAME: &str = if TAKES_SPANS {
+        TRACE_SERVICE
+    } else {
+        METRICS_SERVICE
+    };
 }
 
-impl Service<http::Request<Body>> for OtlpService {
+impl<const TAKES_SPANS: bool> Service<http::Request<Body>> for OtlpService<TAKES_SPANS> {
     type Response = http::Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
@@ -48,9 +54,11 @@ impl Service<http::Request<Body>> for OtlpService {
             let mut grpc = Grpc::new(Raw)
                 .accept_compressed(CompressionEncoding::Gzip)
                 .max_decoding_message_size(max_bytes);
-            let response = grpc
-                .unary(service_fn(|request| export(&frontend, request)), request)
-                .await;
+            let export = |request| match TAKES_SPANS {
+                true => export_spans(&frontend, max_bytes, request).left_future(),
+                false => export_metrics(&frontend, request).right_future(),
+            };
+            let response = grpc.unary(service_fn(export), request).await;
             Ok(match Status::from_header_map(response.headers()) {
                 // This is tonic's code for a message that is too large. Exporters would send it again and again.
                 Some(status) if status.code() == Code::OutOfRange => {
@@ -62,7 +70,29 @@ impl Service<http::Request<Body>> for OtlpService {
     }
 }
 
-async fn export(frontend: &Frontend, request: Request<Bytes>) -> Result<Response<Vec<u8>>, Status> {
+async fn export_spans(
+    frontend: &Frontend,
+    max_decompressed_bytes: usize,
+    request: Request<Bytes>,
+) -> Result<Response<Vec<u8>>, Status> {
+    let _inside = frontend.gate.enter()?;
+    let caller = caller(&request, frontend.write_timeout)?;
+    let (api, message) = (&*frontend.apis()?.traces, request.into_inner());
+    let request = spans::Request {
+        caller: &caller,
+        charge: frontend
+            .metrics
+            .span_bytes_in_flight()
+            .charge(message.len() as u64)?,
+        format: SpanFormat::Protobuf,
+        encoding: None,
+        max_decompressed_bytes,
+    };
+    let partial_success = spans::receive(api, request, message).await?;
+    Ok(Response::new(otlp::spans_response(partial_success, false)))
+}
+
+async fn export_metrics(frontend: &Frontend, request: Request<Bytes>) -> Result<Response<Vec<u8>>, Status> {
     let _inside = frontend.gate.enter()?;
     let caller = caller(&request, frontend.write_timeout)?;
     let (api, message) = (&*frontend.apis()?.write, request.into_inner());

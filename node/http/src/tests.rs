@@ -11,6 +11,7 @@ mod pushes;
 mod queries;
 mod raw;
 mod reference;
+mod spans;
 mod ui;
 mod writes;
 

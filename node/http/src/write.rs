@@ -86,21 +86,31 @@ pub(super) async fn receive(
     let received = quorate_intake::receive(&*api, &app.metrics, request, move |limits, batch, charge| {
         decoder.decode(&body, limits, batch, charge)
     });
-    let Ok(received) = tokio::time::timeout_at(deadline.into(), received).await else {
-        let what = format!(
-            "the write took more than {} ms",
-            app.limits.write_timeout.as_millis()
-        );
-        return Err(ApiError::new(ErrorCode::Timeout, what));
-    };
     // A response has one status. While a part may still be stored, it has to be the status of that part.
-    let outcome = received?.outcome;
+    let outcome = in_time(app, deadline, received).await?.outcome;
     let refused = !outcome.report.rejections.is_empty();
     match outcome.failure {
         Some(_) if refused && mutant!("drop_400_for_retryable") => Ok(outcome.report),
         Some(failure) => Err(failure),
         None => Ok(outcome.report),
     }
+}
+
+/// Fails a write that has not ended by its deadline.
+pub(super) async fn in_time<T>(
+    app: &App,
+    deadline: Instant,
+    write: impl Future<Output = Result<T, ApiError>>,
+) -> Result<T, ApiError> {
+    tokio::time::timeout_at(deadline.into(), write)
+        .await
+        .map_err(|_| {
+            let what = format!(
+                "the write took more than {} ms",
+                app.limits.write_timeout.as_millis()
+            );
+            ApiError::new(ErrorCode::Timeout, what)
+        })?
 }
 
 /// The value of a parameter of the URL that is `true` or `false`, if it is there.

@@ -2,7 +2,9 @@
 //! into it, charge its memory, store it and count what was skipped.
 //!
 //! A frontend reads the request, calls [`receive`] with its decoder, and turns the outcome into its protocol's response.
+//! [`spans`] has the same for spans.
 
+pub mod spans;
 #[cfg(test)]
 mod tests;
 

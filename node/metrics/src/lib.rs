@@ -68,6 +68,7 @@ pub struct Metrics {
     latency: Family<HandlerLabels, Histogram>,
     connections: Gauge,
     inflight: BytesInFlight,
+    span_inflight: BytesInFlight,
     read_inflight: BytesInFlight,
 }
 
@@ -86,6 +87,7 @@ impl Metrics {
             latency: Family::new_with_constructor(|| Histogram::new(exponential_buckets(0.000_5, 2.0, 17))),
             connections: Gauge::default(),
             inflight: BytesInFlight::new(config.write.max_bytes_in_flight.0),
+            span_inflight: BytesInFlight::new(config.write.max_bytes_in_flight.0),
             read_inflight: BytesInFlight::new(config.read.max_bytes_in_flight.0),
             registry: RwLock::default(),
         };
@@ -150,9 +152,14 @@ impl Metrics {
         self.register(|registry| registry.register_collector(Box::new(source::MetricCollector(source))));
     }
 
-    /// The budget of bytes in flight that all receivers of writes share.
+    /// The budget of bytes in flight that all receivers of samples share.
     pub fn bytes_in_flight(&self) -> &BytesInFlight {
         &self.inflight
+    }
+
+    /// The same for spans. It is separate, so that a flood of spans never gets samples refused.
+    pub fn span_bytes_in_flight(&self) -> &BytesInFlight {
+        &self.span_inflight
     }
 
     /// The budget of bytes that requests which read hold until they are answered: forms and long addresses.
@@ -230,6 +237,7 @@ impl WriteObserver for Metrics {
 #[derive(Debug)]
 struct Fixed {
     inflight: BytesInFlight,
+    span_inflight: BytesInFlight,
     read_inflight: BytesInFlight,
     limits: Vec<(&'static str, f64)>,
 }
@@ -257,6 +265,7 @@ impl Fixed {
         ];
         Fixed {
             inflight: metrics.inflight.clone(),
+            span_inflight: metrics.span_inflight.clone(),
             read_inflight: metrics.read_inflight.clone(),
             limits,
         }
@@ -271,6 +280,11 @@ impl Collector for Fixed {
                 "quorate_bytes_in_flight",
                 "Memory held by write requests that are being received and decoded",
                 &self.inflight,
+            ),
+            (
+                "quorate_span_bytes_in_flight",
+                "Memory held by requests with spans that are being received, decoded and stored",
+                &self.span_inflight,
             ),
             (
                 "quorate_read_bytes_in_flight",

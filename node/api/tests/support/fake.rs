@@ -1,5 +1,8 @@
 //! A made-up node behind the traits, for the tests of the frontends and of the server.
 
+#[path = "traces.rs"]
+mod traces;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -30,6 +33,7 @@ pub(super) struct Fake {
     pub(super) warnings: Vec<String>,
     pub(super) writes: Mutex<Vec<Written>>,
     pub(super) write_outcome: Mutex<WriteOutcome>,
+    pub(super) traces: Arc<traces::FakeTraces>,
     pub(super) asked: Mutex<Vec<String>>,
     pub(super) query_outcome: Mutex<Option<Result<Value, ApiError>>>,
     /// Queries and writes wait for it when it is set.
@@ -83,7 +87,7 @@ impl Fake {
             access: self.clone(),
             cleaning: self.clone(),
             scrape: Arc::new(NoScraping),
-            traces: Arc::new(quorate_records_api::NoTraces),
+            traces: self.traces.clone(),
             ruler: self.clone(),
             pending: Arc::new(move || fake.pending.lock().clone()),
         }

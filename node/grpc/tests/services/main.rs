@@ -68,6 +68,7 @@ impl Served {
             .layer(Admission(access.clone()))
             .add_service(frontend.write(4 << 20))
             .add_service(frontend.otlp())
+            .add_service(frontend.otlp_traces())
             .add_service(frontend.query())
             .add_service(frontend.cluster())
             .serve_with_incoming(TcpListenerStream::new(listener));

@@ -2,15 +2,22 @@
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
+use quorate_ingest::spans::encode_protobuf;
+use quorate_span::{Span, SpanId, TraceId};
 use tower::ServiceExt as _;
 
 use super::*;
 
 pub(super) const EXPORT: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
+pub(super) const EXPORT_SPANS: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 
 /// Code and message of the response to a frame of gRPC.
 async fn export(served: &Served, frame: &'static [u8]) -> (Code, Bytes) {
-    let request = http::Request::post(EXPORT).header("content-type", "application/grpc");
+    call(served, EXPORT, frame.into()).await
+}
+
+async fn call(served: &Served, path: &str, frame: Vec<u8>) -> (Code, Bytes) {
+    let request = http::Request::post(path).header("content-type", "application/grpc");
     let request = request
         .body(tonic::body::Body::new(Full::new(Bytes::from(frame))))
         .unwrap();
@@ -58,4 +65,57 @@ async fn skipped_values_are_counted() {
         page.contains(r#"quorate_skipped_values_total{protocol="otlp"} 1"#),
         "{page}"
     );
+}
+
+/// Sends spans with these ids.
+async fn export_spans(served: &Served, ids: &[u64]) -> (Code, Bytes) {
+    let span = |id: &u64| Span {
+        trace_id: TraceId(7),
+        span_id: SpanId(*id),
+        ..Span::default()
+    };
+    let message = encode_protobuf(&Vec::from_iter(ids.iter().map(span)));
+    let frame = [&[0], &(message.len() as u32).to_be_bytes()[..], &message].concat();
+    call(served, EXPORT_SPANS, frame).await
+}
+
+#[tokio::test]
+async fn spans_are_answered_as_metrics_are() {
+    let resends = |code| matches!(code, Code::Unavailable | Code::DeadlineExceeded);
+    assert!(resends(export_spans(&Served::starting().await, &[1]).await.0));
+    let served = Served::up().await;
+    assert_eq!(export_spans(&served, &[1, 2]).await, (Code::Ok, Bytes::new()));
+    let (code, message) = export_spans(&served, &[0]).await;
+    assert!(code == Code::Ok && message.ends_with(b"its span id must not be all zeros"));
+    for (frame, code) in [
+        (&b"\0\0\0\0\x01\x0a"[..], Code::InvalidArgument),
+        (b"\0\x7f\0\0\0", Code::ResourceExhausted),
+    ] {
+        assert_eq!(call(&served, EXPORT_SPANS, frame.into()).await.0, code);
+    }
+    let requests = served.fake.traces.requests.lock().clone();
+    let counts = Vec::from_iter(
+        requests
+            .iter()
+            .map(|(protocol, _, it)| (*protocol, it.spans.len(), it.rejected)),
+    );
+    assert_eq!(counts, [("otlp", 2, 0), ("otlp", 0, 1)]);
+    for code in ErrorCode::ALL.iter().filter(|code| code.retryable()) {
+        *served.fake.traces.failure.lock() = Some((0, ApiError::new(*code, "later")));
+        assert!(resends(export_spans(&served, &[1]).await.0), "{code:?}");
+    }
+}
+
+#[tokio::test]
+async fn spans_have_bytes_in_flight_of_their_own() {
+    let served = Served::up().await;
+    let (spans, samples) = (
+        served.frontend.metrics.span_bytes_in_flight(),
+        &served.frontend.bytes_in_flight,
+    );
+    for (budget, code) in [(spans, Code::Unavailable), (samples, Code::Ok)] {
+        let _all = budget.charge(budget.limit()).unwrap();
+        assert_eq!(export_spans(&served, &[1]).await.0, code);
+    }
+    assert_eq!(spans.used(), 0);
 }

@@ -3,20 +3,23 @@
 pub(crate) mod datadog;
 mod grouping_key;
 pub(crate) mod groups;
+mod headers;
 pub(crate) mod influx;
 pub(crate) mod replies;
+pub(crate) mod spans;
 
 use axum::extract::Request;
 use axum::response::Response;
-use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
+use http::header::AUTHORIZATION;
 use http::request::Parts;
-use http::{HeaderMap, HeaderValue, Uri};
+use http::{HeaderValue, Uri};
 use quorate_api::{ApiError, Charge};
 use quorate_ingest::push::{Context, Decoded, Format};
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
 use quorate_runtime::{Encoding, LARGE_BODY_BYTES, off_worker};
 
+use self::headers::{by_content_type, encoding};
 use self::replies::{Dialect, Reply, WrongLine};
 use super::app::App;
 use super::write::{self, Decoder};
@@ -114,44 +117,6 @@ async fn add_labels_of_path(
         parameters.push(("extra_label".into(), format!("{name}={value}")));
     }
     Ok(())
-}
-
-fn encoding(headers: &HeaderMap) -> Result<Option<Encoding>, ApiError> {
-    let name = headers
-        .get(CONTENT_ENCODING)
-        .map(|value| String::from_utf8_lossy(value.as_bytes()));
-    match name.unwrap_or_default().to_ascii_lowercase().as_str() {
-        "" | "identity" => Ok(None),
-        "gzip" => Ok(Some(Encoding::Gzip)),
-        "deflate" => Ok(Some(Encoding::Deflate)),
-        // The second is the name in Datadog's API.
-        "zstd" | "zstd1" => Ok(Some(Encoding::Zstd)),
-        other => {
-            let what = format!("expected Content-Encoding gzip, deflate or zstd, or none; found {other}");
-            Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
-        }
-    }
-}
-
-/// OTLP and Datadog have two formats at one path. Clients of the other protocols send arbitrary content types.
-fn by_content_type(format: Format, headers: &HeaderMap) -> Result<Format, ApiError> {
-    let header = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    let media = header.and_then(|text| text.split(';').next()).unwrap_or_default();
-    match (format, media.trim().to_ascii_lowercase().as_str()) {
-        (_, "application/x-protobuf" | "application/protobuf") => Ok(format),
-        (Format::Otlp, "application/json") => Ok(Format::OtlpJson),
-        (Format::Otlp, _) => {
-            let what =
-                format!("expected Content-Type application/x-protobuf or application/json, found `{media}`");
-            Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
-        }
-        (Format::Text, "application/vnd.google.protobuf") => {
-            let what = "this path takes only the text format; push protobuf to /metrics/job/…";
-            Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
-        }
-        (Format::Datadog, _) => Ok(Format::DatadogJson),
-        _ => Ok(format),
-    }
 }
 
 /// A request, as its head describes it.

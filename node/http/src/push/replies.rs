@@ -61,6 +61,17 @@ pub(super) struct Reply {
 }
 
 impl Reply {
+    /// For a request with spans, which has no data points.
+    pub(super) fn to_spans(is_json: bool) -> Reply {
+        Reply {
+            dialect: Dialect::Otlp,
+            is_json,
+            points: 0,
+            wants_counts: false,
+            wrong_line: None,
+        }
+    }
+
     /// Every sample is stored or refused for good.
     pub(super) fn resolved(&self, report: &WriteReport) -> Response {
         match (self.dialect, report.refusals()) {
@@ -144,7 +155,7 @@ impl Reply {
         (status, Json(body)).into_response()
     }
 
-    fn otlp(&self, status: StatusCode, body: Vec<u8>) -> Response {
+    pub(super) fn otlp(&self, status: StatusCode, body: Vec<u8>) -> Response {
         let media = if self.is_json {
             "application/json"
         } else {

@@ -28,6 +28,7 @@ pub(crate) fn sections() -> Vec<Section> {
         write::remote_write(),
         write::pushgateway(),
         push::samples(),
+        push::spans(),
         push::probes(),
         rules::alerts(),
         rules::rule_groups(),

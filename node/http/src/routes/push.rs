@@ -12,7 +12,7 @@ use super::route::{Route, Section, WRITE, route};
 use super::schema::Schema::{Any, Array, Boolean, Enum, Integer, Map, Object, Text};
 use super::schema::{Schema, TEXTS};
 use crate::push::replies::Dialect;
-use crate::push::{Endpoint, datadog, influx, push};
+use crate::push::{Endpoint, datadog, influx, push, spans};
 
 const TEXT: &[&str] = &["text/plain"];
 const JSON: &[&str] = &["application/json"];
@@ -125,6 +125,27 @@ pub(crate) fn samples() -> Section {
                        compressed with `gzip`, `deflate` or `zstd`.",
         error_format: ErrorFormat::OfProtocol,
         routes: of_agents().into_iter().chain(imports()).collect(),
+    }
+}
+
+pub(crate) fn spans() -> Section {
+    let response = Media(
+        PROTOBUF_OR_JSON,
+        "an `ExportTraceServiceResponse`, with rejected spans in `partial_success`",
+    );
+    let export = route(&[Post, Put], "/v1/traces", spans::export)
+        .guard(WRITE, "otlp_traces")
+        .describe("Store OpenTelemetry spans", 200, response)
+        .also_at(&["/api/v1/otlp/v1/traces", "/opentelemetry/v1/traces"])
+        .with_agent_tokens()
+        .request(Media(PROTOBUF_OR_JSON, "an `ExportTraceServiceRequest`"))
+        .errors(&[415]);
+    Section {
+        title: "Span ingestion",
+        introduction: "[Protocols](protocols.md#spans) says which spans are rejected or truncated. A body may be \
+                       compressed with `gzip`, `deflate` or `zstd`.",
+        error_format: ErrorFormat::OfProtocol,
+        routes: vec![export],
     }
 }
 

@@ -34,12 +34,15 @@ pub fn start(context: &Context) {
         config: config.clone(),
         naming: config.naming(),
         brokers: Brokers::new(config.kafka.clone(), metrics.bytes_in_flight().clone()),
+        span_brokers: Brokers::new(config.kafka.clone(), metrics.span_bytes_in_flight().clone()),
         documents: context.documents.clone(),
         write: context.write.clone(),
+        traces: context.traces.clone(),
         clock: context.clock.clone(),
         node_metrics: metrics.clone(),
         metrics: KafkaMetrics::new(metrics, config.kafka.topics.0.iter().map(|topic| &*topic.name)),
         write_permits: Semaphore::new(MAX_CONCURRENT_WRITES),
+        span_permits: Semaphore::new(MAX_CONCURRENT_WRITES),
     });
     let ownership = context.ownership.clone();
     let consume = async move {

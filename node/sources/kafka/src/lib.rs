@@ -1,4 +1,4 @@
-//! Reads samples from topics of Kafka.
+//! Reads samples and spans from topics of Kafka.
 //!
 //! Each partition is a key of `Ownership`, and the node that owns the key reads it. Its offset is a replicated
 //! document, and moves only past samples that are stored. A message that is read again gives the same samples, which
@@ -10,6 +10,7 @@ mod messages;
 mod metrics;
 mod offset;
 mod partition;
+mod spans;
 
 pub use consumer::start;
 pub use metrics::register_example_metrics;

@@ -1,15 +1,14 @@
 //! Decodes many messages into one batch. Each is decoded separately, so a malformed one doesn't affect the others.
 
 use quorate_api::{ApiError, BytesInFlight};
-use quorate_config::MessageFormat;
-use quorate_ingest::push::Context;
+use quorate_ingest::push::{Context, Format};
 use quorate_ingest::{Batch, decode_snappy_write_request, decode_write_request};
 use quorate_runtime::Encoding;
 
 use crate::client::RecordReader;
 
 /// Counts the outcomes of the messages in a batch.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Tally {
     pub messages: u64,
     pub skipped_values: u64,
@@ -17,8 +16,27 @@ pub(crate) struct Tally {
     pub first_unreadable: Option<String>,
 }
 
+impl Tally {
+    pub(crate) fn add_unreadable(&mut self, offset: i64, messages: u64, why: &str) {
+        self.messages += messages;
+        self.unreadable += messages;
+        self.first_unreadable
+            .get_or_insert_with(|| format!("offset {offset}: {why}"));
+    }
+}
+
+/// How a single message is compressed. No uncompressed format begins with these magic numbers.
+pub(crate) fn encoding_of(value: &[u8]) -> Option<Encoding> {
+    match value {
+        [0x1f, 0x8b, ..] => Some(Encoding::Gzip),
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Encoding::Zstd),
+        _ => None,
+    }
+}
+
 pub(crate) struct Batcher<'a> {
-    pub format: MessageFormat,
+    /// `None` is remote write.
+    pub format: Option<Format>,
     pub context: Context<'a>,
     pub budget: &'a BytesInFlight,
     pub all: &'a mut Batch,
@@ -29,22 +47,16 @@ pub(crate) struct Batcher<'a> {
 impl Batcher<'_> {
     /// Returns how many values were skipped because they are not numbers.
     fn decode(&mut self, time_ms: i64, value: &[u8]) -> Result<u64, ApiError> {
-        // No uncompressed format begins with these magic numbers.
-        let encoding = match value {
-            [0x1f, 0x8b, ..] => Some(Encoding::Gzip),
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Encoding::Zstd),
-            _ => None,
-        };
         let limits = self.context.limits;
-        let unpacked = encoding
+        let unpacked = encoding_of(value)
             .map(|encoding| {
                 encoding.unpack(value, limits.max_decompressed_bytes, &mut self.budget.charge(0)?)
             })
             .transpose()?;
         match (self.format, unpacked.as_deref()) {
-            (MessageFormat::RemoteWrite, None) => decode_snappy_write_request(value, limits, &mut self.one)?,
-            (MessageFormat::RemoteWrite, Some(plain)) => decode_write_request(plain, limits, &mut self.one)?,
-            (MessageFormat::Push(format), plain) => {
+            (None, None) => decode_snappy_write_request(value, limits, &mut self.one)?,
+            (None, Some(plain)) => decode_write_request(plain, limits, &mut self.one)?,
+            (Some(format), plain) => {
                 // By the node's clock, a message that is read again would give new samples.
                 let now_ms = if time_ms < 0 { self.context.now_ms } else { time_ms };
                 let context = Context {
@@ -90,10 +102,6 @@ impl RecordReader for Batcher<'_> {
     }
 
     fn unreadable(&mut self, offset: i64, messages: u64, why: &str) {
-        self.tally.messages += messages;
-        self.tally.unreadable += messages;
-        self.tally
-            .first_unreadable
-            .get_or_insert_with(|| format!("offset {offset}: {why}"));
+        self.tally.add_unreadable(offset, messages, why);
     }
 }

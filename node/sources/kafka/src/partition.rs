@@ -1,4 +1,4 @@
-//! Reads one partition: fetches, stores the samples, and only then moves the offset (KFK-1).
+//! Reads one partition: fetches, stores the samples or spans, and only then moves the offset (KFK-1).
 
 use std::convert::Infallible;
 use std::io;
@@ -8,11 +8,13 @@ use std::time::{Duration, Instant};
 use quorate_api::{Caller, WriteApi};
 use quorate_cluster::DocumentStore;
 use quorate_cluster::meta::{DocumentChange, DocumentKind, DocumentOutcome};
-use quorate_config::{Config, KafkaStart, KafkaTopic};
+use quorate_config::{Config, KafkaStart, KafkaTopic, MessageFormat};
 use quorate_fault::mutant;
 use quorate_ingest::Batch;
-use quorate_ingest::push::{Context, Naming};
+use quorate_ingest::push::{Context, Format, Naming};
+use quorate_ingest::spans::SpanFormat;
 use quorate_metrics::Metrics;
+use quorate_records_api::TraceApi;
 use quorate_runtime::{Clock, off_worker};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
@@ -21,6 +23,7 @@ use crate::client::{Brokers, Connection, Fetched, Records};
 use crate::messages::{Batcher, Tally};
 use crate::metrics::KafkaMetrics;
 use crate::offset::Offset;
+use crate::spans::SpanMessages;
 
 /// The label under which writes are counted.
 const PROTOCOL: &str = "kafka";
@@ -34,13 +37,18 @@ pub(crate) struct Shared {
     pub config: Arc<Config>,
     pub naming: Naming,
     pub brokers: Brokers,
+    /// The same brokers, whose responses count towards the bytes in flight of spans.
+    pub span_brokers: Brokers,
     pub documents: DocumentStore,
     pub write: Arc<dyn WriteApi>,
+    pub traces: Arc<dyn TraceApi>,
     pub clock: Arc<dyn Clock>,
     pub node_metrics: Arc<Metrics>,
     pub metrics: KafkaMetrics,
     /// A partition holds a permit while it decodes or stores.
     pub write_permits: Semaphore,
+    /// The same for spans, so that samples never wait for them.
+    pub span_permits: Semaphore,
 }
 
 pub(crate) struct Partition {
@@ -88,13 +96,17 @@ impl Partition {
     /// Reads over one connection until that fails.
     async fn read(&mut self, has_fetched: &mut bool) -> io::Result<Infallible> {
         let (shared, topic, number) = (self.shared.clone(), self.topic.name.clone(), self.number);
-        let mut layout = shared.brokers.layout(&topic).await?;
+        let brokers = match self.topic.format {
+            MessageFormat::Spans(_) => &shared.span_brokers,
+            MessageFormat::RemoteWrite | MessageFormat::Push(_) => &shared.brokers,
+        };
+        let mut layout = brokers.layout(&topic).await?;
         let leader = layout
             .leaders
             .remove(&number)
             .flatten()
             .ok_or_else(|| io::Error::other("the partition has no leader"))?;
-        let mut connection = shared.brokers.connect(&leader).await?;
+        let mut connection = brokers.connect(&leader).await?;
         loop {
             if self.revision.is_none() || self.offset.cluster_id != layout.cluster_id {
                 self.find_offset(&mut connection, &layout.cluster_id).await?;
@@ -197,12 +209,16 @@ impl Partition {
             if !are_left {
                 return Ok(());
             }
-            are_left = self.store_some(records).await?;
+            are_left = match self.topic.format {
+                MessageFormat::RemoteWrite => self.store_samples(records, None).await?,
+                MessageFormat::Push(format) => self.store_samples(records, Some(format)).await?,
+                MessageFormat::Spans(format) => self.store_spans(records, format).await?,
+            };
         }
     }
 
     /// Stores as many messages as fit into one write. Returns whether some are left.
-    async fn store_some(&mut self, records: &Records) -> io::Result<bool> {
+    async fn store_samples(&mut self, records: &Records, format: Option<Format>) -> io::Result<bool> {
         let shared = self.shared.clone();
         let _permit = shared.write_permits.acquire().await;
         let (limits, budget) = (
@@ -219,7 +235,7 @@ impl Partition {
                 parameters: &[],
             };
             let mut batcher = Batcher {
-                format: self.topic.format,
+                format,
                 context,
                 budget,
                 all: &mut batch,
@@ -229,9 +245,7 @@ impl Partition {
             records.read(&mut next, limits.max_decompressed_bytes, budget, &mut batcher)
         });
         if next == self.offset.next {
-            return are_left.and(Err(io::Error::other(format!(
-                "the broker sends no whole batch at offset {next}"
-            ))));
+            return are_left.and(Err(no_whole_batch(next)));
         }
         if mutant!("offset_before_samples") {
             self.offset.next = next;
@@ -241,22 +255,65 @@ impl Partition {
         charge
             .grow_by_held(batch.retained_bytes())
             .map_err(io::Error::other)?;
-        let caller = Caller {
-            tenant: self.topic.tenant.as_str().into(),
-            deadline: Instant::now() + shared.config.write.request_timeout,
-        };
+        let caller = self.caller();
         let outcome = shared.write.store(PROTOCOL, &caller, &batch).await;
         if let Some(failure) = outcome.failure {
             return Err(io::Error::other(failure));
         }
         self.offset.next = next;
         shared.node_metrics.count_skipped(PROTOCOL, tally.skipped_values);
-        shared.metrics.messages.add(&self.topic.name, tally.messages);
-        shared.metrics.unreadable.add(&self.topic.name, tally.unreadable);
-        if let Some(why) = tally.first_unreadable.or_else(|| outcome.report.refusals()) {
+        self.count(tally, outcome.report.refusals());
+        are_left
+    }
+
+    /// Stores the spans of as many messages as may be in flight together. Returns whether some are left.
+    async fn store_spans(&mut self, records: &Records, format: SpanFormat) -> io::Result<bool> {
+        let shared = self.shared.clone();
+        let _permit = shared.span_permits.acquire().await;
+        let budget = shared.node_metrics.span_bytes_in_flight();
+        let max_bytes = shared
+            .write
+            .decode_limits(&self.topic.tenant)
+            .max_decompressed_bytes;
+        let mut messages = SpanMessages::new(
+            format,
+            shared.traces.limits(&self.topic.tenant),
+            max_bytes,
+            budget,
+        );
+        let mut next = self.offset.next;
+        let are_left = off_worker(true, || records.read(&mut next, max_bytes, budget, &mut messages));
+        if next == self.offset.next {
+            return are_left.and(Err(no_whole_batch(next)));
+        }
+        let stored = messages
+            .store(&*shared.traces, PROTOCOL, &self.caller())
+            .await
+            .map_err(io::Error::other)?;
+        self.count(stored.tally, stored.first_rejection);
+        if let Some((offset, failure)) = stored.failure {
+            self.offset.next = offset;
+            return Err(io::Error::other(failure));
+        }
+        self.offset.next = next;
+        are_left
+    }
+
+    fn caller(&self) -> Caller {
+        Caller {
+            tenant: self.topic.tenant.as_str().into(),
+            deadline: Instant::now() + self.shared.config.write.request_timeout,
+        }
+    }
+
+    /// Counts messages that the offset moves past.
+    fn count(&self, tally: Tally, first_rejection: Option<String>) {
+        let metrics = &self.shared.metrics;
+        metrics.messages.add(&self.topic.name, tally.messages);
+        metrics.unreadable.add(&self.topic.name, tally.unreadable);
+        if let Some(why) = tally.first_unreadable.or(first_rejection) {
             self.log("not all that came from Kafka is stored", why);
         }
-        are_left
     }
 
     fn document_name(&self) -> String {
@@ -268,6 +325,10 @@ impl Partition {
             .metrics
             .log(&self.topic.name, Some(self.number), what, why);
     }
+}
+
+fn no_whole_batch(offset: i64) -> io::Error {
+    io::Error::other(format!("the broker sends no whole batch at offset {offset}"))
 }
 
 impl Drop for Partition {

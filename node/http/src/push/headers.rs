@@ -1,0 +1,46 @@
+//! What the headers of a push say about its body.
+
+use http::HeaderMap;
+use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use quorate_api::ApiError;
+use quorate_ingest::push::Format;
+use quorate_proto::ErrorCode;
+use quorate_runtime::Encoding;
+
+pub(super) fn encoding(headers: &HeaderMap) -> Result<Option<Encoding>, ApiError> {
+    let name = headers
+        .get(CONTENT_ENCODING)
+        .map(|value| String::from_utf8_lossy(value.as_bytes()));
+    match name.unwrap_or_default().to_ascii_lowercase().as_str() {
+        "" | "identity" => Ok(None),
+        "gzip" => Ok(Some(Encoding::Gzip)),
+        "deflate" => Ok(Some(Encoding::Deflate)),
+        // The second is the name in Datadog's API.
+        "zstd" | "zstd1" => Ok(Some(Encoding::Zstd)),
+        other => {
+            let what = format!("expected Content-Encoding gzip, deflate or zstd, or none; found {other}");
+            Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
+        }
+    }
+}
+
+/// OTLP and Datadog have two formats at one path. Clients of the other protocols send arbitrary content types.
+pub(super) fn by_content_type(format: Format, headers: &HeaderMap) -> Result<Format, ApiError> {
+    let header = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let media = header.and_then(|text| text.split(';').next()).unwrap_or_default();
+    match (format, media.trim().to_ascii_lowercase().as_str()) {
+        (_, "application/x-protobuf" | "application/protobuf") => Ok(format),
+        (Format::Otlp, "application/json") => Ok(Format::OtlpJson),
+        (Format::Otlp, _) => {
+            let what =
+                format!("expected Content-Type application/x-protobuf or application/json, found `{media}`");
+            Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
+        }
+        (Format::Text, "application/vnd.google.protobuf") => {
+            let what = "this path takes only the text format; push protobuf to /metrics/job/…";
+            Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
+        }
+        (Format::Datadog, _) => Ok(Format::DatadogJson),
+        _ => Ok(format),
+    }
+}
