@@ -14,6 +14,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "quorate/v1/alerts.proto",
         "quorate/v1/cleaning.proto",
         "quorate/v1/scrape.proto",
+        "quorate/v1/traces.proto",
         "quorate/internal/v1/internal.proto",
     ];
     println!("cargo:rerun-if-changed=proto");

@@ -25,6 +25,9 @@ pub enum Command {
     Labels(crate::labels::LabelsArgs),
     /// Analyze the cardinality, churn and size of stored series.
     Tsdb(crate::tsdb::TsdbArgs),
+    /// Search for traces, show one as a waterfall, or delete them.
+    #[command(subcommand, alias = "trace")]
+    Traces(crate::traces::TracesCommand),
     /// Write samples in the Prometheus text format.
     ///
     /// Reads stdin. Each line has a metric name, labels, a value, and an optional timestamp in milliseconds.
@@ -89,6 +92,7 @@ impl Command {
                 Command::Series(args) => crate::series::run(args).await,
                 Command::Labels(args) => crate::labels::run(args).await,
                 Command::Tsdb(args) => crate::tsdb::run(args).await,
+                Command::Traces(command) => crate::traces::run(command).await,
                 Command::Write(args) => crate::write::run(args).await,
                 Command::Import(args) => crate::import::run(args).await,
                 Command::Export(args) => crate::export::run(args).await,

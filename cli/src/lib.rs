@@ -35,6 +35,7 @@ pub mod series;
 mod state_file;
 mod table;
 mod time;
+pub mod traces;
 pub mod tsdb;
 pub mod write;
 

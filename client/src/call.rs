@@ -13,6 +13,7 @@ use quorate_proto::v1::membership_client::MembershipClient;
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::recovery_client::RecoveryClient;
 use quorate_proto::v1::scrape_client::ScrapeClient;
+use quorate_proto::v1::traces_client::TracesClient;
 use quorate_proto::{BACKFILL_HEADER, ErrorCode, NO_BACKUP_HEADER, TENANT_HEADER};
 use std::future::Future;
 use std::sync::Arc;
@@ -106,6 +107,10 @@ impl Attempt {
 
     pub(crate) fn scrape(&self) -> ScrapeClient<Channel> {
         ScrapeClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
+    }
+
+    pub(crate) fn traces(&self) -> TracesClient<Channel> {
+        TracesClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
     }
 
     pub(crate) fn error(&self, status: &tonic::Status) -> ClientError {

@@ -37,6 +37,7 @@ mod scrape;
 mod series;
 mod series_stream;
 mod token;
+mod traces;
 mod write;
 mod write_stream;
 
@@ -66,6 +67,10 @@ pub use quorate_proto::v1::{
     BlockedMove, GroupPlacement, Healing, LeaderMove, Member, MembershipSettings, MembershipStatus,
     PlanMovesRequest, ReplicaMove, ReplicaScrub, SetNodeRequest, SetSettingsRequest, healing, member,
     replica_move,
+};
+pub use quorate_proto::v1::{
+    DeleteSpansRequest, FoundService, FoundSpan, FoundSpanSet, FoundTrace, GetTraceResponse,
+    SearchTracesRequest, SearchTracesResponse, SpanConditions, search_traces_request,
 };
 pub use quorate_proto::v1::{ElectedReplica, GetCleaningResponse};
 pub use quorate_proto::v1::{InviteRequest, InviteResponse};

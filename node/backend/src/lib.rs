@@ -3,13 +3,15 @@
 //! Only frontends and the server import this crate. A feature with large dependencies declares its trait in a crate of
 //! its own, as the ruler does, so that a change to it doesn't rebuild everything that imports `quorate_api`.
 
+mod spans;
+
 use std::sync::Arc;
 
 use quorate_api::{
-    AccessApi, AdminApi, BackupApi, CleaningApi, ClusterApi, MembershipApi, PushgatewayApi, QueryApi,
-    RecoveryApi, ScrapeApi, WriteApi,
+    AccessApi, AdminApi, ApiError, BackupApi, Caller, CleaningApi, ClusterApi, Grant, MembershipApi,
+    PushgatewayApi, QueryApi, RecoveryApi, ScrapeApi, WriteApi,
 };
-use quorate_records_api::TraceApi;
+use quorate_records_api::{Deletion, TraceApi};
 use quorate_ruler_api::RulerApi;
 
 /// What the node offers to frontends.
@@ -43,4 +45,18 @@ pub struct Apis {
     pub traces: Arc<dyn TraceApi>,
     /// Returns the reasons why the node is not ready; none if it is ready.
     pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
+}
+
+impl Apis {
+    /// Deletes spans if the admin API is enabled, with a record in the audit log.
+    pub async fn delete_spans(
+        &self,
+        caller: &Caller,
+        grant: &Grant,
+        deletion: Deletion,
+    ) -> Result<(), ApiError> {
+        self.admin.check()?;
+        let record = grant.asks(spans::in_words(&deletion, &caller.tenant)?);
+        self.traces.delete(caller, deletion, record).await
+    }
 }

@@ -57,6 +57,8 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Scrape", "GetScrapeConfig") => Need::Tenant(Role::Admin),
         // Jobs use the network and the files of the nodes, which belong to no tenant.
         ("quorate.v1.Scrape", "ApplyScrapeConfig") => Need::Cluster(Role::Admin),
+        ("quorate.v1.Traces", "GetTrace" | "SearchTraces") => Need::Tenant(Role::Read),
+        ("quorate.v1.Traces", "DeleteSpans") => Need::Tenant(Role::Admin),
         ("quorate.v1.Invitations", "Invite") => Need::Cluster(Role::Admin),
         ("grpc.health.v1.Health", _) => Need::Nothing,
         ("grpc.reflection.v1.ServerReflection" | "grpc.reflection.v1alpha.ServerReflection", _) => {

@@ -1,5 +1,5 @@
 //! The gRPC frontend: the public services Write, Query, StreamingQuery, Cluster, Membership, Backups, Recovery, Alerts,
-//! Scrape and Cleaning, and those of OpenTelemetry.
+//! Scrape, Cleaning and Traces, and those of OpenTelemetry.
 //!
 //! The node behind them is reached through the traits in [`quorate_api`] alone.
 
@@ -22,6 +22,7 @@ mod raw;
 mod scrape;
 mod stream_order;
 mod streaming_query;
+mod traces;
 mod write;
 
 use std::sync::{Arc, OnceLock};
@@ -41,6 +42,7 @@ use quorate_proto::v1::query_server::{Query, QueryServer};
 use quorate_proto::v1::recovery_server::{Recovery, RecoveryServer};
 use quorate_proto::v1::scrape_server::{Scrape, ScrapeServer};
 use quorate_proto::v1::streaming_query_server::{StreamingQuery, StreamingQueryServer};
+use quorate_proto::v1::traces_server::{Traces, TracesServer};
 use quorate_query::Features;
 use quorate_runtime::Clock;
 use tonic::codec::CompressionEncoding::Gzip;
@@ -138,6 +140,11 @@ impl Frontend {
     /// `quorate.v1.Scrape`.
     pub fn scrape(&self) -> ScrapeServer<impl Scrape + use<>> {
         ScrapeServer::new(scrape::ScrapeService(self.clone())).accept_compressed(Gzip)
+    }
+
+    /// `quorate.v1.Traces`.
+    pub fn traces(&self) -> TracesServer<impl Traces + use<>> {
+        TracesServer::new(traces::TracesService(self.clone())).accept_compressed(Gzip)
     }
 
     fn apis(&self) -> Result<&Apis, ApiError> {

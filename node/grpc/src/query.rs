@@ -35,7 +35,7 @@ pub(super) struct QueryService(pub(super) Frontend);
 pub(super) type Messages<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 impl QueryService {
-    fn enter<T>(
+    pub(super) fn enter<T>(
         &self,
         request: &Request<T>,
         read: Option<v1::ReadOptions>,

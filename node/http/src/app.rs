@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::Extensions;
 use quorate_access::{AccessControl, Descriptors, WebConfig};
-use quorate_api::{ApiError, Grant};
+use quorate_api::{ApiError, BytesInFlight, Grant};
 use quorate_config::{Config, effective};
 use quorate_ingest::push::Naming;
 use quorate_metrics::Metrics;
@@ -18,6 +18,9 @@ use crate::body::BodyLimits;
 use crate::long_uri::HeadLimits;
 use crate::origins::Origins;
 use crate::proxy::Proxy;
+
+/// The most memory that spans may take while they are sent to clients.
+pub(crate) const SPAN_RESPONSE_BYTES: u64 = 256 << 20;
 
 /// The limits and settings of this frontend.
 #[derive(Debug, Clone)]
@@ -76,6 +79,7 @@ pub struct App {
     pub(crate) access: Arc<AccessControl>,
     pub(crate) web: Option<Arc<WebConfig>>,
     pub(crate) started_ms: i64,
+    pub(crate) span_responses: BytesInFlight,
 }
 
 impl App {
@@ -95,6 +99,7 @@ impl App {
             clock,
             access,
             web: None,
+            span_responses: BytesInFlight::new(SPAN_RESPONSE_BYTES),
         }
     }
 

@@ -33,6 +33,7 @@ mod server;
 mod status;
 mod targets;
 mod tenant_links;
+mod traces;
 mod ui;
 mod write;
 

@@ -12,6 +12,7 @@ mod queries;
 mod raw;
 mod reference;
 mod spans;
+mod traces;
 mod ui;
 mod writes;
 

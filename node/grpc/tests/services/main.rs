@@ -6,6 +6,7 @@ mod access;
 #[path = "../../../api/tests/support/fake.rs"]
 mod fake;
 mod otlp;
+mod traces;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,6 +72,7 @@ impl Served {
             .add_service(frontend.otlp_traces())
             .add_service(frontend.query())
             .add_service(frontend.cluster())
+            .add_service(frontend.traces())
             .serve_with_incoming(TcpListenerStream::new(listener));
         tokio::spawn(server);
         let endpoint = Endpoint::from_shared(format!("http://{address}")).unwrap();

@@ -15,6 +15,7 @@ pub(crate) mod reference;
 pub(crate) mod route;
 mod rules;
 mod schema;
+mod traces;
 mod write;
 
 use route::Section;
@@ -30,6 +31,10 @@ pub(crate) fn sections() -> Vec<Section> {
         push::samples(),
         push::spans(),
         push::probes(),
+        traces::tempo(),
+        traces::jaeger(),
+        traces::jaeger_v3(),
+        traces::deletion(),
         rules::alerts(),
         rules::rule_groups(),
         alertmanager::alerts(),

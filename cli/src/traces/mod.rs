@@ -1,0 +1,33 @@
+//! `quorate traces`: searches for traces, shows one, and deletes them.
+
+mod delete;
+mod search;
+mod show;
+mod time_range;
+mod tree;
+mod waterfall;
+
+/// The subcommands of `quorate traces`.
+#[derive(Debug, clap::Subcommand)]
+pub enum TracesCommand {
+    /// List the newest traces that match a TraceQL query, or that have a span which meets all given conditions.
+    Search(search::SearchArgs),
+    /// Draw a trace as a waterfall.
+    ///
+    /// Solid bars are on the critical path: the spans that the root span has waited for. Of five or more sibling spans
+    /// with the same service and name, the longest is shown and the others share a row.
+    Show(show::ShowArgs),
+    /// Delete whole traces, or the spans that match a query.
+    ///
+    /// It needs the role admin, and enable_admin_api on the nodes. No backup is made first.
+    Delete(delete::DeleteArgs),
+}
+
+/// Runs `quorate traces`.
+pub async fn run(command: TracesCommand) -> anyhow::Result<()> {
+    match command {
+        TracesCommand::Search(args) => search::run(args).await,
+        TracesCommand::Show(args) => show::run(args).await,
+        TracesCommand::Delete(args) => delete::run(args).await,
+    }
+}

@@ -1,0 +1,285 @@
+//! `quorate traces search`.
+
+use clap::Args;
+use quorate_client::search_traces_request::Query;
+use quorate_client::{
+    FoundSpanSet, FoundTrace, Label, SearchTracesRequest, SearchTracesResponse, SpanConditions,
+};
+use serde_json::{Value, json};
+
+use super::time_range::{RangeArgs, show_duration_ns, show_time_ns};
+use crate::connect::{ConnectArgs, ReadArgs};
+use crate::time::now_ms;
+use crate::{print, table};
+
+/// How many spans of each span set are listed.
+const SPANS_PER_SET: u32 = 3;
+
+/// Search for traces.
+#[derive(Debug, Args)]
+pub struct SearchArgs {
+    /// A TraceQL query, such as '{ status = error && duration > 1s }'.
+    #[arg(value_name = "TRACEQL", conflicts_with_all = ["service", "operation", "min_duration", "max_duration", "error", "tag"])]
+    query: Option<String>,
+    /// The service of the span.
+    #[arg(long)]
+    service: Option<String>,
+    /// The name of the span.
+    #[arg(long)]
+    operation: Option<String>,
+    /// The shortest duration of the span, such as 1.5s or 200ms.
+    #[arg(long, value_parser = parse_duration_ns, value_name = "DURATION")]
+    min_duration: Option<u64>,
+    /// The longest duration of the span.
+    #[arg(long, value_parser = parse_duration_ns, value_name = "DURATION")]
+    max_duration: Option<u64>,
+    /// The span has failed.
+    #[arg(long)]
+    error: bool,
+    /// An attribute of the span or of its resource. It may be repeated.
+    #[arg(long, value_parser = parse_tag, value_name = "KEY=VALUE")]
+    tag: Vec<Label>,
+    #[command(flatten)]
+    range: RangeArgs,
+    /// The maximum number of traces to list.
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
+    limit: u32,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    read: ReadArgs,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// Unlike other durations, those of spans need fractions and units below a millisecond.
+fn parse_duration_ns(text: &str) -> Result<u64, String> {
+    let duration = text.parse::<jiff::SignedDuration>().ok();
+    let ns = duration.and_then(|duration| u64::try_from(duration.as_nanos()).ok());
+    ns.ok_or_else(|| "expected a duration like 1.5s, 200ms or 500us".to_owned())
+}
+
+fn parse_tag(text: &str) -> Result<Label, String> {
+    let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
+    let (name, value) = pair.ok_or("expected KEY=VALUE, such as http.response.status_code=500")?;
+    Ok(Label {
+        name: name.to_owned(),
+        value: value.to_owned(),
+    })
+}
+
+impl SearchArgs {
+    fn request(&self, now_ms: i64) -> anyhow::Result<SearchTracesRequest> {
+        let error = self.error.then(|| Label {
+            name: "error".to_owned(),
+            value: "true".to_owned(),
+        });
+        let conditions = Query::Conditions(SpanConditions {
+            service: self.service.clone(),
+            operation: self.operation.clone(),
+            attributes: self.tag.iter().cloned().chain(error).collect(),
+            min_duration_ns: self.min_duration,
+            max_duration_ns: self.max_duration,
+        });
+        let (start_ns, end_ns) = self.range.bounds_ns(now_ms)?;
+        Ok(SearchTracesRequest {
+            query: Some(self.query.clone().map_or(conditions, Query::Traceql)),
+            start_ns,
+            end_ns,
+            limit: self.limit,
+            spans_per_set: SPANS_PER_SET,
+            read: None,
+        })
+    }
+}
+
+pub(super) async fn run(args: SearchArgs) -> anyhow::Result<()> {
+    let request = args.request(now_ms())?;
+    let client = args.connect.client().await?;
+    let response = client.search_traces(&request, args.read.level()).await?;
+    let warnings = Vec::from_iter(response.searched_back_to_ns.map(|time_ns| {
+        format!(
+            "the search ran out of time, and spans that start before {} were not searched; narrow it, or raise --timeout",
+            show_time_ns(time_ns)
+        )
+    }));
+    if args.json {
+        let traces: Value = response.traces.iter().map(as_json).collect();
+        let inspected = response.inspected_traces;
+        return print::line(json!({"traces": traces, "inspectedTraces": inspected, "warnings": warnings}));
+    }
+    print::warnings(&warnings);
+    print::line(describe(&response, args.query.is_some()))?;
+    if response.traces.len() >= args.limit as usize {
+        print::note("There may be older ones; raise --limit, or set --end.");
+    }
+    Ok(())
+}
+
+/// A table of the traces. `with_matches` adds the attributes that a query has named, selected or computed.
+fn describe(response: &SearchTracesResponse, with_matches: bool) -> String {
+    if response.traces.is_empty() {
+        return "no traces".to_owned();
+    }
+    let mut rows = table::table(
+        ["trace id", "start", "duration", "spans", "errors", "root span"],
+        &[2, 3, 4],
+    );
+    // An id that is wrapped can't be copied, so only the last column may be.
+    for column in rows.column_iter_mut().take(5) {
+        column.set_constraint(comfy_table::ColumnConstraint::ContentWidth);
+    }
+    for trace in &response.traces {
+        let mut lines = vec![match (&trace.root_service, &trace.root_name) {
+            (Some(service), Some(name)) => print::one_line(&format!("{service}: {name}")),
+            _ => "(missing)".to_owned(),
+        }];
+        if with_matches {
+            lines.extend(trace.span_sets.iter().flat_map(matches));
+        }
+        let services = trace.services.iter();
+        rows.add_row([
+            trace.trace_id.clone(),
+            show_time_ns(trace.start_ns / 1_000_000_000 * 1_000_000_000),
+            show_duration_ns(trace.duration_ns),
+            services
+                .clone()
+                .map(|service| service.spans)
+                .sum::<u64>()
+                .to_string(),
+            services.map(|service| service.errors).sum::<u64>().to_string(),
+            lines.join("\n"),
+        ]);
+    }
+    format!(
+        "{rows}\n{}",
+        table::counted(response.traces.len() as u64, "trace")
+    )
+}
+
+/// A line for a span set and for each of its spans, if they have attributes.
+fn matches(set: &FoundSpanSet) -> impl Iterator<Item = String> {
+    let spans = set
+        .spans
+        .iter()
+        .map(|span| (span.name.as_str(), &span.attributes));
+    let all = [("span set", &set.attributes)].into_iter().chain(spans);
+    all.filter(|(_, attributes)| !attributes.is_empty())
+        .map(|(name, attributes)| {
+            let pairs = attributes
+                .iter()
+                .map(|label| (label.name.as_str(), label.value.as_str()));
+            format!("- {}: {}", print::one_line(name), table::show_labels(pairs))
+        })
+}
+
+/// Nanoseconds are strings, as in OTLP, because many readers of JSON round large numbers.
+fn as_json(trace: &FoundTrace) -> Value {
+    let attributes = |labels: &[Label]| Value::from_iter(labels.iter().map(|one| (&one.name, &*one.value)));
+    let services = trace.services.iter();
+    let services = services.map(|one| json!({"name": one.name, "spans": one.spans, "errors": one.errors}));
+    let sets = trace.span_sets.iter().map(|set| {
+        let spans = set.spans.iter().map(|span| {
+            json!({
+                "spanId": span.span_id, "name": span.name, "startTimeUnixNano": span.start_ns.to_string(),
+                "durationNanos": span.duration_ns.to_string(), "attributes": attributes(&span.attributes),
+            })
+        });
+        json!({"matched": set.matched, "attributes": attributes(&set.attributes), "spans": spans.collect::<Value>()})
+    });
+    json!({
+        "traceId": trace.trace_id, "rootService": trace.root_service, "rootName": trace.root_name,
+        "startTimeUnixNano": trace.start_ns.to_string(), "durationNanos": trace.duration_ns.to_string(),
+        "services": services.collect::<Value>(), "spanSets": sets.collect::<Value>(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+    use quorate_client::{FoundService, FoundSpan};
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        args: SearchArgs,
+    }
+
+    fn request(line: &str) -> anyhow::Result<SearchTracesRequest> {
+        Line::try_parse_from(line.split(' '))?.args.request(100_000)
+    }
+
+    #[test]
+    fn flags_become_the_conditions_of_one_span() {
+        let asked =
+            request("search --service a --min-duration 1.5ms --error --tag k=v=w --since 1m").unwrap();
+        let conditions = SpanConditions {
+            service: Some("a".into()),
+            attributes: ["k=v=w", "error=true"].map(|tag| parse_tag(tag).unwrap()).into(),
+            min_duration_ns: Some(1_500_000),
+            ..SpanConditions::default()
+        };
+        assert_eq!(asked.query, Some(Query::Conditions(conditions)));
+        assert_eq!((asked.start_ns, asked.end_ns), (Some(40_000_000_000), None));
+        assert_eq!(
+            request("search {}").unwrap().query,
+            Some(Query::Traceql("{}".into()))
+        );
+        for wrong in [
+            "{} --error",
+            "--tag k",
+            "--min-duration 5",
+            "--start 2 --end 1",
+            "--limit 0",
+        ] {
+            assert!(request(&format!("search {wrong}")).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn the_table_has_whole_ids_and_escapes_text() {
+        let span = FoundSpan {
+            name: "pay".into(),
+            attributes: vec![parse_tag("code=500").unwrap()],
+            ..FoundSpan::default()
+        };
+        let trace = FoundTrace {
+            trace_id: "ab".repeat(16),
+            root_service: Some("shop".into()),
+            root_name: Some("\x1b[2J".into()),
+            duration_ns: 1_234_567,
+            services: vec![FoundService {
+                name: "shop".into(),
+                spans: 77,
+                errors: 2,
+            }],
+            span_sets: vec![FoundSpanSet {
+                spans: vec![span],
+                ..FoundSpanSet::default()
+            }],
+            ..FoundTrace::default()
+        };
+        assert_eq!(
+            as_json(&trace)["spanSets"][0]["spans"][0]["attributes"],
+            json!({"code": "500"})
+        );
+        let response = SearchTracesResponse {
+            traces: vec![trace],
+            ..SearchTracesResponse::default()
+        };
+        let text = describe(&response, true);
+        for part in [
+            &*"ab".repeat(16),
+            "1.235ms",
+            "77",
+            "\\u001b",
+            "code=500",
+            "1 trace",
+        ] {
+            assert!(text.contains(part), "{part} in {text}");
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Reads and deletes traces.
+
+use crate::call::{AttemptLimit, Client};
+use crate::error::ClientError;
+use crate::query::ReadLevel;
+use quorate_proto::v1;
+
+impl Client {
+    /// The spans of the trace with this hexadecimal id, in OTLP. An unknown id fails with
+    /// [`NotFound`](crate::ErrorCode::NotFound).
+    pub async fn trace(&self, trace_id: &str, read: ReadLevel) -> Result<v1::GetTraceResponse, ClientError> {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
+            let message = v1::GetTraceRequest {
+                trace_id: trace_id.to_owned(),
+                read: Some(read.to_proto(attempt.timeout)),
+            };
+            let request = self.request(message, Some(attempt.timeout));
+            let reply = attempt.traces().get_trace(request).await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
+        })
+        .await
+    }
+
+    /// The newest traces that match. `read` replaces the field of that name in `search`.
+    pub async fn search_traces(
+        &self,
+        search: &v1::SearchTracesRequest,
+        read: ReadLevel,
+    ) -> Result<v1::SearchTracesResponse, ClientError> {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
+            let message = v1::SearchTracesRequest {
+                read: Some(read.to_proto(attempt.timeout)),
+                ..search.clone()
+            };
+            let request = self.request(message, Some(attempt.timeout));
+            let reply = attempt.traces().search_traces(request).await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
+        })
+        .await
+    }
+
+    /// Deletes whole traces, or the spans that match a query. Requires the role `admin`, and `enable_admin_api`.
+    pub async fn delete_spans(&self, deletion: &v1::DeleteSpansRequest) -> Result<(), ClientError> {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
+            let request = self.request(deletion.clone(), Some(attempt.timeout));
+            let reply = attempt.traces().delete_spans(request).await;
+            reply.map(drop).map_err(|status| attempt.error(&status))
+        })
+        .await
+    }
+}

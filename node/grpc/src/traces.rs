@@ -1,0 +1,235 @@
+//! `quorate.v1.Traces`: reads and deletes traces.
+
+use prost::Message as _;
+use quorate_api::ApiError;
+use quorate_ingest::spans::encode_protobuf;
+use quorate_proto::ErrorCode;
+use quorate_proto::v1::traces_server::Traces;
+use quorate_proto::v1::{self, search_traces_request};
+use quorate_records_api::{Deletion, Trace};
+use quorate_runtime::off_worker;
+use quorate_search::{Found, Query, Search, SimpleQuery, SpanSet};
+use quorate_span::{Attribute, IdError, TraceId, Window};
+use tonic::{Request, Response, Status};
+
+use super::Frontend;
+use super::caller::{caller, grant};
+use super::query::QueryService;
+
+/// The largest response. It is half of what the client accepts by default.
+const MAX_RESPONSE_BYTES: usize = 32 << 20;
+const DEFAULT_TRACES: usize = 20;
+const MAX_SPANS_PER_SET: u32 = 100;
+/// Encoding more spans takes too long for a thread that serves connections.
+const MANY_SPANS: usize = 500;
+
+/// The service.
+pub(super) struct TracesService(pub(super) Frontend);
+
+#[tonic::async_trait]
+impl Traces for TracesService {
+    async fn get_trace(
+        &self,
+        request: Request<v1::GetTraceRequest>,
+    ) -> Result<Response<v1::GetTraceResponse>, Status> {
+        let (_inside, _, caller, read) =
+            QueryService(self.0.clone()).enter(&request, request.get_ref().read)?;
+        let id = trace_id(&request.get_ref().trace_id)?;
+        let trace = self.0.apis()?.traces.trace(&caller, id, read).await?;
+        if trace.spans.is_empty() {
+            let message = format!("tenant {} has no trace {id}", caller.tenant);
+            return Err(ApiError::new(ErrorCode::NotFound, message).into());
+        }
+        let is_long = trace.spans.len() > MANY_SPANS;
+        Ok(Response::new(off_worker(is_long, || {
+            encoded(trace, MAX_RESPONSE_BYTES)
+        })))
+    }
+
+    async fn search_traces(
+        &self,
+        request: Request<v1::SearchTracesRequest>,
+    ) -> Result<Response<v1::SearchTracesResponse>, Status> {
+        let (_inside, _, caller, read) =
+            QueryService(self.0.clone()).enter(&request, request.get_ref().read)?;
+        let search = search(request.into_inner())?;
+        let result = self.0.apis()?.traces.search(&caller, search, read).await?;
+        let response = v1::SearchTracesResponse {
+            traces: result.traces.iter().map(found_message).collect(),
+            inspected_traces: result.inspected_traces,
+            searched_back_to_ns: result.searched_back_to_ns,
+        };
+        if response.encoded_len() > MAX_RESPONSE_BYTES {
+            let message = format!(
+                "the result exceeds {} MiB; ask for fewer traces, spans or attributes",
+                MAX_RESPONSE_BYTES >> 20
+            );
+            return Err(ApiError::new(ErrorCode::QueryLimit, message).into());
+        }
+        Ok(Response::new(response))
+    }
+
+    async fn delete_spans(
+        &self,
+        request: Request<v1::DeleteSpansRequest>,
+    ) -> Result<Response<v1::DeleteSpansResponse>, Status> {
+        let _inside = self.0.gate.enter()?;
+        let (caller, deletion) = (
+            caller(&request, self.0.write_timeout)?,
+            deletion(request.get_ref())?,
+        );
+        self.0
+            .apis()?
+            .delete_spans(&caller, grant(&request)?, deletion)
+            .await?;
+        Ok(Response::new(v1::DeleteSpansResponse {}))
+    }
+}
+
+fn bad_data(message: impl Into<String>) -> ApiError {
+    ApiError::new(ErrorCode::BadData, message.into())
+}
+
+fn trace_id(text: &str) -> Result<TraceId, ApiError> {
+    text.parse().map_err(|error: IdError| bad_data(error.to_string()))
+}
+
+fn window(start_ns: Option<u64>, end_ns: Option<u64>) -> Result<Window, ApiError> {
+    let (start_ns, end_ns) = (start_ns.unwrap_or(0), end_ns.unwrap_or(u64::MAX));
+    match start_ns <= end_ns {
+        true => Ok(Window { start_ns, end_ns }),
+        false => Err(bad_data("the start is after the end")),
+    }
+}
+
+/// The trace, without its later spans if they don't fit into `max_bytes`.
+fn encoded(trace: Trace, max_bytes: usize) -> v1::GetTraceResponse {
+    let mut kept = trace.spans.len();
+    let mut otlp = encode_protobuf(&trace.spans);
+    while otlp.len() > max_bytes {
+        kept /= 2;
+        otlp = encode_protobuf(&trace.spans[..kept]);
+    }
+    v1::GetTraceResponse {
+        otlp,
+        omitted_spans: trace.omitted.saturating_add((trace.spans.len() - kept) as u64),
+    }
+}
+
+fn search(request: v1::SearchTracesRequest) -> Result<Search, ApiError> {
+    if request.spans_per_set > MAX_SPANS_PER_SET {
+        return Err(bad_data(format!(
+            "spans_per_set may be at most {MAX_SPANS_PER_SET}"
+        )));
+    }
+    let query = match request.query {
+        None => Query::Simple(SimpleQuery::default()),
+        Some(search_traces_request::Query::Traceql(text)) => Query::TraceQl(text),
+        Some(search_traces_request::Query::Conditions(span)) => Query::Simple(SimpleQuery {
+            service: span.service,
+            operation: span.operation,
+            tags: span
+                .attributes
+                .into_iter()
+                .map(|tag| (tag.name, tag.value))
+                .collect(),
+            min_duration_ns: span.min_duration_ns,
+            max_duration_ns: span.max_duration_ns,
+        }),
+    };
+    Ok(Search {
+        query,
+        window: window(request.start_ns, request.end_ns)?,
+        limit: if request.limit == 0 {
+            DEFAULT_TRACES
+        } else {
+            request.limit as usize
+        },
+        spans_per_set: request.spans_per_set as usize,
+    })
+}
+
+fn deletion(request: &v1::DeleteSpansRequest) -> Result<Deletion, ApiError> {
+    let (has_query, has_window) = (
+        !request.traceql.is_empty(),
+        request.start_ns.or(request.end_ns).is_some(),
+    );
+    if has_query && request.trace_ids.is_empty() {
+        return Ok(Deletion::Matching(
+            request.traceql.clone(),
+            window(request.start_ns, request.end_ns)?,
+        ));
+    }
+    if has_query || has_window {
+        return Err(bad_data(
+            "expected either trace ids, or a query with its time range",
+        ));
+    }
+    let ids = request.trace_ids.iter().map(|text| trace_id(text));
+    Ok(Deletion::Traces(ids.collect::<Result<_, _>>()?))
+}
+
+fn found_message(found: &Found) -> v1::FoundTrace {
+    let summary = &found.summary;
+    let services = summary.services.iter().map(|service| v1::FoundService {
+        name: service.name.to_string(),
+        spans: service.spans,
+        errors: service.errors,
+    });
+    v1::FoundTrace {
+        trace_id: summary.trace_id.to_string(),
+        root_service: summary.root.as_ref().map(|(service, _)| service.to_string()),
+        root_name: summary.root.as_ref().map(|(_, name)| name.to_string()),
+        start_ns: summary.start_ns,
+        duration_ns: summary.duration_ns,
+        services: services.collect(),
+        span_sets: found.span_sets.iter().map(span_set_message).collect(),
+    }
+}
+
+fn span_set_message(set: &SpanSet) -> v1::FoundSpanSet {
+    let spans = set.spans.iter().map(|span| v1::FoundSpan {
+        span_id: span.span_id.to_string(),
+        name: span.name.to_string(),
+        start_ns: span.start_ns,
+        duration_ns: span.duration_ns,
+        attributes: as_labels(&span.attributes),
+    });
+    v1::FoundSpanSet {
+        spans: spans.collect(),
+        matched: set.matched,
+        attributes: as_labels(&set.attributes),
+    }
+}
+
+fn as_labels(attributes: &[Attribute]) -> Vec<v1::Label> {
+    let label = |attribute: &Attribute| v1::Label {
+        name: attribute.key.to_string(),
+        value: attribute.value.to_string(),
+    };
+    attributes.iter().map(label).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_span::Span;
+
+    use super::*;
+
+    #[test]
+    fn a_trace_that_is_too_large_loses_its_later_spans_and_says_so() {
+        let span = Span {
+            name: "x".repeat(1_000).into(),
+            ..Span::default()
+        };
+        let trace = Trace {
+            spans: vec![span; 8],
+            omitted: 1,
+        };
+        let whole = encoded(trace.clone(), usize::MAX);
+        assert_eq!(encoded(trace.clone(), whole.otlp.len()), whole);
+        let half = encoded(trace.clone(), whole.otlp.len() - 1);
+        assert_eq!((whole.omitted_spans, half.omitted_spans), (1, 5));
+        assert_eq!(half.otlp, encode_protobuf(&trace.spans[..4]));
+    }
+}

@@ -1,0 +1,227 @@
+//! A node with a few fixed traces.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorate_api::{ApiError, Caller, Change, ReadLevel, ReadOptions};
+use quorate_ingest::spans::{DecodedSpans, SpanLimits};
+use quorate_proto::ErrorCode;
+use quorate_records_api::{Deletion, Listed, NoTraces, Reply, Selection, Trace, TraceApi};
+use quorate_search::{Found, MatchedSpan, Query, Search, SearchResult, SpanSet, summarize};
+use quorate_span::{
+    Attribute, Event, Field, Kind, Link, SERVICE_NAME, Scope, Span, SpanId, Status, Stream, Text, TraceId,
+    Value, ValueRef, Window,
+};
+
+/// The trace of [`spans`].
+pub(super) const ID: TraceId = TraceId(0xab);
+/// A trace that is sent in several pieces.
+pub(super) const LARGE: TraceId = TraceId(0xfff);
+/// A trace that fills a response.
+const HUGE: TraceId = TraceId(0xffff);
+pub(super) const START_NS: u64 = 1_700_000_000_000_000_000;
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Asked {
+    /// With the tenant and the read level.
+    Trace(String, Option<ReadLevel>),
+    Search(Search),
+    /// With the audit record.
+    Delete(String),
+}
+
+#[derive(Default)]
+pub(super) struct FakeTraces {
+    pub(super) asked: Mutex<Vec<Asked>>,
+    /// Whether all answers say that they lack something.
+    pub(super) is_incomplete: bool,
+}
+
+pub(super) fn spans() -> Vec<Span> {
+    let stream = |service| {
+        Arc::new(Stream {
+            resource: vec![Attribute::new(SERVICE_NAME, service)],
+            ..Stream::default()
+        })
+    };
+    let root = Span {
+        stream: stream("shop"),
+        trace_id: ID,
+        span_id: SpanId(1),
+        name: "GET /".into(),
+        kind: Kind::Server,
+        start_ns: START_NS,
+        duration_ns: 3_000_000,
+        ..Span::default()
+    };
+    let child = Span {
+        stream: stream("pay"),
+        span_id: SpanId(2),
+        parent_id: Some(SpanId(1)),
+        name: "charge".into(),
+        kind: Kind::Client,
+        start_ns: START_NS + 1_000,
+        duration_ns: 2_500,
+        status: Status::Error,
+        status_message: "declined".into(),
+        attributes: vec![Attribute::new("a/b", i64::MAX)],
+        events: vec![Event {
+            time_ns: START_NS,
+            name: "retry".into(),
+            attributes: vec![Attribute::new("n", 2)],
+            dropped_attributes: 0,
+        }],
+        links: vec![Link {
+            trace_id: TraceId(7),
+            span_id: SpanId(8),
+            ..Link::default()
+        }],
+        ..root.clone()
+    };
+    vec![root, child]
+}
+
+fn unfinished<T: Send + 'static>() -> Reply<'static, T> {
+    Box::pin(async { Err(ApiError::new(ErrorCode::BadData, "1:2: unfinished")) })
+}
+
+impl FakeTraces {
+    pub(super) fn last_search(&self) -> Search {
+        let search = |asked| match asked {
+            Asked::Search(search) => Some(search),
+            _ => None,
+        };
+        self.asked.lock().drain(..).rev().find_map(search).unwrap()
+    }
+
+    fn listed<T: Send + 'static>(&self, entries: Vec<T>) -> Reply<'static, Listed<T>> {
+        let is_incomplete = self.is_incomplete;
+        Box::pin(async move {
+            Ok(Listed {
+                entries,
+                is_incomplete,
+            })
+        })
+    }
+}
+
+impl TraceApi for FakeTraces {
+    fn limits(&self, _: &str) -> SpanLimits {
+        SpanLimits::DEFAULT
+    }
+
+    fn store<'a>(
+        &'a self,
+        protocol: &'static str,
+        caller: &'a Caller,
+        spans: &'a DecodedSpans,
+    ) -> Reply<'a, ()> {
+        NoTraces.store(protocol, caller, spans)
+    }
+
+    fn trace(&self, caller: &Caller, id: TraceId, read: ReadOptions) -> Reply<'_, Trace> {
+        self.asked
+            .lock()
+            .push(Asked::Trace(caller.tenant.to_string(), read.level));
+        let copies = |count, name_bytes| {
+            let span = Span {
+                name: "x".repeat(name_bytes).into(),
+                ..spans().remove(0)
+            };
+            vec![span; count]
+        };
+        let spans = match id {
+            ID => spans(),
+            LARGE => copies(1_500, 200),
+            HUGE => copies(64, 1 << 20),
+            _ => Vec::new(),
+        };
+        let omitted = if self.is_incomplete { 7 } else { 0 };
+        Box::pin(async move { Ok(Trace { spans, omitted }) })
+    }
+
+    /// It finds one trace, or none if the limit is 1.
+    fn search(&self, _: &Caller, search: Search, _: ReadOptions) -> Reply<'_, SearchResult> {
+        match &search.query {
+            Query::TraceQl(text) if text == "{" => return unfinished(),
+            Query::TraceQl(text) if text == "slow" => return Box::pin(std::future::pending()),
+            _ => {}
+        }
+        let span = MatchedSpan {
+            span_id: SpanId(2),
+            name: "charge".into(),
+            start_ns: 5,
+            duration_ns: 6,
+            attributes: vec![Attribute::new("code", 500)],
+        };
+        let found = Found {
+            time_ns: START_NS,
+            summary: summarize(&spans()),
+            span_sets: vec![SpanSet {
+                spans: vec![span],
+                matched: 4,
+                attributes: Vec::new(),
+            }],
+        };
+        let result = SearchResult {
+            traces: Vec::from_iter((search.limit > 1).then_some(found)),
+            inspected_traces: 7,
+            searched_back_to_ns: self.is_incomplete.then_some(1_000_000_000),
+        };
+        self.asked.lock().push(Asked::Search(search));
+        Box::pin(async { Ok(result) })
+    }
+
+    fn keys(&self, _: &Caller, _: Selection, _: ReadOptions) -> Reply<'_, Listed<(Scope, Text)>> {
+        self.listed(vec![
+            (Scope::Resource, SERVICE_NAME.into()),
+            (Scope::Span, "a/b".into()),
+        ])
+    }
+
+    fn values(
+        &self,
+        _: &Caller,
+        fields: Vec<Field>,
+        of: Selection,
+        _: ReadOptions,
+    ) -> Reply<'_, Listed<Value>> {
+        if of.query.as_deref() == Some("{") {
+            return unfinished();
+        }
+        let mut values = Vec::new();
+        for span in spans() {
+            for field in &fields {
+                field.any_value(&span, |value| {
+                    match value {
+                        ValueRef::Text(text) => values.push(text.into()),
+                        ValueRef::Int(number) => values.push(number.into()),
+                        _ => {}
+                    }
+                    false
+                });
+            }
+        }
+        self.listed(values)
+    }
+
+    /// Each service has an operation of its own name, in two kinds.
+    fn operations(
+        &self,
+        _: &Caller,
+        service: String,
+        _: Window,
+        _: ReadOptions,
+    ) -> Reply<'_, Listed<(Text, Kind)>> {
+        self.listed(
+            [Kind::Unspecified, Kind::Server]
+                .map(|kind| (service.as_str().into(), kind))
+                .into(),
+        )
+    }
+
+    fn delete(&self, _: &Caller, _: Deletion, change: Change) -> Reply<'_, ()> {
+        self.asked.lock().push(Asked::Delete(change.what));
+        Box::pin(async { Ok(()) })
+    }
+}

@@ -1,0 +1,128 @@
+//! A trace in the JSON of Jaeger's first API. It follows OpenTelemetry's mapping of spans to other formats.
+
+use std::collections::HashMap;
+use std::iter;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use quorate_records_api::Trace;
+use quorate_span::{
+    Attribute, Event, Kind, SERVICE_NAME, Span, SpanId, Status, Stream, TraceId, Value, find,
+};
+use serde_json::{Value as Json, json};
+
+use super::call::trace_warning;
+use super::otlp::double;
+use super::response::{comma, enclosed};
+
+/// JavaScript rounds larger integers, so Jaeger sends them as strings.
+const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
+
+/// The parts of the JSON of a trace.
+pub(super) fn trace(id: TraceId, trace: Trace) -> impl Iterator<Item = String> {
+    let warnings = json!(trace_warning(&trace).map(|warning| [warning]));
+    let open = format!("{{\"traceID\":\"{id}\",\"warnings\":{warnings},\"processes\":{{");
+    let (streams, numbers) = processes(&trace.spans);
+    let processes = streams.into_iter().enumerate();
+    let processes =
+        processes.map(|(at, stream)| format!("{}\"p{}\":{}", comma(at), at + 1, process(&stream)));
+    // Jaeger's UI and Grafana show only the warnings of spans, so the first span repeats those of the trace.
+    let mut warnings = warnings;
+    let spans = iter::zip(trace.spans, numbers).map(move |(one, number)| span(&one, number, warnings.take()));
+    let spans = enclosed("},\"spans\":[".to_owned(), spans, "]}".to_owned());
+    iter::once(open).chain(processes).chain(spans)
+}
+
+/// One stream for each distinct resource, and for each span the number of its resource, from 1.
+fn processes(spans: &[Span]) -> (Vec<Arc<Stream>>, Vec<usize>) {
+    let (mut streams, mut by_address, mut by_content) = (Vec::new(), HashMap::new(), HashMap::new());
+    let number = |span: &Span| {
+        *by_address.entry(Arc::as_ptr(&span.stream)).or_insert_with(|| {
+            let content = process(&span.stream).to_string();
+            *by_content.entry(content).or_insert_with(|| {
+                streams.push(span.stream.clone());
+                streams.len()
+            })
+        })
+    };
+    let numbers = spans.iter().map(number).collect();
+    (streams, numbers)
+}
+
+fn process(stream: &Stream) -> Json {
+    let others = stream.resource.iter().filter(|one| &*one.key != SERVICE_NAME);
+    let mut others: Vec<_> = others.collect();
+    others.sort_by_key(|one| &one.key);
+    json!({"serviceName": stream.service(), "tags": others.into_iter().map(tag).collect::<Json>()})
+}
+
+fn span(span: &Span, process: usize, warnings: Json) -> Json {
+    let reference = |kind: &str, trace: TraceId, span: SpanId| json!({"refType": kind, "traceID": trace.to_string(), "spanID": span.to_string()});
+    let parent = span
+        .parent_id
+        .map(|parent| reference("CHILD_OF", span.trace_id, parent));
+    let links = span
+        .links
+        .iter()
+        .map(|link| reference("FOLLOWS_FROM", link.trace_id, link.span_id));
+    json!({
+        "traceID": span.trace_id.to_string(),
+        "spanID": span.span_id.to_string(),
+        "operationName": &*span.name,
+        "references": parent.into_iter().chain(links).collect::<Json>(),
+        "startTime": span.start_ns / 1_000,
+        "duration": span.duration_ns / 1_000,
+        "tags": tags(span),
+        "logs": span.events.iter().map(log).collect::<Json>(),
+        "processID": format!("p{process}"),
+        "warnings": warnings,
+    })
+}
+
+/// The attributes of a span and of its scope, and the fields that Jaeger's spans lack.
+fn tags(span: &Span) -> Json {
+    let kind = if span.kind == Kind::Unspecified {
+        ""
+    } else {
+        span.kind.name()
+    };
+    let status = match span.status {
+        Status::Unset => "",
+        Status::Ok => "OK",
+        Status::Error => "ERROR",
+    };
+    let texts = [
+        ("span.kind", kind),
+        ("otel.status_code", status),
+        ("otel.status_description", &span.status_message),
+        ("otel.scope.name", &span.stream.scope_name),
+        ("otel.scope.version", &span.stream.scope_version),
+        ("w3c.tracestate", &span.trace_state),
+    ];
+    let texts = texts.into_iter().filter(|(_, text)| !text.is_empty());
+    let mut fields: Vec<_> = texts.map(|(key, text)| Attribute::new(key, text)).collect();
+    fields.extend((span.status == Status::Error).then(|| Attribute::new("error", true)));
+    let attributes = span.attributes.iter().chain(&span.stream.scope_attributes);
+    let attributes = attributes.filter(|one| find(&fields, &one.key).is_none());
+    attributes.chain(&fields).map(tag).collect()
+}
+
+fn log(event: &Event) -> Json {
+    let is_named = !event.name.is_empty() && find(&event.attributes, "event").is_none();
+    let name = is_named.then(|| Attribute::new("event", &*event.name));
+    let fields = name.iter().chain(&event.attributes).map(tag);
+    json!({"timestamp": event.time_ns / 1_000, "fields": fields.collect::<Json>()})
+}
+
+fn tag(attribute: &Attribute) -> Json {
+    let (kind, value) = match &attribute.value {
+        Value::Bool(value) => ("bool", json!(value)),
+        Value::Int(value) if value.unsigned_abs() > MAX_SAFE_INTEGER => ("int64", json!(value.to_string())),
+        Value::Int(value) => ("int64", json!(value)),
+        Value::Float(value) => ("float64", double(*value)),
+        Value::Bytes(bytes) => ("binary", json!(STANDARD.encode(bytes))),
+        other => ("string", json!(other.to_string())),
+    };
+    json!({"key": &*attribute.key, "type": kind, "value": value})
+}

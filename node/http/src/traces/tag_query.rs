@@ -1,0 +1,100 @@
+//! Translates Tempo's search by `tags`, `minDuration` and `maxDuration` into TraceQL.
+
+use quorate_span::{Kind, Status};
+
+/// The query for traces of this duration that have a span with all `tags`, which are in logfmt.
+pub(super) fn traceql(tags: &str, min_ns: Option<u64>, max_ns: Option<u64>) -> Result<String, String> {
+    let mut conditions = Vec::new();
+    let mut rest = tags.trim_start();
+    while !rest.is_empty() {
+        let (key, value, after) = pair(rest)?;
+        conditions.push(condition(key, &value)?);
+        rest = after.trim_start();
+    }
+    conditions.extend(min_ns.map(|ns| format!("traceDuration >= {ns}ns")));
+    conditions.extend(max_ns.map(|ns| format!("traceDuration <= {ns}ns")));
+    Ok(format!("{{{}}}", conditions.join(" && ")))
+}
+
+/// The first key and value of `text`, and what follows them.
+fn pair(text: &str) -> Result<(&str, String, &str), String> {
+    let word = text.split(char::is_whitespace).next().unwrap_or_default();
+    let Some((key, bare)) = word.split_once('=').filter(|(key, _)| !key.is_empty()) else {
+        return Err(format!("expected KEY=VALUE, found {word:?}"));
+    };
+    if !bare.starts_with('"') {
+        return Ok((key, bare.to_owned(), &text[word.len()..]));
+    }
+    // A quoted value of logfmt has the escapes of JSON.
+    let quoted = &text[key.len() + 1..];
+    let mut strings = serde_json::Deserializer::from_str(quoted).into_iter();
+    match strings.next() {
+        Some(Ok(value)) => Ok((key, value, &quoted[strings.byte_offset()..])),
+        _ => Err(format!(
+            "the value of {key:?} lacks its closing quote, or has an invalid escape"
+        )),
+    }
+}
+
+fn condition(key: &str, value: &str) -> Result<String, String> {
+    let text = quoted(value).replace('\n', "\\n");
+    Ok(match key {
+        "name" => format!("name = {text}"),
+        "service.name" => format!("resource.service.name = {text}"),
+        "root.name" => format!("rootName = {text}"),
+        "root.service.name" => format!("rootServiceName = {text}"),
+        "error" if value == "true" => "(status = error || .error = true)".to_owned(),
+        "status" | "status.code" => {
+            let wrong = || format!("expected {key} to be error, ok or unset, found {value:?}");
+            format!("status = {}", Status::from_name(value).ok_or_else(wrong)?.name())
+        }
+        "kind" if Kind::from_name(value).is_some() => format!("kind = {value}"),
+        _ => {
+            // A tag has no type, so it also matches the number or the boolean that it spells.
+            let spells = |shown: Option<String>| shown.is_some_and(|shown| shown == value);
+            let is_typed = value.parse::<bool>().is_ok()
+                || spells(value.parse::<i64>().ok().map(|number| number.to_string()))
+                || value.contains('.') && spells(value.parse::<f64>().ok().map(|number| number.to_string()));
+            let field = format!(".{}", quoted(key));
+            match is_typed {
+                true => format!("({field} = {text} || {field} = {value})"),
+                false => format!("{field} = {text}"),
+            }
+        }
+    })
+}
+
+fn quoted(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tags_become_conditions_and_stay_text() {
+        for (tags, query) in [
+            ("", "{}"),
+            (
+                " service.name=a  status=error ",
+                r#"{resource.service.name = "a" && status = error}"#,
+            ),
+            ("code=500", r#"{(."code" = "500" || ."code" = 500)}"#),
+            ("a=007 b=inf c=", r#"{."a" = "007" && ."b" = "inf" && ."c" = ""}"#),
+            (
+                r#"name="x\" || \\" é"=}"#,
+                r#"{name = "x\" || \\" && ."é\"" = "}"}"#,
+            ),
+        ] {
+            assert_eq!(traceql(tags, None, None).as_deref(), Ok(query));
+        }
+        assert_eq!(
+            traceql("", Some(1), Some(2)).as_deref(),
+            Ok("{traceDuration >= 1ns && traceDuration <= 2ns}")
+        );
+        for wrong in ["a", "=b", "a=\"b", "status=x"] {
+            assert!(traceql(wrong, None, None).is_err(), "{wrong}");
+        }
+    }
+}
