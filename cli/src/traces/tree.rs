@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use quorate_span::{Span, Status};
 
 /// Why a span is at the top of the tree.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Root {
     /// It has no parent.
     Real,

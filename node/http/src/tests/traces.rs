@@ -16,9 +16,7 @@ use fake_traces::{Asked, FakeTraces, ID, LARGE, START_NS, spans};
 const DELETE: &str = "/api/v1/admin/traces/delete";
 
 fn serve_traces(is_incomplete: bool) -> (Server, Arc<FakeTraces>) {
-    let server = server_behind(Backend::new(), |config| {
-        config.http_route_prefix = "/q".parse().unwrap()
-    });
+    let server = server_behind(Backend::new(), |config| config.http_route_prefix = "/q".into());
     let traces = Arc::new(FakeTraces {
         is_incomplete,
         ..FakeTraces::default()

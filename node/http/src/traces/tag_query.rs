@@ -73,6 +73,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn each_kind_of_condition_is_valid_traceql() {
+        let tags = r#"name="a\n\t\"\\" service.name=a root.name=b root.service.name=c error=true status.code=ok kind=client
+                      a=-1 b=-0.5 c=false é"\=} d=-9223372036854775808 e=100000000000000000000.5"#;
+        for tag in tags.split_whitespace().chain([tags]) {
+            let query = traceql(tag, Some(1), Some(i64::MAX as u64)).unwrap();
+            let plan = quorate_search::Plan::new(&quorate_search::Query::TraceQl(query.clone()));
+            assert!(plan.is_ok(), "{query}: {:?}", plan.err());
+        }
+    }
+
+    #[test]
     fn tags_become_conditions_and_stay_text() {
         for (tags, query) in [
             ("", "{}"),

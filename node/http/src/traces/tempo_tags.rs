@@ -100,6 +100,10 @@ impl<'a> Listing<'a> {
     }
 
     async fn values(&mut self, fields: &[Field]) -> Result<Vec<Value>, ApiError> {
+        // A computed intrinsic has no stored values.
+        if fields.is_empty() {
+            return Ok(Vec::new());
+        }
         let call = self.call;
         self.list(|spans| {
             call.apis
@@ -144,7 +148,12 @@ fn unescaped(tag: String) -> String {
 }
 
 fn field(tag: &str) -> Result<Vec<Field>, ApiError> {
-    parse_field(tag).map_err(|error| invalid("tag", &error.to_string()))
+    match tag {
+        // The values of roots are not stored apart, so those of all spans are suggested.
+        "rootServiceName" | "trace:rootService" => Ok(vec![Field::Service]),
+        "rootName" | "trace:rootName" => Ok(vec![Field::Name]),
+        _ => parse_field(tag).map_err(|error| invalid("tag", &error.to_string())),
+    }
 }
 
 /// In this version, the name of a tag has no scope.
