@@ -108,7 +108,8 @@ async function failure(response: Response, credential: string | null): Promise<A
   let kind = '';
   try {
     const response = JSON.parse(text);
-    message = response.error ?? response.message ?? message;
+    // Jaeger's API has an object as its error.
+    message = response.error?.message ?? response.error ?? response.message ?? message;
     kind = response.errorType ?? '';
   } catch {
     // The body is plain text.

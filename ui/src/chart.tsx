@@ -1,5 +1,6 @@
 // A chart that can be read and used with a mouse, a finger, a keyboard or a screen reader.
 
+import type { ComponentChild } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type uPlot from 'uplot';
 import { isDark, styleColourOf } from './colours';
@@ -31,6 +32,8 @@ export interface ChartProps {
   onPick?: ((ms: number) => void) | undefined;
   /** Draw a heatmap if the result is a histogram. */
   heat?: boolean;
+  /** Renders elements on top of the chart, once its scales are known. */
+  overlay?: (plot: uPlot) => ComponentChild;
 }
 
 interface Cursor {
@@ -181,6 +184,7 @@ export function Chart(props: ChartProps) {
   const plot = useRef<uPlot>(undefined);
   const mark = useRef<{ from: number | null }>({ from: null });
   const [cursor, setCursor] = useState<Cursor>();
+  const [drawn, setDrawn] = useState<uPlot>();
   const [hovered, setHovered] = useState(false);
   const dark = useStore(isDark);
   const select = useRef(onSelect);
@@ -196,6 +200,7 @@ export function Chart(props: ChartProps) {
       plot.current = draw(into, {
         ...{ matrix, span, unit, utc, width, height, threshold, markMs, heat, onCursor },
         onSelect: (selected) => select.current(selected),
+        onReady: (ready) => props.overlay && setDrawn(ready),
       });
       mark.current.from = null;
     };
@@ -221,6 +226,7 @@ export function Chart(props: ChartProps) {
       onBlur={() => setHovered(false)}
     >
       <div ref={box} class="canvas" style={{ height: `${height}px` }} aria-hidden="true" />
+      {drawn && props.overlay?.(drawn)}
       {cursor && hovered && <Read matrix={matrix} cursor={cursor} unit={unit} utc={utc} />}
     </div>
   );

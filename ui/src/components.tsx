@@ -48,6 +48,21 @@ export function ErrorMessage({ error, children }: { error: ApiError; children?: 
   );
 }
 
+/** Warnings about a result. */
+export function Notes({ notes }: { notes: string[] }) {
+  if (notes.length === 0) return null;
+  return (
+    <div class="note warn">
+      <StatusIcon state="warn" />
+      <ul>
+        {notes.map((note) => (
+          <li key={note}>{note}</li>
+        ))}
+      </ul>
+    </div>
+  );
+}
+
 /** Reserves space for content that is loading. */
 export function Placeholder({ height, children }: { height: number; children?: string }) {
   return (

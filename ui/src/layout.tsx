@@ -242,6 +242,7 @@ const KEYS: [string, string][] = [
   ['← →', 'Move the cursor in a chart'],
   ['Shift ← →', 'Select a time range; Enter zooms in'],
   ['Enter, Ctrl Enter', 'In a table: show only this series, hide it'],
+  ['↑ ↓ ← →', 'In a trace: select a span, close it, open it'],
   ['+ −', 'Zoom the world map; arrow keys pan'],
   ['Enter, Shift Enter', 'Execute the query, insert a new line'],
 ];

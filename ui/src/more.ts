@@ -2,10 +2,17 @@
 
 import type { FunctionComponent } from 'preact';
 import type { View } from './routes';
+import traceStyles from './styles/traces.css?inline';
 
+export { Exemplars } from './views/explore/exemplars';
 export { Explain } from './views/explore/explain';
 export { Membership } from './views/overview/membership';
 export { TenantOverview } from './views/overview/tenant';
+
+// These styles would otherwise be part of the first load. The content security policy forbids a <style> element.
+const sheet = new CSSStyleSheet();
+sheet.replaceSync(traceStyles);
+document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
 
 const files = import.meta.glob<FunctionComponent>(
   ['./views/*.tsx', '!./views/overview.tsx', '!./views/explore.tsx'],

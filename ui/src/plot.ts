@@ -21,6 +21,7 @@ export interface Drawing {
   heat: boolean;
   onCursor: (step: number | null, yShare: number) => void;
   onSelect: (span: Span) => void;
+  onReady: (plot: uPlot) => void;
 }
 
 const FONT = '12px system-ui, sans-serif';
@@ -230,6 +231,7 @@ export function draw(into: HTMLElement, drawing: Drawing): uPlot {
       y: false,
     },
     hooks: {
+      ready: [drawing.onReady],
       setCursor: [
         (plot) => {
           const { left = -1, top = -1, idx } = plot.cursor;

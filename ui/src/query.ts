@@ -99,7 +99,7 @@ function staleMsOf({ headers }: Response): number {
 }
 
 /** Servers and proxies limit the length of URLs, so long queries are sent by POST. */
-function requestQuery(path: string, params: Params, options: RequestOptions): Promise<Response> {
+export function requestQuery(path: string, params: Params, options: RequestOptions): Promise<Response> {
   const url = withParams(path, params);
   if (url.length < MAX_URL_LENGTH) return request(url, options);
   const form = new URLSearchParams(url.slice(url.indexOf('?')));

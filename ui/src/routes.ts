@@ -18,6 +18,7 @@ export interface Route {
 const TABLE = {
   overview: { title: 'Overview', from: 'now-1h', refresh: '30s' },
   explore: { title: 'Explore', from: 'now-1h' },
+  traces: { title: 'Traces', from: 'now-1h' },
   hosts: { title: 'Hosts', from: 'now-1h' },
   changes: { title: 'Changes', from: 'now-6h' },
   'metrics-browser': { title: 'Metrics', from: 'now-1h' },

@@ -64,6 +64,9 @@ function shown(value: number, unit: Unit): string {
   }
 }
 
+/** Histograms of seconds. The latency of spans has Tempo's name, which lacks the unit. */
+const IN_SECONDS = /_seconds|traces_spanmetrics_latency/;
+
 /** Guesses the unit of a query's values from the metric names in it. */
 export function unitOf(expression: string, response: { heat?: unknown; rows: { max: number }[] }): Unit {
   const isRate = /\b(i?rate|deriv)\s*\(/.test(expression);
@@ -71,7 +74,7 @@ export function unitOf(expression: string, response: { heat?: unknown; rows: { m
   if (response.heat) return isRate ? '/s' : 'plain';
   const isCount = /^\s*(count|group|absent|changes|resets)\b/.test(expression);
   if (isCount || /[*/]/.test(expression.replace(/"[^"]*"|\[[^\]]*\]/g, ''))) return 'plain';
-  if (/histogram_quantile/.test(expression)) return /_seconds/.test(expression) ? 'seconds' : 'plain';
+  if (/histogram_quantile/.test(expression)) return IN_SECONDS.test(expression) ? 'seconds' : 'plain';
   if (/_bytes(_total|_sum|_bucket)?\b/.test(expression)) return isRate ? 'bytes/s' : 'bytes';
   if (/_ratio\b/.test(expression)) return 'ratio';
   if (/_timestamp_seconds/.test(expression)) return 'time';
@@ -83,7 +86,7 @@ export function unitOf(expression: string, response: { heat?: unknown; rows: { m
 
 /** Guesses the unit of a histogram's bucket bounds. */
 export function boundUnitOf(expression: string): Unit {
-  if (/_seconds/.test(expression)) return 'seconds';
+  if (IN_SECONDS.test(expression)) return 'seconds';
   return /_bytes/.test(expression) ? 'bytes' : 'plain';
 }
 

@@ -54,6 +54,8 @@ test('an empty database says what to do next', async () => {
     const { page, context, errors } = await open(browser);
     for (const [view, text] of [
       ['', /No data yet/],
+      ['traces', /No traces yet[\s\S]*\/v1\/traces/],
+      ['traces?tab=map', /No services in this time range/],
       ['hosts', /No hosts yet/],
       ['explore?q=up', /No data in this time range/],
       ['metrics-browser', /No metrics are stored yet/],

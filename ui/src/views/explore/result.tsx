@@ -3,7 +3,7 @@
 import { useMemo, useState } from 'preact/hooks';
 import type { ApiError } from '../../api';
 import { Chart, useWidth } from '../../chart';
-import { Empty, ErrorMessage, IconButton, Placeholder, Search, StatusIcon } from '../../components';
+import { Empty, ErrorMessage, IconButton, Notes, Placeholder, Search, StatusIcon } from '../../components';
 import { ParseError } from '../../expression';
 import { LabelList } from '../../labels';
 import { Lazy } from '../../lazy';
@@ -47,20 +47,6 @@ function QueryStats({ matrix, tookMs, hasLines }: { matrix: Matrix; tookMs: numb
   );
 }
 
-function Notes({ notes }: { notes: string[] }) {
-  if (notes.length === 0) return null;
-  return (
-    <div class="note warn">
-      <StatusIcon state="warn" />
-      <ul>
-        {notes.map((note) => (
-          <li key={note}>{note}</li>
-        ))}
-      </ul>
-    </div>
-  );
-}
-
 function nonFiniteNote(matrix: Matrix): string | undefined {
   const nonFinite = matrix.lines.flatMap((line) => line.nonFinite);
   if (nonFinite.length === 0) return undefined;
@@ -99,18 +85,26 @@ function Drawn({ matrix, expression, index, time, shape, selection, isFull }: Dr
   const alone = selection.only
     ? matrix.rows.find(({ labels }) => idOf(labels) === selection.only)
     : undefined;
+  const isHeat = shape === 'heat';
+  // Other charts of a histogram show counts, so an exemplar's value has no place on their axis.
+  const hasExemplars = isHeat || /histogram_(quantile|avg)/.test(expression);
   const nonFinite = shape === 'lines' && nonFiniteNote(matrix);
   return (
     <>
       {shape !== 'table' && (
         <Chart
           matrix={matrix}
-          heat={shape === 'heat'}
-          unit={shape === 'heat' ? boundUnitOf(expression) : unit}
+          heat={isHeat}
+          unit={isHeat ? boundUnitOf(expression) : unit}
           title={expression}
           span={time}
           utc={time.utc}
           height={isFull ? Math.max(320, innerHeight - 200) : 320}
+          overlay={(plot) =>
+            hasExemplars && (
+              <Lazy render={(more) => <more.Exemplars {...{ plot, matrix, expression, time, isHeat }} />} />
+            )
+          }
         />
       )}
       {nonFinite && <p class="help faint">{nonFinite}</p>}

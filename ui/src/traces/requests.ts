@@ -1,0 +1,91 @@
+// Requests for traces. Searches use Tempo's API, and everything else uses Jaeger's.
+
+import { request } from '../api';
+import type { Span as TimeSpan } from '../time';
+import { traceIdOf } from './ids';
+import { type ResourceSpans, spansOf, unixMs, unixNs } from './otlp';
+import { treeOf } from './tree';
+
+interface TempoTrace {
+  traceID?: string;
+  rootServiceName?: string;
+  rootTraceName?: string;
+  startTimeUnixNano?: string;
+  durationMs?: number;
+  serviceStats?: Record<string, { spanCount?: number; errorCount?: number }>;
+}
+
+export interface Summary {
+  id: string;
+  service: string;
+  name: string;
+  startMs: number;
+  durationMs: number;
+  /** Those with the most spans come first. */
+  services: string[];
+  spans: number;
+  errors: number;
+}
+
+async function json<T>(path: string, params: Record<string, string>, signal: AbortSignal) {
+  const search = String(new URLSearchParams(params));
+  const response = await request(search ? `${path}?${search}` : path, { signal });
+  return (await response.json()) as Partial<T> & { warnings?: string[] };
+}
+
+function summaryOf(trace: TempoTrace): Summary {
+  const stats = Object.entries(trace.serviceStats ?? {});
+  stats.sort(([, a], [, b]) => (b.spanCount ?? 0) - (a.spanCount ?? 0));
+  return {
+    id: traceIdOf(trace.traceID ?? '') ?? '',
+    service: trace.rootServiceName ?? '',
+    name: trace.rootTraceName ?? '',
+    startMs: unixMs(unixNs(trace.startTimeUnixNano)),
+    durationMs: trace.durationMs ?? 0,
+    services: stats.map(([name]) => name),
+    spans: stats.reduce((sum, [, { spanCount = 0 }]) => sum + spanCount, 0),
+    errors: stats.reduce((sum, [, { errorCount = 0 }]) => sum + errorCount, 0),
+  };
+}
+
+export async function searchTraces(
+  q: string,
+  { fromMs, toMs }: TimeSpan,
+  limit: number,
+  signal: AbortSignal,
+) {
+  const [start, end] = [Math.max(0, Math.floor(fromMs / 1e3)), Math.ceil(toMs / 1e3)];
+  const params = { q, start: String(start), end: String(end), limit: String(limit) };
+  const found = await json<{ traces: TempoTrace[] }>('./tempo/api/search', params, signal);
+  return { traces: (found.traces ?? []).map(summaryOf), warnings: found.warnings ?? [] };
+}
+
+export interface Names {
+  names: string[];
+  warnings: string[];
+}
+
+export async function getServices(signal: AbortSignal): Promise<Names> {
+  const found = await json<{ services: string[] }>('./jaeger/api/v3/services', {}, signal);
+  return { names: found.services ?? [], warnings: found.warnings ?? [] };
+}
+
+export async function getOperations(service: string, signal: AbortSignal): Promise<Names> {
+  const found = await json<{ operations: { name?: string }[] }>(
+    './jaeger/api/v3/operations',
+    { service },
+    signal,
+  );
+  // A name is listed once for each kind of span.
+  const names = [...new Set(found.operations?.map(({ name = '' }) => name))];
+  return { names, warnings: found.warnings ?? [] };
+}
+
+export async function getTrace(id: string, signal: AbortSignal) {
+  const found = await json<{ result: { resourceSpans?: ResourceSpans[] } }>(
+    `./jaeger/api/v3/traces/${id}`,
+    {},
+    signal,
+  );
+  return { tree: treeOf(spansOf(found.result?.resourceSpans ?? [])), warnings: found.warnings ?? [] };
+}

@@ -1,0 +1,112 @@
+// Arranges the spans of a trace as a tree. Nothing here recurses, because a trace can be as deep as it has spans.
+
+import type { Span } from './otlp';
+
+/** Nanoseconds since the start of the trace. */
+export interface Interval {
+  start: number;
+  end: number;
+}
+
+export interface SpanNode extends Interval {
+  span: Span;
+  /** Unique in the trace: the span's id, with a number if earlier spans have the same id. */
+  key: string;
+  parent: SpanNode | undefined;
+  /** By start. */
+  children: SpanNode[];
+  /** Why a span that names a parent is a root. */
+  detached?: 'missing parent' | 'cycle';
+  /** The time in which none of its children ran. */
+  ownNs: number;
+  isFailed: boolean;
+  hasFailedDescendant: boolean;
+}
+
+export interface Tree {
+  roots: SpanNode[];
+  /** All spans, by start. */
+  byKey: Map<string, SpanNode>;
+  startUnixNs: bigint;
+  durationNs: number;
+  /** The failed spans. Those without a failed descendant come first, because errors spread upwards from them. */
+  errors: SpanNode[];
+}
+
+/** The parts of a span in which none of its children ran. */
+export function ownIntervals({ start, end, children }: SpanNode): Interval[] {
+  const own: Interval[] = [];
+  let cursor = start;
+  for (const child of children) {
+    if (child.start >= end) break;
+    if (child.start > cursor) own.push({ start: cursor, end: child.start });
+    cursor = Math.max(cursor, child.end);
+  }
+  if (cursor < end) own.push({ start: cursor, end });
+  return own;
+}
+
+export const lengthOf = (intervals: Interval[]) =>
+  intervals.reduce((sum, { start, end }) => sum + (end - start), 0);
+
+function nodesOf(spans: Span[], startUnixNs: bigint): Map<string, SpanNode> {
+  const byKey = new Map<string, SpanNode>();
+  const uses = new Map<string, number>();
+  for (const span of spans) {
+    const use = (uses.get(span.id) ?? 0) + 1;
+    uses.set(span.id, use);
+    const key = use === 1 ? span.id : `${span.id}-${use}`;
+    const start = Number(span.startUnixNs - startUnixNs);
+    byKey.set(key, {
+      ...{ span, key, start, end: start + span.durationNs, parent: undefined, children: [], ownNs: 0 },
+      ...{ isFailed: span.status === 'error', hasFailedDescendant: false },
+    });
+  }
+  return byKey;
+}
+
+/** Makes the earliest span of each cycle of parents a root. */
+function breakCycles(nodes: SpanNode[]) {
+  const walkOf = new Map<SpanNode, number>();
+  for (const [walk, first] of nodes.entries()) {
+    let node: SpanNode | undefined = first;
+    for (; node && !walkOf.has(node); node = node.parent) walkOf.set(node, walk);
+    // Only a cycle leads back to a span of the same walk.
+    if (!node || walkOf.get(node) !== walk) continue;
+    let earliest = node;
+    for (let other = node.parent; other && other !== node; other = other.parent)
+      if (other.start < earliest.start) earliest = other;
+    earliest.parent = undefined;
+    earliest.detached = 'cycle';
+  }
+}
+
+export function treeOf(unsorted: Span[]): Tree {
+  const spans = [...unsorted].sort(
+    (a, b) => Number(a.startUnixNs - b.startUnixNs) || b.durationNs - a.durationNs,
+  );
+  const startUnixNs = spans[0]?.startUnixNs ?? 0n;
+  const byKey = nodesOf(spans, startUnixNs);
+  const nodes = [...byKey.values()];
+  for (const node of nodes) {
+    if (node.span.parentId === undefined) continue;
+    // Of several spans with one id, the first gets the children.
+    node.parent = byKey.get(node.span.parentId);
+    if (!node.parent) node.detached = 'missing parent';
+  }
+  breakCycles(nodes);
+  const roots: SpanNode[] = [];
+  for (const node of nodes) (node.parent?.children ?? roots).push(node);
+  roots.sort((a, b) => Number(!!a.detached) - Number(!!b.detached));
+  let durationNs = 0;
+  for (const node of nodes) {
+    node.ownNs = lengthOf(ownIntervals(node));
+    durationNs = Math.max(durationNs, node.end);
+  }
+  const errors = nodes.filter(({ isFailed }) => isFailed);
+  for (const failed of errors)
+    for (let above = failed.parent; above && !above.hasFailedDescendant; above = above.parent)
+      above.hasFailedDescendant = true;
+  errors.sort((a, b) => Number(a.hasFailedDescendant) - Number(b.hasFailedDescendant) || a.end - b.end);
+  return { roots, byKey, startUnixNs, durationNs, errors };
+}

@@ -1,0 +1,175 @@
+// One trace: its summary, its waterfall, and the details of the selected span.
+
+import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
+import { styleColourOf } from '../../colours';
+import { Empty, ErrorMessage, Notes, Placeholder, StatusIcon } from '../../components';
+import { useRequest } from '../../query';
+import { clockText, dayText, useTimeRange } from '../../time';
+import { criticalPathOf } from '../../traces/critical_path';
+import { traceIdOf } from '../../traces/ids';
+import { unixMs } from '../../traces/otlp';
+import { getTrace } from '../../traces/requests';
+import { type Row, revealing, rowsOf, type Toggled } from '../../traces/rows';
+import type { SpanNode, Tree } from '../../traces/tree';
+import { count, plural } from '../../units';
+import { useDebouncedParam } from '../../url_state';
+import { Name, nanosText, withSearch } from './parts';
+import { FoldDetails, SpanDetails } from './span_details';
+import { Waterfall } from './waterfall';
+
+/** The series colours, without the one that resembles the colour of errors. */
+const COLOURS = [0, 2, 1, 7, 5, 4, 3, 8, 9];
+const MAX_NAMED_SERVICES = 12;
+
+/** The colour of each service, in the order of their first spans. */
+function coloursOf({ byKey }: Tree): Map<string, string> {
+  const services = new Set([...byKey.values()].map(({ span }) => span.service));
+  return new Map([...services].map((name, at) => [name, styleColourOf(COLOURS[at] ?? at + 1)]));
+}
+
+function defectsOf({ roots, byKey }: Tree): string[] {
+  const orphans = roots.filter(({ detached }) => detached === 'missing parent').length;
+  const cycles = roots.filter(({ detached }) => detached === 'cycle').length;
+  const repeats = [...byKey.values()].filter(({ key, span }) => key !== span.id).length;
+  return [
+    orphans > 0 &&
+      `The parent of ${plural(orphans, 'span')} is missing. It may still be running, or its service may not send spans.`,
+    cycles > 0 &&
+      `The parents of some spans form ${plural(cycles, 'cycle')}. A cycle is shown from its earliest span.`,
+    repeats > 0 &&
+      `${plural(repeats, 'span has', 'spans have')} the id of an earlier span. Children are shown below the earliest.`,
+  ].filter((note) => note !== false);
+}
+
+function Legend({ colours }: { colours: Map<string, string> }) {
+  return (
+    <ul class="legend">
+      {[...colours].slice(0, MAX_NAMED_SERVICES).map(([name, background]) => (
+        <li key={name}>
+          <i class="swatch" style={{ background }} />
+          <Name text={name} />
+        </li>
+      ))}
+      {colours.size > MAX_NAMED_SERVICES && <li>and {count(colours.size - MAX_NAMED_SERVICES)} more</li>}
+      <li class="faint marks">
+        <i class="mark own" /> own time <i class="mark whole" /> in children <i class="mark critical" />{' '}
+        critical path
+      </li>
+    </ul>
+  );
+}
+
+/** The rows that are open, and the selected one, which the URL holds. */
+function useRows(tree: Tree) {
+  const [selected, select] = useDebouncedParam('span');
+  const [toggled, setToggled] = useState<Toggled>(new Set());
+  const rows = useMemo(() => rowsOf(tree.roots, toggled), [tree, toggled]);
+  const index = useMemo(() => rows.findIndex(({ key }) => key === selected), [rows, selected]);
+  useLayoutEffect(() => {
+    const hidden = index < 0 && tree.byKey.get(selected.replace('fold-', ''));
+    if (hidden) setToggled(revealing(tree.roots, hidden, toggled));
+  }, [tree, selected]);
+  const toggle = ({ key }: Row) => {
+    const next = new Set(toggled);
+    if (!next.delete(key)) next.add(key);
+    setToggled(next);
+    // The selection must not disappear with the rows below this one.
+    select(key);
+  };
+  return { rows, index, select, toggle };
+}
+
+function Spans({ tree }: { tree: Tree }) {
+  const path = useMemo(() => criticalPathOf(tree), [tree]);
+  const colours = useMemo(() => coloursOf(tree), [tree]);
+  const { rows, index, select, toggle } = useRows(tree);
+  const row = rows[Math.max(0, index)];
+  const { errors } = tree;
+  const errorAt = row && index >= 0 && !row.folded ? errors.indexOf(row.node) : -1;
+  const nextError = errors[errorAt + 1] ?? errors[0];
+  // A jump scrolls to its span even if that is selected already.
+  const [jumps, setJumps] = useState(0);
+  const jump = ({ key }: SpanNode) => {
+    select(key);
+    setJumps(jumps + 1);
+  };
+  return (
+    <div class="trace">
+      <section class="sheet" aria-label="Waterfall">
+        <div class="controls">
+          <Legend colours={colours} />
+          {nextError && (
+            <button type="button" onClick={() => jump(nextError)}>
+              <StatusIcon state="bad" /> {nextError === errors[0] ? 'First error' : 'Next error'}
+            </button>
+          )}
+        </div>
+        <Waterfall
+          {...{ rows, index, jumps, path, colours }}
+          durationNs={tree.durationNs}
+          onSelect={select}
+          onToggle={toggle}
+        />
+      </section>
+      {row?.folded ? (
+        <FoldDetails nodes={row.folded} onJump={jump} />
+      ) : (
+        row && <SpanDetails key={row.key} node={row.node} path={path} />
+      )}
+    </div>
+  );
+}
+
+function Facts({ tree }: { tree: Tree }) {
+  const { utc } = useTimeRange();
+  const startMs = unixMs(tree.startUnixNs);
+  const facts = [
+    nanosText(tree.durationNs),
+    plural(tree.byKey.size, 'span'),
+    tree.errors.length > 0 && plural(tree.errors.length, 'error'),
+    `${dayText(startMs, utc)} ${clockText(startMs, utc)}`,
+  ];
+  return <span>{facts.filter(Boolean).join(' · ')}</span>;
+}
+
+export function Trace({ given }: { given: string }) {
+  const id = traceIdOf(given);
+  const { data, error, loading } = useRequest(id, (signal) => getTrace(id ?? '', signal));
+  const notes = useMemo(() => (data ? [...data.warnings, ...defectsOf(data.tree)] : []), [data]);
+  const root = data?.tree.roots[0]?.span;
+  const isUnknown = error ? error.status === 404 && error.kind !== 'proxy' : data && !root;
+  useLayoutEffect(() => {
+    scrollTo(0, 0);
+  }, []);
+  return (
+    <>
+      <div class={`trace-title ${loading ? 'loading' : ''}`}>
+        <a href={withSearch()}>← Search</a>
+        <h1>
+          {root ? (
+            <>
+              <Name text={root.service} />: <Name text={root.name} />
+            </>
+          ) : (
+            'Trace'
+          )}
+        </h1>
+        <p class="faint">
+          {root && <Facts tree={data.tree} />} {id && <code>{id}</code>}
+        </p>
+      </div>
+      {!id && <Empty>This is not a trace id. An id has up to 32 hexadecimal digits.</Empty>}
+      {isUnknown ? (
+        <Empty>
+          No trace has this id. Its spans may not have arrived yet, may not have been sampled, or may have
+          expired.
+        </Empty>
+      ) : (
+        error && <ErrorMessage error={error} />
+      )}
+      {loading && !data && <Placeholder height={320} />}
+      <Notes notes={notes} />
+      {root && <Spans tree={data.tree} />}
+    </>
+  );
+}

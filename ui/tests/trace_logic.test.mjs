@@ -1,0 +1,316 @@
+// The modules in src/traces that need neither a browser nor a node.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { runnerImport } from 'vite';
+import { deep, failed, IDS, odd, spanId, trace, wide } from './trace_data.mjs';
+
+/** Node.js 20 doesn't run TypeScript. */
+async function load(name) {
+  return (await runnerImport(fileURLToPath(new URL(`../src/traces/${name}.ts`, import.meta.url)))).module;
+}
+
+const { criticalPathOf } = await load('critical_path');
+const { exemplarsOf, keepsUnit, MAX_MARKERS, spaced } = await load('exemplars');
+const { BOX, layoutOf } = await load('graph_layout');
+const { pastedTraceId } = await load('ids');
+const { spansOf, valueText } = await load('otlp');
+const { MIN_FOLDED, revealing, rowsOf } = await load('rows');
+const { graphQueries, MAX_CALLS, MAX_SERVICES, serviceGraphOf } = await load('span_metrics');
+const { coveredSteps, touchedSteps } = await load('timeline');
+const { traceQlOf } = await load('traceql');
+const { lengthOf, treeOf } = await load('tree');
+
+const START_MS = 1_800_000_000_000;
+const grown = (resourceSpans) => treeOf(spansOf(resourceSpans));
+/** Each row is `[id, parent, fromMs, toMs, more]`. */
+const small = (...rows) =>
+  grown(
+    trace(
+      IDS.odd,
+      START_MS,
+      rows.map(([id, parent, ...rest]) => [id, parent, 's', 'op', ...rest]),
+    ),
+  );
+const outline = ({ roots }, toggled = new Set()) =>
+  rowsOf(roots, toggled).map(
+    ({ depth, folded, node }) => `${depth} ${folded ? `${folded.length}×` : ''}${node.span.name}`,
+  );
+
+test('times keep their nanoseconds', () => {
+  const brief = grown(odd(START_MS)).byKey.get(spanId(2));
+  assert.deepEqual([brief.start, brief.end, brief.span.durationNs], [1_000_000, 1_000_007, 7]);
+});
+
+test('absent fields have defaults, and enums may be names', () => {
+  const named = { kind: 'SPAN_KIND_SERVER', status: { code: 'STATUS_CODE_ERROR' }, startTimeUnixNano: '5' };
+  const spans = spansOf([{}, { scopeSpans: [{}, { spans: [{ parentSpanId: spanId(0) }, named] }] }]);
+  assert.deepEqual(
+    spans.map(({ service, kind, status, parentId, durationNs }) => [
+      service,
+      kind,
+      status,
+      parentId,
+      durationNs,
+    ]),
+    [
+      ['unknown_service', 'unspecified', 'unset', undefined, 0],
+      ['unknown_service', 'server', 'error', undefined, 0],
+    ],
+  );
+  assert.deepEqual(treeOf([]).roots, []);
+});
+
+test('values are shown exactly, down to a limited depth', () => {
+  const list = (...values) => ({ arrayValue: { values } });
+  const map = { kvlistValue: { values: [{ key: 'k', value: { boolValue: false } }] } };
+  assert.equal(
+    valueText(list({ intValue: '9007199254740993' }, { stringValue: 'a"' }, map)),
+    '[9007199254740993, "a\\"", {k: false}]',
+  );
+  let nested = list();
+  for (let depth = 0; depth < 100_000; depth++) nested = list(nested);
+  assert.match(valueText(nested), /^\[{17}…\]{17}$/);
+});
+
+test('own time excludes overlapping children once, and only within the span', () => {
+  const { roots } = small(
+    [1, 0, 10, 110],
+    [2, 1, 0, 20],
+    [3, 1, 30, 60],
+    [4, 1, 40, 50],
+    [5, 1, 100, 200],
+    [6, 1, 300, 400],
+  );
+  assert.equal(roots[0].ownNs, 50e6);
+});
+
+test('every span appears once, whatever its parent is', () => {
+  const tree = small(
+    [1, 0, 5, 9],
+    [2, 9, 0, 1],
+    [3, 4, 2, 3],
+    [4, 3, 1, 3],
+    [5, 3, 0, 3],
+    [6, 6, 3, 4],
+    [1, 1, 6, 7],
+  );
+  assert.deepEqual(
+    rowsOf(tree.roots, new Set()).map(({ key, depth, node }) => [
+      key.replace(/^0+/, ''),
+      depth,
+      node.detached,
+    ]),
+    [
+      ['1', 0, undefined],
+      ['1-2', 1, undefined],
+      ['2', 0, 'missing parent'],
+      ['4', 0, 'cycle'],
+      ['3', 1, undefined],
+      ['5', 2, undefined],
+      ['6', 0, 'cycle'],
+    ],
+  );
+});
+
+test('the first error is where a failure began', () => {
+  assert.deepEqual(
+    grown(failed(START_MS)).errors.map(({ span }) => span.name),
+    ['POST /charge', 'charge', 'POST /checkout'],
+  );
+  const error = { error: 'no' };
+  const skewed = small([1, 0, 0, 5, error], [2, 1, 1, 9, error], [3, 1, 2, 8, error]);
+  assert.deepEqual(
+    skewed.errors.map(({ key }) => Number(key)),
+    [3, 2, 1],
+  );
+});
+
+test('the critical path follows the child that ends last, and ends with its parent', () => {
+  const tree = small(
+    [1, 0, 0, 100],
+    [2, 1, 10, 50],
+    [3, 1, 15, 30],
+    [4, 1, 40, 80],
+    [5, 4, 70, 300],
+    [6, 1, 120, 400],
+    [7, 9, 0, 500],
+  );
+  const parts = [...criticalPathOf(tree)].flatMap(([{ key }, own]) =>
+    own.map(({ start, end }) => [start / 1e6, end / 1e6, Number(key)]),
+  );
+  assert.deepEqual(
+    parts.sort((a, b) => a[0] - b[0]).map(([start, end, id]) => `${id}: ${start}-${end}`),
+    ['1: 0-10', '2: 10-40', '4: 40-70', '5: 70-80', '1: 80-100'],
+  );
+});
+
+test('alike siblings are folded, but not with those that failed', () => {
+  const siblings = (count) =>
+    small([1, 0, 0, 50], ...Array.from({ length: count }, (_, n) => [n + 2, 1, n, n + 1]));
+  assert.equal(outline(siblings(MIN_FOLDED - 1)).length, MIN_FOLDED);
+  assert.deepEqual(outline(siblings(MIN_FOLDED)), ['0 op', `1 ${MIN_FOLDED}×op`]);
+  const tree = grown(wide(START_MS));
+  assert.deepEqual(outline(tree), ['0 import', '1 10998×item', '1 item']);
+  const closed = new Set([spanId(1)]);
+  assert.deepEqual(outline(tree, closed), ['0 import']);
+  assert.equal(outline(tree, revealing(tree.roots, tree.byKey.get(spanId(500)), closed)).length, 11_001);
+});
+
+test('a chain or a cycle of 20,000 spans needs no stack', () => {
+  const count = 20_000;
+  for (const firstParent of [0, count]) {
+    const rows = Array.from({ length: count }, (_, n) => [
+      n + 1,
+      n || firstParent,
+      's',
+      'op',
+      n,
+      2 * count - n,
+      { error: 'no' },
+    ]);
+    const tree = grown(trace(IDS.deep, START_MS, rows));
+    assert.equal(
+      rowsOf(tree.roots, revealing(tree.roots, tree.errors[0], new Set([spanId(7)]))).at(-1).depth,
+      count - 1,
+    );
+    assert.equal(lengthOf([...criticalPathOf(tree).values()].flat()), tree.durationNs);
+  }
+});
+
+test('a bar shows every span, but own time only where it prevails', () => {
+  const part = (start, end) => ({ start, end });
+  assert.deepEqual(touchedSteps([part(1_000, 1_000), part(0, 1)], 1_000, 10), [part(0, 1), part(9, 10)]);
+  assert.deepEqual(touchedSteps([part(0, 0)], 0, 10), [part(0, 1)]);
+  const tree = grown(deep(START_MS));
+  assert.deepEqual(touchedSteps([...tree.byKey.values()], tree.durationNs, 600), [part(0, 600)]);
+  const brief = Array.from({ length: 10_000 }, (_, n) => part(n * 100, n * 100 + (n < 5_000 ? 30 : 80)));
+  assert.deepEqual(coveredSteps([...brief, ...brief], 1e6, 600), [part(300, 600)]);
+});
+
+test('the form writes TraceQL with quoted names and values', () => {
+  const written = (fields) =>
+    traceQlOf({ service: '', operation: '', min: '', attributes: '', errors: '', ...fields });
+  assert.equal(written({}).query, '{}');
+  assert.equal(
+    written({ service: 'a" } || { \\', operation: 'x\ny', min: '1.5 µs', errors: '1' }).query,
+    String.raw`{ resource.service.name = "a\" } || { \\" && name = "x\ny" && duration >= 1.5us && status = error }`,
+  );
+  for (const [attributes, conditions] of [
+    ['code=500', '(.code = 500 || .code = "500")'],
+    ['code="500" zip=01234', '.code = "500" && .zip = "01234"'],
+    [' span.a.b >= -1.5  resource.c!=d ', 'span.a.b >= -1.5 && resource.c != "d"'],
+    ['ok=true', '(.ok = true || .ok = "true")'],
+    ['url=/a?b=c} x-y=""', '.url = "/a?b=c}" && ."x-y" = ""'],
+    [String.raw`"a \"b"="c \"d\""`, String.raw`."a \"b" = "c \"d\""`],
+    [String.raw`path=~\d+ n!~5`, String.raw`.path =~ "\\d+" && .n !~ "5"`],
+    ['parent.id=x "span.y"=z', '."parent.id" = "x" && ."span.y" = "z"'],
+  ])
+    assert.equal(written({ attributes }).query, `{ ${conditions} }`);
+  for (const attributes of ['a', 'a=', '=b', 'a="b', 'a=b c', 'a==b', 'a>=', 'a=~'])
+    assert.equal(written({ attributes }).invalid, 'attributes', attributes);
+  for (const min of ['5', 'fast', '1s }']) assert.equal(written({ min }).invalid, 'min');
+});
+
+test('a pasted id is recognised', () => {
+  for (const text of [
+    ` ${IDS.odd.toUpperCase()}\n`,
+    IDS.odd.slice(2),
+    `traceparent: 00-${IDS.odd}-${spanId(1)}-01`,
+  ])
+    assert.equal(pastedTraceId(text), IDS.odd);
+  for (const text of ['', '{}', `${IDS.odd}0`, '../a']) assert.equal(pastedTraceId(text), undefined);
+});
+
+const edgesOf = (text) => text.split(' ').map(([client, server]) => ({ client, server }));
+
+test('the map has layers, and edges that end at their boxes and cross no other', () => {
+  const edges = edgesOf('ab bc ac cb cd dd xy yx');
+  const { boxes, routes, width, height } = layoutOf([...'dcbaxyz'], edges);
+  const xs = [...new Set([...boxes.values()].map(({ x }) => x))].sort((a, b) => a - b);
+  const layer = (name) => xs.indexOf(boxes.get(name).x);
+  assert.deepEqual([...'axyz'].map(layer), [0, 0, 1, 0]);
+  assert.ok(layer('b') > 0 && layer('c') > 0 && layer('b') !== layer('c') && layer('d') > layer('c'));
+  const at = (point) =>
+    [...boxes]
+      .filter(
+        ([, { x, y }]) =>
+          point.x >= x && point.x <= x + BOX.width && point.y >= y && point.y <= y + BOX.height,
+      )
+      .map(([name]) => name);
+  assert.equal(routes.size, edges.length - 1);
+  for (const [{ client, server }, points] of routes) assert.deepEqual(points.flatMap(at), [client, server]);
+  for (const [name, box] of boxes) {
+    assert.deepEqual(at(box), [name]);
+    assert.ok(box.y >= 0 && box.y + BOX.height <= height && box.x + BOX.width <= width);
+  }
+});
+
+test('the map avoids a crossing', () => {
+  const { boxes } = layoutOf([...'abcd'], edgesOf('ad bc'));
+  assert.deepEqual([boxes.get('a').y, boxes.get('b').y], [boxes.get('d').y, boxes.get('c').y]);
+});
+
+const graphOf = (results) =>
+  serviceGraphOf({
+    ...Object.fromEntries(Object.keys(graphQueries(60)).map((name) => [name, []])),
+    ...results,
+  });
+const call = (client, server, value) => ({ labels: { client, server }, value });
+
+test('a service has the figures of its spans, and a database those of its clients', () => {
+  const shop = (value) => [{ labels: { service: 'shop' }, value }];
+  const { services } = graphOf({
+    calls: [call('user', 'shop', 1), call('shop', 'db', 6), call('user', 'db', 2)],
+    failedCalls: [call('shop', 'db', 2)],
+    peerLatency: [{ labels: { server: 'db' }, value: 0.1 }],
+    ...{ spans: shop(9), requests: shop(2), failedRequests: shop(1), requestLatency: shop(0.3) },
+  });
+  assert.deepEqual(services, [
+    { name: 'db', hasSpans: false, traffic: { perSecond: 8, errorRatio: 0.25, p95Seconds: 0.1 } },
+    { name: 'shop', hasSpans: true, traffic: { perSecond: 2, errorRatio: 0.5, p95Seconds: 0.3 } },
+    { name: 'user', hasSpans: false, traffic: undefined },
+  ]);
+});
+
+test('a large graph keeps its busiest part', () => {
+  const calls = Array.from({ length: 10_000 }, (_, n) => call(`s${n % 100}`, `s${Math.floor(n / 100)}`, n));
+  const graph = graphOf({ calls });
+  assert.deepEqual(graph.omitted, { services: 100 - MAX_SERVICES, calls: 10_000 - MAX_CALLS });
+  assert.ok(graph.calls.some(({ perSecond }) => perSecond === 9_999));
+  assert.equal(
+    layoutOf(
+      graph.services.map(({ name }) => name),
+      graph.calls,
+    ).boxes.size,
+    MAX_SERVICES,
+  );
+});
+
+test('exemplars belong to a drawn series, and the highest get the markers', () => {
+  const one = (labels, value) => ({ labels, value, timestamp: 1.5 });
+  const found = [
+    {
+      seriesLabels: { job: 'a', le: '1' },
+      exemplars: [one({ trace_id: 'a' }, '1'), one({ traceID: 'b' }, '3'), one({}, '+Inf')],
+    },
+    {
+      seriesLabels: { job: 'a', le: '5' },
+      exemplars: [one({ traceId: 'c' }, '2'), one({ trace_id: '../x' }, '0')],
+    },
+    { seriesLabels: { job: 'b' }, exemplars: [one({ trace_id: 'd' }, '9')] },
+  ];
+  const chosen = exemplarsOf(found, [{ job: 'a', percentile: 'p95' }]);
+  assert.deepEqual(
+    chosen.map(({ traceId }) => traceId?.at(-1)),
+    ['b', 'c', 'a', undefined],
+  );
+  assert.deepEqual(
+    spaced([0, 5, 20].map((x) => ({ x, y: 0 }))).map(({ x }) => x),
+    [0, 20],
+  );
+  assert.equal(spaced(Array.from({ length: 1_000 }, (_, n) => ({ x: n * 20, y: 0 }))).length, MAX_MARKERS);
+  assert.ok(keepsUnit('histogram_quantile(0.9, rate(a_bucket{path="/a-b"}[5m]))'));
+  assert.ok(!keepsUnit('1000 * histogram_quantile(0.9, rate(a_bucket[5m]))'));
+});

@@ -1,0 +1,265 @@
+// Traces in the web UI, from spans that a real node receives by OTLP.
+
+import assert from 'node:assert/strict';
+import { after, afterEach, before, test } from 'node:test';
+import { assertAccessible } from './accessibility.mjs';
+import { launch, open, refresh, settled } from './browser.mjs';
+import { Cluster, QUIET, until } from './cluster.mjs';
+import { ARABIC, HTML } from './data.mjs';
+import { browsing, deep, failed, IDS, ODD_SERVICE, odd, traceId, wide } from './trace_data.mjs';
+
+let cluster;
+let browser;
+let page;
+let errors;
+
+async function send(resourceSpans) {
+  const body = JSON.stringify({ resourceSpans });
+  // The first spans make the cluster create its groups for them, so a sender may have to retry.
+  const response = await until('the spans to be stored', async () => {
+    const sent = await fetch(`${cluster.url()}/v1/traces`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body,
+    });
+    return sent.status !== 503 && sent;
+  });
+  assert.ok(response.ok, await response.text());
+}
+
+before(async () => {
+  [cluster, browser] = await Promise.all([
+    Cluster.start(1, { ...QUIET, QUORATE_TRACES_METRICS_INTERVAL: '1s' }),
+    launch(),
+  ]);
+  const startMs = Date.now() - 60e3;
+  await send(
+    Array.from({ length: 60 }, (_, n) => browsing(startMs - (n + 1) * 1e3, 100 + n, 10 + n * 3)).flat(),
+  );
+  for (const make of [failed, odd, wide, deep]) await send(make(startMs));
+  ({ page, errors } = await open(browser));
+});
+
+after(async () => {
+  await browser?.close();
+  await cluster?.stop();
+});
+
+afterEach(() => assert.deepEqual(errors.splice(0), []));
+
+async function visit(view) {
+  await page.mouse.move(0, 0);
+  await page.goto(`${cluster.url()}/${view}`);
+  await settled(page);
+}
+
+const queryField = () => page.getByRole('textbox', { name: 'TraceQL or trace id' });
+const details = () => page.getByRole('region', { name: 'Span details' });
+const spanRow = (name) => page.getByRole('treeitem', { name });
+const shows = (name) => details().getByRole('heading', { name, exact: true }).waitFor();
+const finds = (text) => page.getByRole('status').getByText(text).waitFor();
+
+async function enter(field, text) {
+  await field.fill(text);
+  await field.press('Enter');
+  await settled(page);
+}
+
+test('the list is cut, sorted, and leads to a trace and back', async () => {
+  await visit('traces');
+  await finds(/^The newest 50 traces/);
+  await assertAccessible(page, 'traces');
+  await page.getByRole('button', { name: 'Show up to 200' }).click();
+  await finds('64 traces');
+  await page.getByRole('button', { name: 'Duration' }).click();
+  const slowest = page.getByRole('row').nth(1);
+  assert.match(
+    await slowest.innerText(),
+    /frontend POST \/checkout\s+cart, frontend, payment[\s\d:-]+\s28\s+3\s+900 ms/,
+  );
+  await slowest.press('Enter');
+  await page.getByRole('heading', { name: 'frontend: POST /checkout' }).waitFor();
+  assert.ok(page.url().includes(`trace=${IDS.failed}`));
+  await page.getByRole('link', { name: '← Search' }).click();
+  await finds('64 traces');
+});
+
+test('the form writes TraceQL, and the URL keeps it', async () => {
+  await visit('traces');
+  await page.getByRole('combobox', { name: 'Service' }).selectOption('frontend');
+  await page.getByRole('combobox', { name: 'Operation' }).selectOption('GET /');
+  await page.getByLabel('Minimum duration').fill('160ms');
+  await enter(page.getByLabel('Attributes'), 'http.status_code=200');
+  await finds('10 traces');
+  await page.reload();
+  await finds('10 traces');
+  assert.match(
+    await queryField().inputValue(),
+    /^\{ resource.service.name = "frontend" && name = "GET \/" && duration >= 160ms/,
+  );
+  await page.getByLabel('Errors only').check();
+  await page.getByText('No traces match').waitFor();
+  await enter(page.getByLabel('Minimum duration'), 'slow');
+  assert.match(await page.getByRole('alert').innerText(), /a duration such as/);
+});
+
+test('the node understands what the form quotes', async () => {
+  for (const form of [
+    { attributes: String.raw`user="Ann \"A\" Lee" http.status_code>=500`, errors: '1' },
+    { service: ODD_SERVICE, operation: HTML, attributes: `"a b"="${ARABIC}"` },
+  ]) {
+    await visit(`traces?${new URLSearchParams(form)}`);
+    assert.match(await page.locator('main').innerText(), /^1 trace$/m);
+  }
+});
+
+test('the query field takes TraceQL and ids, and shows errors', async () => {
+  await visit('traces?service=cart');
+  await enter(queryField(), '{ name = "charge" } > { status = error }');
+  await finds('1 trace');
+  assert.equal(await page.getByRole('combobox', { name: 'Service' }).inputValue(), '');
+  await enter(queryField(), '{ name = ');
+  const refusal = await fetch(`${cluster.url()}/tempo/api/search?q=${encodeURIComponent('{ name =')}`);
+  assert.equal(await page.getByRole('alert').locator('bdi').textContent(), (await refusal.text()).trim());
+  await enter(queryField(), IDS.failed.slice(2));
+  await shows('POST /checkout');
+  await visit(`traces?trace=${traceId(99)}`);
+  assert.match(await page.locator('main').innerText(), /No trace has this id/);
+});
+
+test("the node's warnings and Jaeger's errors are shown", async () => {
+  await page.route('**/tempo/api/search*', (route) =>
+    route.fulfill({ json: { warnings: ['out of <time>'] } }),
+  );
+  await page.route('**/v3/traces/*', (route) =>
+    route.fulfill({ status: 503, json: { error: { httpCode: 503, message: 'no quorum' } } }),
+  );
+  await visit('traces');
+  assert.equal(await page.locator('.note.warn').innerText(), 'out of <time>');
+  await visit(`traces?trace=${IDS.failed}`);
+  assert.equal(await page.getByRole('alert').innerText(), 'no quorum');
+  await page.unrouteAll({ behavior: 'wait' });
+});
+
+test('a waterfall has own times, a critical path, folds, and the details of the first error', async () => {
+  await visit(`traces?trace=${IDS.failed}`);
+  assert.equal(await page.getByRole('treeitem').count(), 9);
+  assert.match(await spanRow(/GET \/cart/).innerText(), /280 ms\s+120 ms/);
+  assert.equal(
+    await spanRow(/GET \/cart/)
+      .locator('.critical')
+      .count(),
+    1,
+  );
+  assert.equal(
+    await spanRow(/load banner/)
+      .locator('.critical')
+      .count(),
+    0,
+  );
+  await page.getByRole('button', { name: 'First error' }).click();
+  await shows('POST /charge');
+  await page.waitForURL(/span=0+6/);
+  await page.reload();
+  await shows('POST /charge');
+  assert.match(
+    await details().innerText(),
+    /card declined[\s\S]*Own time\s+400 ms[\s\S]*http.status_code\s+502[\s\S]*3 attributes were dropped[\s\S]*exception after 440 ms[\s\S]*1 event was dropped[\s\S]*host.name\s+web-1/,
+  );
+  await assertAccessible(page, 'trace');
+  await details()
+    .getByRole('link', { name: `Trace ${IDS.odd}` })
+    .click();
+  await shows('brief');
+  assert.match(await details().innerText(), /Duration\s+7 ns/);
+});
+
+test('by keyboard alone: select, unfold, go to the parent, close', async () => {
+  await visit(`traces?trace=${IDS.failed}`);
+  await page.getByRole('tree').focus();
+  for (const [keys, name, rows] of [
+    [['ArrowDown', 'ArrowDown', 'ArrowDown'], '20 × SELECT item', 9],
+    [['ArrowRight', 'ArrowRight'], 'SELECT item', 29],
+    [['ArrowLeft', 'ArrowLeft', 'ArrowLeft', 'Enter'], 'GET /cart', 8],
+    [['End'], 'GET /total', 8],
+  ]) {
+    for (const key of keys) await page.keyboard.press(key);
+    await shows(name);
+    assert.equal(await page.getByRole('treeitem').count(), rows);
+  }
+});
+
+test('markup stays text, and spans with odd parents are shown and explained', async () => {
+  await visit(`traces?trace=${IDS.odd}`);
+  assert.equal(await page.getByRole('heading', { level: 1 }).innerText(), `${ODD_SERVICE}: ${HTML}`);
+  assert.match(await page.locator('.note.warn').innerText(), /parent of 1 span is missing[\s\S]*1 cycle/);
+  for (const name of [/orphan \(missing parent\)/, /hen \(cycle\)/, /egg/, ARABIC])
+    await spanRow(name).waitFor();
+  await assertAccessible(page, 'odd-trace');
+  assert.equal(await page.evaluate(() => window.harmed), undefined);
+});
+
+test('huge traces stay usable, with few elements', async () => {
+  const isSelectedVisible = () =>
+    page.waitForFunction(() => {
+      const [row, tree] = ['[aria-selected=true]', '[role=tree]'].map((one) =>
+        document.querySelector(one)?.getBoundingClientRect(),
+      );
+      return row && row.top >= tree.top && row.bottom <= tree.bottom + 1;
+    });
+  for (const [id, message] of [
+    [IDS.deep, 'too deep'],
+    [IDS.wide, 'bad item'],
+  ]) {
+    await visit(`traces?trace=${id}`);
+    if (id === IDS.wide) await spanRow(/× item/).click();
+    await page.getByRole('button', { name: 'First error' }).click();
+    await details().getByText(message).waitFor();
+    await isSelectedVisible();
+    assert.ok((await page.getByRole('tree').evaluate((tree) => tree.scrollTop)) > 250_000);
+    assert.ok((await page.locator('main *').count()) < 2_000);
+  }
+});
+
+test('span metrics lead from the map to traces, from a span to Explore, and from an exemplar to a trace', async (t) => {
+  let sent = 1_000;
+  // Rates need samples from several rounds of span metrics.
+  const withTraffic = (what, look) =>
+    until(what, async () => {
+      await send(failed(Date.now() - 1e3, traceId(sent++)));
+      await refresh(page);
+      return look();
+    });
+
+  await t.test('the service map', async () => {
+    await visit('traces?tab=map&from=now-5m');
+    await withTraffic('the map', () =>
+      page.getByRole('row', { name: /frontend → payment .*\/s 100 % \d+ ms/ }).count(),
+    );
+    await page.getByRole('row', { name: /payment → frontend/ }).waitFor();
+    await assertAccessible(page, 'service-map');
+    for (const name of [/^payment .*\/s · p95 \d+ ms 100 % errors/, /^postgresql .*no errors/]) {
+      await page.getByRole('link', { name }).click();
+      await page.getByRole('link', { name: 'frontend POST /checkout' }).first().waitFor();
+      assert.equal(await page.getByRole('link', { name: 'frontend GET /' }).count(), 0);
+      await page.goBack();
+    }
+  });
+
+  await t.test('metrics and exemplars', async () => {
+    await visit(`traces?trace=${IDS.failed}&from=now-5m`);
+    await page.getByRole('button', { name: 'First error' }).click();
+    await page.getByRole('link', { name: 'Metrics of payment' }).click();
+    await withTraffic('an exemplar', () => page.locator('a.exemplar').count());
+    assert.equal(await page.locator('.result canvas').count(), 3);
+    await assertAccessible(page, 'exemplars');
+    await page.locator('a.exemplar[title^="480 ms"]').first().click();
+    await page.getByRole('heading', { name: 'frontend: POST /checkout' }).waitFor();
+    await visit(
+      'explore?from=now-5m&q=sum by (le) (rate(traces_spanmetrics_latency_bucket{service="payment"}[1m]))',
+    );
+    await page.getByRole('button', { name: 'Heatmap', pressed: true }).waitFor();
+    await page.getByRole('link', { name: '480 ms' }).first().press('Enter');
+    await page.getByRole('heading', { name: 'frontend: POST /checkout' }).waitFor();
+  });
+});
