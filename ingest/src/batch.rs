@@ -175,6 +175,11 @@ impl Batch {
         self.deltas.binary_search(&position).is_ok()
     }
 
+    /// Makes the samples of the last series deltas.
+    pub fn mark_deltas(&mut self) {
+        self.deltas.extend((self.len() as u32).checked_sub(1));
+    }
+
     /// Whether any series has deltas.
     pub fn has_deltas(&self) -> bool {
         !self.deltas.is_empty()

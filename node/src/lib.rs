@@ -7,5 +7,6 @@ mod database;
 pub mod grpc;
 pub mod node;
 mod own_metrics;
+mod own_spans;
 pub mod server;
 mod settings;

@@ -32,4 +32,5 @@ mod remote_write_2;
 mod rule_commands;
 mod scraping;
 mod support;
+mod traces;
 mod write_answers;

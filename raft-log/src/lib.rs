@@ -44,7 +44,8 @@ pub use log::{
     tune_database,
 };
 pub use machine::{
-    Durable, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StagedSnapshot, StateMachine,
+    Durable, Payload, SnapshotOut, SnapshotReader, SnapshotSection, SnapshotWriter, StagedSnapshot,
+    StateMachine,
 };
 pub use membership::{MembershipError, describe as describe_membership};
 pub use net::{Network, NetworkError, Room, Target, TransferStats};

@@ -1,8 +1,8 @@
 //! The commands in the log.
 
 use bytes::Bytes;
-use quorate_series::GoRegex;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
+use quorate_series::{GoRegex, show_time_ms};
 use quorate_span::{Comparison, Filter, Test, Window};
 
 use crate::block::{content, header, list, seal, text, whole};
@@ -42,7 +42,7 @@ pub struct Position {
     pub index: u64,
 }
 
-/// How far the leader has turned spans into metrics. The store only keeps it.
+/// How far the leader has turned spans into metrics. The store only keeps the furthest one.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Mark {
     /// The last entry that is done.
@@ -51,6 +51,13 @@ pub struct Mark {
     pub time_ms: i64,
     /// The index and time of a step that has begun.
     pub pending: Option<(u64, i64)>,
+}
+
+impl Mark {
+    /// Whether it is further than another. That of a leader which was replaced meanwhile is not.
+    pub(crate) fn is_after(self, other: Mark) -> bool {
+        (self.index, self.pending.is_some()) > (other.index, other.pending.is_some())
+    }
 }
 
 /// What an entry does.
@@ -74,7 +81,7 @@ pub enum Command {
         /// When they start.
         window: Window,
     },
-    /// Replaces the mark.
+    /// Replaces the mark, if it is further.
     Mark(Mark),
 }
 
@@ -137,6 +144,22 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Option<(i64, Decoded<'_>)> {
         };
         Some((now_ms, command))
     })
+}
+
+/// What an entry does, for people who inspect a log. `None` if it can't be decoded.
+pub fn describe_entry(bytes: &[u8]) -> Option<String> {
+    let (now_ms, command) = decode_entry(bytes)?;
+    let what = match command {
+        Decoded::Write(parts) => format!("write of spans, {} parts", parts.len()),
+        Decoded::Cut(_, through_index) => format!("expiry of spans through entry {through_index}"),
+        Decoded::Delete(..) => "deletion of spans".to_owned(),
+        Decoded::Mark(mark) => format!("metrics from spans through entry {}", mark.index),
+    };
+    Some(format!(
+        "{what} at {}, {} bytes",
+        show_time_ms(now_ms),
+        bytes.len()
+    ))
 }
 
 pub(crate) fn put_option<T>(out: &mut Vec<u8>, option: Option<T>, put: impl FnOnce(&mut Vec<u8>, T)) {

@@ -215,7 +215,8 @@ impl Store {
                 };
                 Arc::make_mut(&mut state.masks).deletions.push(Arc::new(deletion));
             }
-            entry::Decoded::Mark(mark) => state.progress.mark = mark,
+            entry::Decoded::Mark(mark) if mark.is_after(state.progress.mark) => state.progress.mark = mark,
+            entry::Decoded::Mark(_) => {}
         }
         Ok(parts
             .into_iter()
@@ -245,7 +246,7 @@ impl Store {
         (progress.position, progress.membership)
     }
 
-    /// The last mark that was applied.
+    /// The furthest mark that was applied.
     pub fn mark(&self) -> Mark {
         self.state.lock().progress.mark
     }

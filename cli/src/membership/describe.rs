@@ -13,6 +13,7 @@ use crate::time::show_second;
 
 const META_GROUP: u32 = 0;
 const RULES_GROUP: u32 = 0x1_0000;
+const FIRST_SPAN_GROUP: u32 = 0x2_0000;
 /// The status lists this many moves at most. A plan lists all.
 const MAX_STATUS_MOVES: usize = 20;
 
@@ -40,6 +41,7 @@ fn name_group(group: u32) -> String {
     match group {
         META_GROUP => "meta".to_owned(),
         RULES_GROUP => "rules".to_owned(),
+        FIRST_SPAN_GROUP.. => format!("spans {group}"),
         shard => shard.to_string(),
     }
 }

@@ -157,7 +157,7 @@ impl<'a> Sink<'a> {
 
     /// Makes the samples of the last series deltas.
     pub(super) fn mark_deltas(&mut self) {
-        self.batch.deltas.extend((self.batch.len() as u32).checked_sub(1));
+        self.batch.mark_deltas();
     }
 
     /// Adds a sample to the last series.

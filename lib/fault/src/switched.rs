@@ -76,7 +76,10 @@ pub const MUTANTS: &[&str] = &[
     "span_deletion_not_durable",
     "span_flush_drops_last_entry",
     "span_index_misses_events",
+    "span_metrics_repeated_at_new_time",
     "span_part_stored_twice",
+    "spans_acked_after_first_part",
+    "spans_read_without_read_index",
     "stale_markers_at_handover",
     "table_takes_old_changes",
     "term_ahead_not_stored",
@@ -118,6 +121,7 @@ pub const CRASH_POINTS: &[&str] = &[
     "merge_before_meta",
     "purge_before",
     "snapshot_half_read",
+    "span_metrics_before_mark",
 ];
 
 /// Whether `name` is in `names`, at compile time.

@@ -12,6 +12,7 @@ mod oidc;
 mod passwords;
 mod pem;
 mod refusals;
+mod request_span;
 mod tls;
 mod token;
 mod web;
@@ -25,6 +26,7 @@ pub use listeners::{GrpcPort, Listeners};
 pub use oidc::Provider;
 pub use passwords::hash_password;
 pub use refusals::Refusals;
+pub use request_span::request_span;
 pub use tls::{
     Authority, Holder, Issued, JoinDialer, NodeCertificate, NodeKey, Protocol, Remote, Renewable, Socket,
     Tls, TrustFiles,

@@ -17,6 +17,9 @@ pub struct Caller {
     pub deadline: Instant,
 }
 
+/// The target of the `tracing` spans that a node can store as traces of its own requests.
+pub const OWN_SPANS: &str = "own_spans";
+
 /// Longest tenant name in bytes.
 pub const MAX_TENANT_BYTES: usize = 128;
 

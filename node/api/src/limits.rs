@@ -113,4 +113,37 @@ limits! {
         name: "max_label_value_bytes", by_tenant: true, is_time: false, level: 1,
         default: 4_096, least: 1, most: U32_MAX,
     }
+
+    /// How long spans are kept after they have arrived.
+    SPAN_RETENTION {
+        name: "span_retention", by_tenant: true, is_time: true, level: 6,
+        default: 7 * DAY_MS, least: MINUTE_MS, most: CENTURY_MS,
+    }
+
+    /// Maximum number of spans per second that one node accepts from a tenant. Beyond it, senders get 503 with the
+    /// time to wait. A burst may be ten times as large. 0 means no limit.
+    MAX_SPANS_PER_SECOND {
+        name: "max_spans_per_second", by_tenant: true, is_time: false, level: 6,
+        default: 0, least: 0, most: u64::MAX,
+    }
+
+    /// Maximum number of attributes of a span, a resource, an event or a link, and of the events and links of a span.
+    /// Further ones are dropped and counted in the span.
+    MAX_SPAN_ATTRIBUTES {
+        name: "max_span_attributes", by_tenant: true, is_time: false, level: 6,
+        default: 128, least: 1, most: 4_096,
+    }
+
+    /// Maximum length of a name or value in a span, in bytes. A longer one is truncated and marked.
+    MAX_SPAN_ATTRIBUTE_BYTES {
+        name: "max_span_attribute_bytes", by_tenant: true, is_time: false, level: 6,
+        default: 2_048, least: 64, most: 256 << 10,
+    }
+
+    /// Maximum number of operations and edges of the service graph for which a span group computes a tenant's metrics.
+    /// Further ones are counted as `other`. With 0, no metrics are computed from spans.
+    MAX_SPAN_OPERATIONS {
+        name: "max_span_operations", by_tenant: true, is_time: false, level: 6,
+        default: 2_000, least: 0, most: 100_000,
+    }
 }

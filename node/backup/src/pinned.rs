@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_backup_store::{GroupWriter, Rows, Samples, StoreError};
-use quorate_raft_log::{GroupId, SnapshotOut};
+use quorate_raft_log::{GroupId, SnapshotOut, SnapshotSection};
 use quorate_replica::ShardReplica;
 use quorate_storage::{Shard, ShardSnapshot, StorageError};
 use serde::{Deserialize, Serialize};
@@ -155,7 +155,7 @@ impl Pinned {
                 write_shard((&shard, &snapshot, source), writer, pace).await?;
                 Ok(snapshot.meta_row())
             }
-            Pinned::Other(snapshot) => write_chunks(snapshot, writer).await.map(|()| Vec::new()),
+            Pinned::Other(snapshot) => write_chunks(snapshot, writer, pace).await.map(|()| Vec::new()),
         }
     }
 }
@@ -229,16 +229,37 @@ async fn write_shard(
     Ok(())
 }
 
-async fn write_chunks(mut snapshot: SnapshotOut, writer: &mut GroupWriter) -> Result<(), UploadError> {
-    writer.begin_section(Vec::new(), None).await?;
-    let mut rows = Rows::default();
+async fn write_chunks(
+    mut snapshot: SnapshotOut,
+    writer: &mut GroupWriter,
+    pace: &impl Pace,
+) -> Result<(), UploadError> {
+    if snapshot.chunks.next_section().is_none() {
+        writer.begin_section(Vec::new(), None).await?;
+    }
+    let all_bytes = snapshot.chunks.disk_bytes().map_err(failed)?;
+    let (mut rows, mut read_bytes) = (Rows::default(), 0);
     loop {
+        if let Some(SnapshotSection(hash)) = snapshot.chunks.next_section() {
+            writer.add(std::mem::take(&mut rows)).await?;
+            if !writer.begin_section(Vec::new(), Some(hash)).await? {
+                snapshot.chunks.skip_section();
+                continue;
+            }
+        }
         let read = spawn_blocking(move || (snapshot.chunks.next_chunk(), snapshot));
         let chunk;
         (chunk, snapshot) = unless_stalled(read).await?.map_err(StoreError::from)?;
         let Some(chunk) = chunk.map_err(failed)? else {
             return Ok(writer.add(rows).await?);
         };
+        // A small group has no size, and doesn't wait behind the shards.
+        if all_bytes > 0 {
+            read_bytes += chunk.len() as u64;
+            let done_bytes = all_bytes.min(read_bytes + snapshot.chunks.skipped_bytes());
+            pace.read(chunk.len() as u64, done_bytes as f64 / all_bytes as f64, writer)
+                .await;
+        }
         let mut pieces = chunk.chunks(PIECE_BYTES).peekable();
         while let Some(piece) = pieces.next() {
             rows.push(

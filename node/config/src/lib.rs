@@ -21,6 +21,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 pub mod text_input;
+mod traces;
 mod values;
 
 pub use args::ServerArgs;
@@ -37,6 +38,7 @@ pub use sections::{
     WriteConfig,
 };
 pub use store::{BackupConfig, Provider, StoreConfig, StoreUrl};
+pub use traces::TracesConfig;
 pub use values::{
     Balance, ByteSize, HostPort, KafkaStart, LogFilter, LogFormat, OptionalSha256, OriginPattern,
     QueryFeatures, ReadBalance, SaslMechanism, Secret, TranslationStrategy,

@@ -15,6 +15,7 @@ use crate::peers::{Peer, Peers};
 use crate::push::{List, Names, OtlpConfig, PushgatewayConfig, SocketsConfig};
 use crate::slot::section;
 use crate::store::{BackupConfig, StoreConfig, StoreUrl};
+use crate::traces::TracesConfig;
 use crate::values::{
     Balance, ByteSize, HostPort, LogFilter, LogFormat, OptionalSha256, OriginPattern, QueryFeatures,
     ReadBalance, Secret, TranslationStrategy,
@@ -157,6 +158,8 @@ section! {
         pub store: StoreConfig = StoreConfig::default(),
         /// How often backups are made, and which are kept. Give all nodes the same values.
         pub backup: BackupConfig = BackupConfig::default(),
+        /// How spans are stored and read. Give all nodes the same values.
+        pub traces: TracesConfig = TracesConfig::default(),
         /// Rules, alerts and notifications.
         pub alerting: AlertingConfig = AlertingConfig::default(),
         /// Limits and permissions of scraping. The jobs themselves are set with `quorate scrape apply`.

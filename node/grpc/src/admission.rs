@@ -5,11 +5,13 @@ use std::task::{Context, Poll};
 
 use futures_util::future::{Either, Ready, ready};
 use http::{Request, Response};
-use quorate_access::{AccessControl, Presented};
+use quorate_access::{AccessControl, Presented, request_span};
 use quorate_api::{Need, Role};
 use tonic::Status;
 use tonic::body::Body;
 use tower::{Layer, Service};
+use tracing::instrument::Instrumented;
+use tracing::{Instrument as _, Span};
 
 use crate::otlp::{METRICS_SERVICE, TRACE_SERVICE};
 
@@ -102,7 +104,7 @@ where
 {
     type Response = Response<Body>;
     type Error = S::Error;
-    type Future = Either<S::Future, Ready<Result<Response<Body>, S::Error>>>;
+    type Future = Either<Instrumented<S::Future>, Ready<Result<Response<Body>, S::Error>>>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
         self.inner.poll_ready(context)
@@ -118,6 +120,11 @@ where
         let presented = Presented::of(request.headers(), request.extensions()).asking("gRPC", path);
         match self.access.admit(need, &presented) {
             Ok(grant) => {
+                // The call of a stream returns before its first message.
+                let span = match is_stream {
+                    true => Span::none(),
+                    false => request_span(path, need, &grant, request.headers()),
+                };
                 if is_stream {
                     let stream_credentials =
                         self.access
@@ -125,7 +132,7 @@ where
                     request.extensions_mut().insert(stream_credentials);
                 }
                 request.extensions_mut().insert(grant);
-                Either::Left(self.inner.call(request))
+                Either::Left(self.inner.call(request).instrument(span))
             }
             Err(error) => Either::Right(ready(Ok(Status::from(error).into_http()))),
         }

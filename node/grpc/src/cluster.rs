@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_api::limits::SPAN_RETENTION;
 use quorate_api::{
     self as api, ApiError, DeleteParams, LimitChanges, LimitsInForce, NewToken, NewUser, RETENTION,
 };
@@ -46,13 +47,18 @@ impl ClusterService {
     }
 
     fn shortens_retention(&self, asked: &SetLimitsRequest) -> Result<bool, ApiError> {
-        let wanted = asked.changes.iter().rfind(|change| change.name == RETENTION.name);
-        let Some(wanted_ms) = wanted.and_then(|change| change.value) else {
-            return Ok(false);
-        };
-        let limits = self.0.apis()?.cluster.limits(asked.tenant.as_deref())?.limits;
-        let before = limits.iter().find(|before| before.limit.name == RETENTION.name);
-        Ok(before.is_some_and(|before| (RETENTION.least..before.value).contains(&wanted_ms)))
+        for retention in [RETENTION, SPAN_RETENTION] {
+            let wanted = asked.changes.iter().rfind(|change| change.name == retention.name);
+            let Some(wanted_ms) = wanted.and_then(|change| change.value) else {
+                continue;
+            };
+            let limits = self.0.apis()?.cluster.limits(asked.tenant.as_deref())?.limits;
+            let before = limits.iter().find(|before| before.limit.name == retention.name);
+            if before.is_some_and(|before| (retention.least..before.value).contains(&wanted_ms)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 

@@ -7,8 +7,10 @@ use axum::extract::{Request, State};
 use axum::middleware::{self, Next};
 use axum::response::Response;
 use http::header::ORIGIN;
+use quorate_access::request_span;
 use quorate_api::Need;
 use tower::Layer;
+use tracing::Instrument as _;
 
 use crate::app::App;
 use crate::routes::route::{Route, Service};
@@ -67,8 +69,11 @@ async fn guard(app: App, label: &'static str, need: Need, mut request: Request, 
     let _running = app.backend.running(label);
     let response = match admission::admit(&app, need, &mut request).await {
         Ok(grant) => {
+            let span = request_span(label, need, &grant, request.headers());
             request.extensions_mut().insert(grant);
-            next.run(request).await
+            let response = next.run(request).instrument(span.clone()).await;
+            span.record("http.response.status_code", response.status().as_u16());
+            response
         }
         Err(error) => admission::refused(need, &error, request).await,
     };

@@ -11,13 +11,14 @@ use quorate_config::Config;
 use quorate_context::{Context, Spawner};
 use quorate_metrics::Metrics;
 use quorate_pushgateway::Pushgateway;
+use quorate_record_groups::Traces;
 use quorate_ruler::Ruler;
 use quorate_scrape_service::Scraping;
 
 use super::groups::Groups;
 use super::paths::Paths;
 use crate::server::Tasks;
-use crate::{grpc, own_metrics, settings};
+use crate::{grpc, own_metrics, own_spans, settings};
 
 /// What the running features offer to frontends and peers.
 pub(super) struct Features {
@@ -27,6 +28,7 @@ pub(super) struct Features {
     pub ruler: Arc<Ruler>,
     pub backups: Arc<Backups>,
     pub recovery: Arc<Recovery>,
+    pub traces: Arc<Traces>,
 }
 
 impl Features {
@@ -40,6 +42,7 @@ impl Features {
     ) -> Features {
         let ownership = Arc::new(Ownership::new(groups.view.clone()));
         tasks.essential("ownership", ownership.clone().run(groups.log.clone()));
+        let traces = start_traces(config, groups, paths, metrics, tasks);
         let context = Context {
             config: config.clone(),
             clock: cells.clock.clone(),
@@ -50,10 +53,11 @@ impl Features {
             peers: groups.peers.clone(),
             write: paths.write.clone(),
             query: Arc::new(paths.queries.clone()),
-            traces: Arc::new(quorate_records_api::NoTraces),
+            traces: traces.clone(),
         };
 
         own_metrics::start(&context, paths.write.clone());
+        own_spans::start(&context);
         let scraping = quorate_scrape_service::start(&context);
         let ruler = start_ruler(&context, groups, paths, &scraping, cells.http_scheme);
         let cleaner = quorate_clean_service::start(&context);
@@ -78,8 +82,35 @@ impl Features {
             cleaner,
             pushgateway,
             ruler,
+            traces,
         }
     }
+}
+
+/// Spans have Raft groups of their own, and other features store spans through the context.
+fn start_traces(
+    config: &Arc<Config>,
+    groups: &Groups,
+    paths: &Paths,
+    metrics: &Metrics,
+    tasks: &Tasks,
+) -> Arc<Traces> {
+    let parts = quorate_record_groups::Parts {
+        config: config.clone(),
+        view: groups.view.clone(),
+        replicas: groups.replicas.clone(),
+        leaders: groups.leaders.clone(),
+        peers: groups.peers.clone(),
+        gate: groups.gate.clone(),
+        memory: groups.memory.clone(),
+        documents: groups.documents(),
+        audit: groups.audit(),
+        write: paths.write.clone(),
+    };
+    let traces = Arc::new(Traces::new(parts, metrics));
+    tasks.essential("span groups", traces.maintain());
+    tasks.essential("span metrics", traces.compute_metrics());
+    traces
 }
 
 /// The ruler has a Raft group of its own, so it needs more than the context.

@@ -93,6 +93,7 @@ impl Groups {
                 gate: gate.clone(),
             }),
             quorate_ruler::group_kind(db.clone()),
+            quorate_record_groups::group_kind(db.path()),
         ];
         let (founding, stop) = (
             founding_name(&identity.cluster_id, &identity.origin),

@@ -117,7 +117,11 @@ impl Node {
             batchers: self.paths.batchers.clone(),
             commands: self.paths.commands.clone(),
             reader: self.paths.reader.clone(),
-            groups: GroupServer::new(vec![self.features.ruler.clone(), self.features.backups.handler()]),
+            groups: GroupServer::new(vec![
+                self.features.ruler.clone(),
+                self.features.backups.handler(),
+                self.features.traces.clone(),
+            ]),
             scraping: self.features.scraping.clone(),
             reports: self.reports.clone(),
         }
@@ -173,7 +177,7 @@ impl Core for Node {
             recovery: self.features.recovery.clone(),
             ruler: self.features.ruler.clone(),
             scrape: self.features.scraping.clone(),
-            traces: Arc::new(quorate_records_api::NoTraces),
+            traces: self.features.traces.clone(),
         }
     }
 

@@ -7,16 +7,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use prometheus_client::metrics::counter::Counter;
+use quorate_api::OWN_SPANS;
 use quorate_config::{Config, LogFormat};
 use quorate_metrics::Metrics;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tracing::Level;
-use tracing_subscriber::EnvFilter;
-use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::filter::{FilterExt as _, Targets, filter_fn};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
+use tracing_subscriber::{EnvFilter, Layer as _};
 
 use super::targets;
+use crate::own_spans::Collector;
 
 /// How long a line waits for a reader that is behind. Shorter than an election, which a node that stands
 /// still would cause.
@@ -30,14 +32,27 @@ const PIECE_BYTES: usize = 4_096;
 /// Sets up logging for the whole process.
 pub(super) fn init(config: &Config) -> anyhow::Result<()> {
     let filter = EnvFilter::try_new(targets::of_all_crates(&config.log_level.0)).context("log_level")?;
-    let builder = tracing_subscriber::fmt()
-        .with_env_filter(filter)
+    let lines = tracing_subscriber::fmt::layer()
         .with_writer(Log::stderr)
         .with_ansi(io::stderr().is_terminal());
-    let shown = filter_fn(|event| !is_returned_error(event.target(), *event.level()));
-    let result = match config.log_format {
-        LogFormat::Text => builder.finish().with(shown).try_init(),
-        LogFormat::Json => builder.json().flatten_event(true).finish().with(shown).try_init(),
+    let lines = match config.log_format {
+        LogFormat::Text => lines.boxed(),
+        LogFormat::Json => lines.json().flatten_event(true).boxed(),
+    };
+    let shown =
+        filter_fn(|event| event.target() != OWN_SPANS && !is_returned_error(event.target(), *event.level()));
+    let min_duration = config.traces.own_min_duration;
+    let subscriber = tracing_subscriber::registry();
+    let result = if min_duration.is_zero() {
+        subscriber.with(lines).with(filter).with(shown).try_init()
+    } else {
+        // Filters of single layers cost more than those of the whole process.
+        let collector =
+            Collector { min_duration }.with_filter(Targets::new().with_target(OWN_SPANS, Level::INFO));
+        subscriber
+            .with(lines.with_filter(filter.and(shown)))
+            .with(collector)
+            .try_init()
     };
     result.map_err(|error| anyhow::anyhow!("can't set up logging: {error}"))
 }

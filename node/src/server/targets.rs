@@ -24,6 +24,8 @@ const CRATES: &[&str] = &[
     "quorate_notifier",
     "quorate_pushgateway",
     "quorate_read",
+    "quorate_record_groups",
+    "quorate_records_api",
     "quorate_replica",
     "quorate_ruler",
     "quorate_ruler_api",

@@ -4,6 +4,7 @@ mod buckets;
 mod faults;
 mod restore;
 mod runbooks;
+mod spans;
 
 use std::path::{Path, PathBuf};
 

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use quorate_api::limits::{
     MAX_LABEL_NAME_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_SAMPLES_PER_SECOND, MAX_SERIES,
 };
-use quorate_api::{ApiError, Receipt, Refused, WriteOutcome, limit_behind};
+use quorate_api::{ApiError, OWN_SPANS, Receipt, Refused, WriteOutcome, limit_behind};
 use quorate_cluster::{CurrentView, Leader, Leaders, View, level};
 use quorate_fault::mutant;
 use quorate_ingest::{Batch, CacheHasher, DecodeLimits};
@@ -17,6 +17,7 @@ use quorate_proto::ErrorCode;
 use quorate_replica::Shards;
 use quorate_runtime::off_worker;
 use quorate_storage::{PartOutcome, RejectReason, Rejection};
+use tracing::Instrument as _;
 
 use super::described::DescribedFamilies;
 use super::forward::Forwarder;
@@ -237,6 +238,7 @@ impl WritePath {
             }
             let committed = match self
                 .commit(view, shard, part.builder.finish(), origin, deadline)
+                .instrument(tracing::info_span!(target: OWN_SPANS, "commit", shard, samples))
                 .await
             {
                 Ok(committed) => committed,

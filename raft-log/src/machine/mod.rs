@@ -101,7 +101,19 @@ pub trait SnapshotReader: Send {
     fn skipped_bytes(&self) -> u64 {
         0
     }
+
+    /// The section that the next piece begins, if it begins one. A backup doesn't read a section that it has already.
+    fn next_section(&self) -> Option<SnapshotSection> {
+        None
+    }
+
+    /// Leaves out the section that the next piece begins.
+    fn skip_section(&mut self) {}
 }
+
+/// A hash of the pieces of a snapshot from the beginning of a section to that of the next one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SnapshotSection(pub u64);
 
 /// Stages a snapshot.
 pub trait SnapshotWriter: Send {

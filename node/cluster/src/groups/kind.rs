@@ -128,6 +128,20 @@ pub trait ReplicaState: Any + Send + Sync {
     fn is_initialized(&self) -> bool {
         true
     }
+
+    /// What the planner has to know of a replica that can be large.
+    fn usage(&self) -> Usage {
+        Usage::default()
+    }
+}
+
+/// The size of a replica.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Usage {
+    /// The disk space that a copy of it needs.
+    pub bytes: u64,
+    /// The bytes of snapshots that it has received. A move is given up if neither these nor the log advance.
+    pub received_bytes: u64,
 }
 
 /// Says whether anything still reads or writes the data of a closed replica: a query, a flush, a snapshot.

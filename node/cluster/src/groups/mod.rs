@@ -29,7 +29,7 @@ pub use client::{CallError, GroupClient, GroupNetwork, GroupRequest};
 pub use flushes::{FLUSH_INTERVAL, run_flushes};
 pub use founding::found_groups;
 pub use host::{GroupHost, OpenReplicaError};
-pub use kind::{GroupKind, InUse, KindSpec, Loaded, ReplicaState, flush_blocking};
+pub use kind::{GroupKind, InUse, KindSpec, Loaded, ReplicaState, Usage, flush_blocking};
 pub use leaders::{Leader, Leaders};
 pub use read_index::ReadIndexes;
 pub use replica::Replica;

@@ -13,7 +13,7 @@ use quorate_replica::{Group, purge_after_flush};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::kind::{InUse, KindSpec, ReplicaState};
+use super::kind::{InUse, KindSpec, ReplicaState, Usage};
 use crate::meta::{GroupInfo, META_GROUP};
 use crate::view::View;
 
@@ -158,6 +158,10 @@ impl Replica {
 
     pub(crate) async fn reconcile(&self) {
         self.state.reconcile().await;
+    }
+
+    pub(crate) fn usage(&self) -> Usage {
+        self.state.usage()
     }
 
     pub(crate) fn is_initialized(&self) -> bool {

@@ -22,6 +22,8 @@ pub enum DocumentKind {
     PushGroup,
     /// The state of backups and of a restore. It belongs to no tenant.
     Backups,
+    /// The number of the groups that store spans. It belongs to no tenant.
+    Records,
 }
 
 impl DocumentKind {
@@ -34,6 +36,7 @@ impl DocumentKind {
             DocumentKind::KafkaOffset => ("offsets of partitions", [4 << 10, 512 << 10, 2 << 20]),
             DocumentKind::PushGroup => ("pushed groups", [512 << 10, 4 << 20, 16 << 20]),
             DocumentKind::Backups => ("the state of backups", [1 << 20, 2 << 20, 2 << 20]),
+            DocumentKind::Records => ("the placement of spans", [4 << 10, 16 << 10, 16 << 10]),
         }
     }
 }

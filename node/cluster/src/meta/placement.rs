@@ -12,6 +12,8 @@ pub(super) const LAST_SHARD: GroupId = 0xffff;
 pub const SHARD_GROUPS: RangeInclusive<GroupId> = META_GROUP + 1..=LAST_SHARD;
 /// The group that holds rules, alerts and notifications.
 pub const RULES_GROUP: GroupId = 0x1_0000;
+/// The ids of the groups that store spans.
+pub const SPAN_GROUPS: RangeInclusive<GroupId> = 0x2_0000..=0x2_003f;
 
 /// Whether a group is a shard of series.
 pub fn is_shard(group: GroupId) -> bool {

@@ -149,6 +149,8 @@ impl Planner {
                     .status()
                     .applied
                     .map_or(0, |applied| applied.index),
+                bytes: replica.usage().bytes,
+                received_bytes: replica.usage().received_bytes,
                 ..ReplicaUsage::default()
             };
             replicas.insert(replica.replica(), usage);

@@ -4,6 +4,7 @@ mod checker;
 mod join;
 mod push;
 mod store;
+mod traces;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -42,6 +43,7 @@ pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[
     checker.limits(&config.limits);
     checker.storage(config);
     checker.store(config);
+    checker.traces(&config.traces);
     checker.findings
 }
 

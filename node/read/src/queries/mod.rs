@@ -14,9 +14,9 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use prometheus_client::registry::Registry;
 use quorate_api::{
-    Answer, ApiError, Caller, ExemplarParams, InstantParams, MetaParams, MetadataParams, ParsedQuery,
-    QueryApi, QueryCost, RangeParams, RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, Reserved,
-    parsing,
+    Answer, ApiError, Caller, ExemplarParams, InstantParams, MetaParams, MetadataParams, OWN_SPANS,
+    ParsedQuery, QueryApi, QueryCost, RangeParams, RawParams, RawPart, RawSeries, ReadLevel, ReadOptions,
+    Reserved, parsing,
 };
 use quorate_cluster::View;
 use quorate_proto::ErrorCode;
@@ -25,6 +25,7 @@ use quorate_query::{Features, check_height, eval_instant, eval_range};
 use quorate_series::{Labels, MatchOp, Matcher, Metadata, Needs, SeriesExemplars};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
+use tracing::{Instrument as _, info_span};
 
 use super::activity::{Activity, QuerySlot, aborted, eval_error, run_blocking};
 use super::cache::{Asked, QueryCache};
@@ -148,7 +149,12 @@ impl Queries {
     pub(super) async fn slot(&self, deadline: Instant) -> Result<QuerySlot, ApiError> {
         let _waiting = self.activity.wait();
         let wait = deadline.saturating_duration_since(Instant::now());
-        match tokio::time::timeout(wait, self.running.clone().acquire_owned()).await {
+        let acquired = self
+            .running
+            .clone()
+            .acquire_owned()
+            .instrument(info_span!(target: OWN_SPANS, "wait for a slot"));
+        match tokio::time::timeout(wait, acquired).await {
             Ok(Ok(permit)) => Ok(self.activity.begin(permit)),
             Ok(Err(_)) => Err(ApiError::new(ErrorCode::ShuttingDown, "the node is stopping")),
             Err(_) => Err(ApiError::new(
@@ -189,6 +195,7 @@ impl Queries {
             shards,
             deadline,
         )
+        .instrument(info_span!(target: OWN_SPANS, "read index"))
         .await?;
         Ok((view, Arc::new(session)))
     }
@@ -233,7 +240,9 @@ impl Queries {
             .activity
             .share_of(self.cores)
             .min(limits.max_threads as usize);
+        let span = info_span!(target: OWN_SPANS, "evaluate", db.query.text = &*query.text);
         run_blocking(slot, deadline, move |abort| {
+            let _entered = span.entered();
             let options = EvalOptions {
                 lookback_ms: lookback_ms.unwrap_or(limits.lookback_ms),
                 ..limits.options(threads, abort)

@@ -1,0 +1,25 @@
+//! The section `traces`.
+
+use std::time::Duration;
+
+use crate::slot::section;
+use crate::values::ByteSize;
+
+section! {
+    /// How spans are stored and read.
+    pub struct TracesConfig {
+        /// The number of Raft groups that store spans, from 1 to 64. It is used once, by the node that
+        /// receives the first span of the cluster.
+        pub groups: u32 = 3,
+        /// The disk space that spans may take on a node. Beyond it, the oldest spans are deleted before their
+        /// retention ends. 0 means a quarter of the disk.
+        pub max_disk_bytes: ByteSize = ByteSize(0),
+        /// The most reads of spans that this node runs at once. A search needs one for each group.
+        pub max_concurrent_reads: u32 = 6,
+        /// The time between two samples of the metrics that are computed from spans.
+        pub metrics_interval: Duration = Duration::from_secs(15),
+        /// This node stores its own writes and queries as traces if they take at least this long, or if they
+        /// have a sampled `traceparent`. The traces belong to the tenant of the request. With 0, it stores none.
+        pub own_min_duration: Duration = Duration::ZERO,
+    }
+}

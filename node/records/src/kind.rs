@@ -1,0 +1,123 @@
+//! Span groups as a kind of group. Each replica has a directory of its own.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_cluster::groups::{
+    GroupKind, InUse, KindSpec, Loaded, Replica, ReplicaState, Usage, flush_blocking,
+};
+use quorate_cluster::meta::SPAN_GROUPS;
+use quorate_cluster::{REJOIN, View};
+use quorate_raft_log::{GroupId, LogKey, run_blocking};
+use quorate_records::{Options, Store};
+use tokio_util::sync::CancellationToken;
+
+use crate::machine::Machine;
+use crate::placement::Placement;
+
+static SPEC: KindSpec = KindSpec {
+    has_spares: true,
+    schedules_flushes: true,
+    ..KindSpec::new("span group", SPAN_GROUPS)
+};
+
+/// The kind of the span groups. `database_dir` is that of the node's database, so that whatever guards or copies it covers
+/// the spans too.
+pub fn group_kind(database_dir: &Path) -> Arc<dyn GroupKind> {
+    let dir = database_dir.join("records");
+    Arc::new(SpanKind { dir })
+}
+
+struct SpanKind {
+    dir: PathBuf,
+}
+
+impl SpanKind {
+    fn dir_of(&self, LogKey { group, replica }: LogKey) -> PathBuf {
+        self.dir.join(format!("{group}-{replica}"))
+    }
+}
+
+fn key_of(name: &str) -> Option<LogKey> {
+    let (group, replica) = name.split_once('-')?;
+    let (group, replica) = (group.parse().ok()?, replica.parse().ok()?);
+    SPAN_GROUPS.contains(&group).then_some(LogKey { group, replica })
+}
+
+impl GroupKind for SpanKind {
+    fn spec(&self) -> &KindSpec {
+        &SPEC
+    }
+
+    fn wanted_groups(&self, view: &View) -> Vec<GroupId> {
+        // Writes and reads report a placement that can't be read.
+        let placement = Placement::read(&view.documents).ok().flatten();
+        placement.into_iter().flat_map(Placement::groups).collect()
+    }
+
+    fn open(&self, replica: LogKey) -> io::Result<Loaded> {
+        let opened = Store::open(&self.dir_of(replica), Options::default());
+        let store = opened.map_err(|error| match error.is_damage() {
+            true => io::Error::other(format!("{error}. {REJOIN}")),
+            false => io::Error::other(error),
+        })?;
+        let received_bytes = Arc::default();
+        let machine = Arc::new(Machine {
+            store,
+            received_bytes,
+        });
+        Ok(Loaded::new(machine.clone(), |_| OpenReplica(machine)))
+    }
+
+    fn stored_replicas(&self) -> io::Result<Vec<LogKey>> {
+        let entries = match std::fs::read_dir(&self.dir) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            entries => entries?,
+        };
+        let mut stored = Vec::new();
+        for entry in entries {
+            stored.extend(entry?.file_name().to_str().and_then(key_of));
+        }
+        Ok(stored)
+    }
+
+    fn erase(&self, replica: LogKey, _: CancellationToken) -> BoxFuture<'_, io::Result<bool>> {
+        let dir = self.dir_of(replica);
+        async move {
+            run_blocking(move || Store::erase(&dir))
+                .await?
+                .map_err(io::Error::other)?;
+            Ok(true)
+        }
+        .boxed()
+    }
+}
+
+struct OpenReplica(Arc<Machine>);
+
+/// The store of a replica; `None` if that is of another kind.
+pub(crate) fn store_of(replica: &Replica) -> Option<Arc<Store>> {
+    replica.state::<OpenReplica>().map(|open| open.0.store.clone())
+}
+
+impl ReplicaState for OpenReplica {
+    fn flush(&self) -> BoxFuture<'_, io::Result<Option<u64>>> {
+        let store = self.0.store.clone();
+        flush_blocking(move || store.flush().map_err(io::Error::other))
+    }
+
+    fn close(&self) -> InUse {
+        InUse::while_shared(&self.0.store)
+    }
+
+    fn usage(&self) -> Usage {
+        Usage {
+            bytes: self.0.store.stats().disk_bytes,
+            received_bytes: self.0.received_bytes.load(Ordering::Relaxed),
+        }
+    }
+}

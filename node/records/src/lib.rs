@@ -1,0 +1,22 @@
+//! The Raft groups that store spans (`docs/internals/adr/0028-span-groups.md`).
+//!
+//! The first write founds them. A hash of tenant and trace id places a span, so each trace is in one group, and a search runs
+//! at one replica of each group.
+
+mod answer;
+mod kind;
+mod machine;
+mod maintenance;
+mod message;
+mod metrics;
+mod node;
+mod placement;
+mod read;
+mod service;
+mod span_metrics;
+mod write;
+
+pub use kind::group_kind;
+pub use node::Parts;
+pub use quorate_records::describe_entry;
+pub use service::Traces;

@@ -1,0 +1,133 @@
+//! Puts a store of spans under a Raft group.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use quorate_raft_log::{
+    Durable, LogPosition, Payload, SnapshotOut, SnapshotReader, SnapshotSection, SnapshotWriter,
+    StagedSnapshot, StateMachine,
+};
+use quorate_records::{Install, PartOutcome, Position, Snapshot, Store};
+
+/// The reply to an entry of writes has one of these bytes for each part.
+pub(crate) const STORED: u8 = 0;
+pub(crate) const MALFORMED: u8 = 1;
+
+/// One replica of a span group.
+pub(crate) struct Machine {
+    pub(crate) store: Arc<Store>,
+    /// The bytes of snapshots that have arrived. They tell the planner that a move goes on.
+    pub(crate) received_bytes: Arc<AtomicU64>,
+}
+
+fn to_store(LogPosition { term, index }: LogPosition) -> Position {
+    Position { term, index }
+}
+
+fn to_raft(Position { term, index }: Position) -> LogPosition {
+    LogPosition { term, index }
+}
+
+impl StateMachine for Machine {
+    fn durable(&self) -> io::Result<Durable> {
+        let (position, membership) = self.store.durable();
+        let position = position.map(to_raft);
+        Ok(Durable { position, membership })
+    }
+
+    fn apply(&self, position: LogPosition, payload: Payload<'_>, _: bool) -> io::Result<Bytes> {
+        let position = to_store(position);
+        match payload {
+            Payload::Command(entry) => {
+                let outcomes = self.store.apply(position, entry).map_err(io::Error::other)?;
+                let byte = |outcome| match outcome {
+                    PartOutcome::Stored | PartOutcome::Repeated => STORED,
+                    PartOutcome::Malformed => MALFORMED,
+                };
+                return Ok(outcomes.into_iter().map(byte).collect());
+            }
+            Payload::Blank => self.store.apply_blank(position),
+            Payload::Membership(membership) => self.store.apply_membership(position, membership),
+        }
+        Ok(Bytes::new())
+    }
+
+    fn snapshot(&self) -> io::Result<SnapshotOut> {
+        let snapshot = self.store.snapshot().map_err(io::Error::other)?;
+        Ok(SnapshotOut {
+            position: to_raft(snapshot.position),
+            membership: snapshot.membership.clone(),
+            chunks: Box::new(Outgoing {
+                snapshot,
+                _store: self.store.clone(),
+            }),
+        })
+    }
+
+    fn begin_install(&self) -> io::Result<Box<dyn SnapshotWriter>> {
+        let install = self.store.begin_install().map_err(io::Error::other)?;
+        Ok(Box::new(Incoming(install, self.received_bytes.clone())))
+    }
+
+    fn is_large(&self) -> bool {
+        true
+    }
+
+    fn staged(&self) -> io::Result<StagedSnapshot> {
+        let (disk_bytes, description) = self.store.staged();
+        Ok(StagedSnapshot {
+            disk_bytes,
+            description,
+        })
+    }
+}
+
+struct Outgoing {
+    snapshot: Snapshot,
+    /// A replica isn't erased while its store is shared.
+    _store: Arc<Store>,
+}
+
+impl SnapshotReader for Outgoing {
+    fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
+        self.snapshot.next_chunk().map_err(io::Error::other)
+    }
+
+    fn disk_bytes(&self) -> io::Result<u64> {
+        Ok(self.snapshot.disk_bytes())
+    }
+
+    fn resume(&mut self, description: &[u8]) -> bool {
+        self.snapshot.resume(description);
+        true
+    }
+
+    fn skipped_bytes(&self) -> u64 {
+        self.snapshot.skipped_bytes()
+    }
+
+    fn next_section(&self) -> Option<SnapshotSection> {
+        self.snapshot.next_section().map(SnapshotSection)
+    }
+
+    fn skip_section(&mut self) {
+        self.snapshot.skip_section();
+    }
+}
+
+struct Incoming(Install, Arc<AtomicU64>);
+
+impl SnapshotWriter for Incoming {
+    fn write(&mut self, chunk: Bytes) -> io::Result<()> {
+        self.1.fetch_add(chunk.len() as u64, Ordering::Relaxed);
+        self.0.write(&chunk).map_err(io::Error::other)
+    }
+
+    fn finish(self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()> {
+        self.0
+            .finish(to_store(position), membership)
+            .map_err(io::Error::other)
+    }
+}

@@ -1,0 +1,77 @@
+//! What nodes ask each other about a span group. The variants are encoded by position, so they can only be appended to.
+
+use bytes::Bytes;
+use quorate_api::ApiError;
+use quorate_cluster::groups::GroupRequest;
+use quorate_cluster::table::Blob;
+use quorate_proto::ErrorCode;
+use quorate_records_api::{Deletion, Listed, Selection};
+use quorate_search::{Search, SearchResult};
+use quorate_span::{Field, Kind, Scope, Text, TraceId, Value, Window};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Request {
+    /// For the leader.
+    Change(GroupChange),
+    /// For any replica.
+    Read(Read),
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum GroupChange {
+    Write(Blob),
+    Delete { tenant: String, deletion: Deletion },
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Read {
+    pub(crate) tenant: String,
+    pub(crate) question: Question,
+    pub(crate) is_linearizable: bool,
+    pub(crate) timeout_ms: u64,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Question {
+    Trace(TraceId),
+    Search(Search),
+    Keys(Selection),
+    Values(Vec<Field>, Selection),
+    Operations(String, Window),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Response {
+    Changed,
+    /// The spans are encoded as columns, in which they share their streams.
+    Trace {
+        spans: Blob,
+        omitted: u64,
+    },
+    Search(SearchResult),
+    Keys(Listed<(Scope, Text)>),
+    Values(Listed<Value>),
+    Operations(Listed<(Text, Kind)>),
+}
+
+/// The error for a response that belongs to another kind of request.
+pub(crate) fn mismatch() -> ApiError {
+    ApiError::new(
+        ErrorCode::Internal,
+        "a replica has answered another request than it was sent",
+    )
+}
+
+impl GroupRequest for Request {
+    type Response = Response;
+    type Error = postcard::Error;
+
+    fn encode(&self) -> Result<Bytes, postcard::Error> {
+        postcard::to_allocvec(self).map(Bytes::from)
+    }
+
+    fn decode_response(&self, response: Bytes) -> Result<Response, postcard::Error> {
+        postcard::from_bytes(&response)
+    }
+}

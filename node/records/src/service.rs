@@ -1,0 +1,233 @@
+//! What frontends and other nodes call.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_api::limits::{MAX_SPAN_ATTRIBUTE_BYTES, MAX_SPAN_ATTRIBUTES};
+use quorate_api::{ApiError, Caller, Change, ReadOptions};
+use quorate_cluster::groups::{CallError, GroupHandler};
+use quorate_cluster::meta::SPAN_GROUPS;
+use quorate_cluster::table::Blob;
+use quorate_ingest::spans::{DecodedSpans, SpanLimits};
+use quorate_metrics::Metrics;
+use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
+use quorate_records::decode_spans;
+use quorate_records_api::{Deletion, Listed, MAX_TRACES, Reply, Selection, Trace, TraceApi};
+use quorate_runtime::{LARGE_BODY_BYTES, off_worker};
+use quorate_search::{Search, SearchResult};
+use quorate_span::{Field, Kind, Scope, Text, TraceId, Value, Window};
+
+use crate::answer::{filter_of, plan};
+use crate::message::{Question, Request, Response, mismatch};
+use crate::metrics::TraceMetrics;
+use crate::node::{Node, Parts};
+use crate::read::{Reads, merge_lists, order_values};
+use crate::write::{Writer, condition};
+use crate::{maintenance, span_metrics};
+
+/// The traces of the cluster, as one node serves them.
+pub struct Traces {
+    node: Arc<Node>,
+    writer: Writer,
+    reads: Reads,
+}
+
+/// What the groups have answered, if all responses are of one variant.
+macro_rules! answers {
+    ($responses:expr, $variant:path) => {{
+        let content = |response| match response {
+            $variant(content) => Ok(content),
+            _ => Err(mismatch()),
+        };
+        $responses
+            .into_iter()
+            .map(content)
+            .collect::<Result<Vec<_>, _>>()?
+    }};
+}
+
+impl Traces {
+    /// Registers its metrics. The node has to run [`Traces::maintain`] and [`Traces::compute_metrics`].
+    pub fn new(parts: Parts, metrics: &Metrics) -> Traces {
+        let metrics = TraceMetrics::new(metrics);
+        let node = Arc::new(Node { parts, metrics });
+        Traces {
+            writer: Writer::new(node.clone()),
+            reads: Reads::new(node.clone()),
+            node,
+        }
+    }
+
+    /// Flushes, compacts and expires spans. It never returns.
+    pub fn maintain(&self) -> BoxFuture<'static, ()> {
+        maintenance::run(self.node.clone()).boxed()
+    }
+
+    /// Computes metrics from the spans of the groups that this node leads. It never returns.
+    pub fn compute_metrics(&self) -> BoxFuture<'static, ()> {
+        span_metrics::run(self.node.clone()).boxed()
+    }
+
+    async fn serve(&self, group: GroupId, request: &[u8]) -> Result<Bytes, CallError> {
+        let internal = |error| {
+            ApiError::new(
+                ErrorCode::Internal,
+                format!("a message about spans is malformed: {error}"),
+            )
+        };
+        let response = match postcard::from_bytes(request).map_err(internal)? {
+            Request::Change(change) => {
+                let replica = self.node.parts.leaders.require_leader(group)?;
+                self.writer.commit(&replica, change).await?;
+                Response::Changed
+            }
+            Request::Read(read) => self.reads.here(group, read).await?,
+        };
+        Ok(postcard::to_allocvec(&response).map_err(internal)?.into())
+    }
+}
+
+impl GroupHandler for Traces {
+    fn groups(&self) -> RangeInclusive<GroupId> {
+        SPAN_GROUPS
+    }
+
+    fn handle(&self, group: GroupId, request: Bytes) -> BoxFuture<'_, Result<Bytes, CallError>> {
+        async move { self.serve(group, &request).await }.boxed()
+    }
+}
+
+impl TraceApi for Traces {
+    fn limits(&self, tenant: &str) -> SpanLimits {
+        // Without a view, the write is refused anyway.
+        self.node
+            .parts
+            .view
+            .get()
+            .map_or(SpanLimits::DEFAULT, |view| SpanLimits {
+                attribute_bytes: view.limit(&MAX_SPAN_ATTRIBUTE_BYTES, tenant) as usize,
+                attributes: view.limit(&MAX_SPAN_ATTRIBUTES, tenant) as usize,
+            })
+    }
+
+    fn store<'a>(
+        &'a self,
+        protocol: &'static str,
+        caller: &'a Caller,
+        request: &'a DecodedSpans,
+    ) -> Reply<'a, ()> {
+        Box::pin(async move {
+            self.writer.store(caller, &request.spans).await?;
+            // A request that failed comes again, and is counted then.
+            let (metrics, labels) = (&self.node.metrics, [("protocol", protocol)]);
+            metrics
+                .accepted
+                .get_or_create(&labels)
+                .inc_by(request.spans.len() as u64);
+            metrics.rejected.get_or_create(&labels).inc_by(request.rejected);
+            metrics.truncated.get_or_create(&labels).inc_by(request.truncated);
+            Ok(())
+        })
+    }
+
+    fn trace<'a>(&'a self, caller: &'a Caller, id: TraceId, read: ReadOptions) -> Reply<'a, Trace> {
+        Box::pin(async move {
+            match self.reads.ask(caller, Question::Trace(id), read).await?.pop() {
+                None => Ok(Trace::default()),
+                Some(Response::Trace {
+                    spans: Blob(spans),
+                    omitted,
+                }) => {
+                    let spans = off_worker(spans.len() >= LARGE_BODY_BYTES, || decode_spans(&spans));
+                    let spans =
+                        spans.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+                    Ok(Trace { spans, omitted })
+                }
+                Some(_) => Err(mismatch()),
+            }
+        })
+    }
+
+    fn search<'a>(
+        &'a self,
+        caller: &'a Caller,
+        search: Search,
+        read: ReadOptions,
+    ) -> Reply<'a, SearchResult> {
+        Box::pin(async move {
+            let limit = search.limit;
+            if limit > MAX_TRACES {
+                let what = format!("a search returns at most {MAX_TRACES} traces, and the limit is {limit}");
+                return Err(ApiError::new(ErrorCode::BadData, what));
+            }
+            // A mistake is reported also while there are no groups to ask.
+            plan(&search.query)?;
+            let responses = self.reads.ask(caller, Question::Search(search), read).await?;
+            Ok(quorate_search::merge(
+                answers!(responses, Response::Search),
+                limit,
+            ))
+        })
+    }
+
+    fn keys<'a>(
+        &'a self,
+        caller: &'a Caller,
+        spans: Selection,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<(Scope, Text)>> {
+        Box::pin(async move {
+            filter_of(&spans)?;
+            let responses = self.reads.ask(caller, Question::Keys(spans), read).await?;
+            Ok(merge_lists(answers!(responses, Response::Keys), Ord::cmp))
+        })
+    }
+
+    fn values<'a>(
+        &'a self,
+        caller: &'a Caller,
+        fields: Vec<Field>,
+        spans: Selection,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<Value>> {
+        Box::pin(async move {
+            filter_of(&spans)?;
+            let responses = self
+                .reads
+                .ask(caller, Question::Values(fields, spans), read)
+                .await?;
+            Ok(merge_lists(answers!(responses, Response::Values), order_values))
+        })
+    }
+
+    fn operations<'a>(
+        &'a self,
+        caller: &'a Caller,
+        service: String,
+        window: Window,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<(Text, Kind)>> {
+        Box::pin(async move {
+            let responses = self
+                .reads
+                .ask(caller, Question::Operations(service, window), read)
+                .await?;
+            Ok(merge_lists(answers!(responses, Response::Operations), Ord::cmp))
+        })
+    }
+
+    fn delete<'a>(&'a self, caller: &'a Caller, deletion: Deletion, change: Change) -> Reply<'a, ()> {
+        Box::pin(async move {
+            condition(&deletion)?;
+            self.node.parts.audit.record(change).await?;
+            match self.reads.placement(true, caller.deadline).await? {
+                Some(placement) => self.writer.delete(caller, placement, &deletion).await,
+                None => Ok(()),
+            }
+        })
+    }
+}

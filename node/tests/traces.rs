@@ -1,0 +1,261 @@
+//! Traces on real nodes: writes, reads, limits, deletions, metrics from spans, and moves.
+
+use serde_json::{Value, json};
+
+use crate::support::nodes::Nodes;
+use crate::support::{agent, data, get, now_ms, quorate, wait_for};
+
+/// The spans of a request from `shop` to `cart`. Every tenth trace fails.
+fn request(trace: u64, start_ms: i64, payload: &str) -> [Value; 2] {
+    let span = |id: u64, name: &str, kind: u8| {
+        json!({
+            "traceId": format!("{trace:032x}"),
+            "spanId": format!("{id:016x}"),
+            "parentSpanId": if id > 1 { format!("{:016x}", id - 1) } else { String::new() },
+            "name": name,
+            "kind": kind,
+            "startTimeUnixNano": (start_ms * 1_000_000).to_string(),
+            "endTimeUnixNano": ((start_ms + 10 - id as i64) * 1_000_000).to_string(),
+            "status": {"code": if id == 3 && trace.is_multiple_of(10) { 2 } else { 0 }},
+            "attributes": [{"key": "payload", "value": {"stringValue": payload}}],
+        })
+    };
+    let of = |service: &str, spans: Vec<Value>| {
+        let name = json!({"key": "service.name", "value": {"stringValue": service}});
+        json!({"resource": {"attributes": [name]}, "scopeSpans": [{"spans": spans}]})
+    };
+    [
+        of("shop", vec![span(1, "GET /", 2), span(2, "call", 3)]),
+        of("cart", vec![span(3, "GET /cart", 2)]),
+    ]
+}
+
+/// An OTLP request with these traces, each of three spans with `noise_bytes` that can't be compressed.
+pub(crate) fn body(traces: std::ops::Range<u64>, noise_bytes: usize) -> String {
+    let noise = || String::from_iter((0..noise_bytes).map(|_| rand::random_range('#'..='Z')));
+    let resources = traces.flat_map(|trace| request(trace, now_ms(), &noise()));
+    json!({"resourceSpans": Vec::from_iter(resources)}).to_string()
+}
+
+fn post(nodes: &Nodes, node: u64, tenant: &str, body: &str) -> (u16, String) {
+    let request = agent().post(format!("http://{}/v1/traces", nodes.http(node)));
+    let request = request
+        .header("content-type", "application/json")
+        .header("x-scope-orgid", tenant);
+    let mut response = request.send(body).unwrap();
+    (
+        response.status().as_u16(),
+        response.body_mut().read_to_string().unwrap(),
+    )
+}
+
+/// Sends a request until it is acknowledged, as an SDK does.
+pub(crate) fn send(nodes: &Nodes, node: u64, body: &str) {
+    wait_for("a write of spans", || {
+        let (status, text) = post(nodes, node, "default", body);
+        assert!([200, 503].contains(&status), "{status} {text}");
+        (status == 200).then_some(())
+    });
+}
+
+fn read(nodes: &Nodes, node: u64, path: &str, parameters: &[(&str, &str)]) -> Value {
+    let text = wait_for(path, || {
+        Some(get(nodes.http(node), path, parameters)).filter(|(status, _)| *status != 503)
+    })
+    .1;
+    serde_json::from_str(&text).unwrap_or_else(|_| panic!("{path}: {text}"))
+}
+
+/// The ids of the traces that a search finds, in ascending order.
+pub(crate) fn search(nodes: &Nodes, node: u64, query: &str) -> Vec<u64> {
+    let found = read(
+        nodes,
+        node,
+        "/tempo/api/search",
+        &[("q", query), ("limit", "2000")],
+    );
+    let id = |trace: &Value| u64::from_str_radix(trace["traceID"].as_str().unwrap(), 16).unwrap();
+    let mut ids: Vec<u64> = found["traces"].as_array().unwrap().iter().map(id).collect();
+    ids.sort_unstable();
+    ids
+}
+
+fn spans_of(nodes: &Nodes, node: u64, trace: u64) -> Vec<Value> {
+    let found = read(nodes, node, &format!("/jaeger/api/traces/{trace:x}"), &[]);
+    found["data"][0]["spans"].as_array().cloned().unwrap_or_default()
+}
+
+fn await_value(nodes: &Nodes, query: &str, expected: &str) {
+    wait_for(&format!("{query} = {expected}"), || {
+        let found = data(nodes.http(1), "/api/v1/query", &[("query", query)]);
+        (found["result"][0]["value"][1] == expected).then_some(())
+    });
+}
+
+fn with_flags(flags: &[&str]) -> Nodes {
+    Nodes::new(&Vec::from_iter(flags.iter().map(ToString::to_string)))
+}
+
+fn counts_each_span_once(nodes: &Nodes) {
+    await_value(nodes, "sum(traces_spanmetrics_calls_total)", "150");
+    await_value(
+        nodes,
+        "sum(traces_service_graph_request_total{client='shop', server='cart'})",
+        "50",
+    );
+    await_value(nodes, "sum(traces_service_graph_request_failed_total)", "5");
+    let failed = "traces_spanmetrics_latency_bucket{status_code='STATUS_CODE_ERROR'}";
+    let exemplars = data(nodes.http(2), "/api/v1/query_exemplars", &[("query", failed)]);
+    let trace = exemplars[0]["exemplars"][0]["labels"]["trace_id"]
+        .as_str()
+        .unwrap();
+    assert_eq!(u64::from_str_radix(trace, 16).unwrap() % 10, 0);
+    let edges = read(nodes, 3, "/jaeger/api/dependencies", &[]);
+    assert!(
+        edges["data"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|edge| edge["child"] == "cart"),
+        "{edges}"
+    );
+}
+
+fn limits_hold_for_one_tenant(nodes: &Nodes) {
+    nodes.run("cluster limits set max_spans_per_second=1 --for slow");
+    let refused = wait_for("the limit", || {
+        Some(post(nodes, 1, "slow", &body(1..9, 0))).filter(|(status, _)| *status != 200)
+    });
+    assert!(
+        refused.0 == 503 && refused.1.contains("max_spans_per_second=1"),
+        "{refused:?}"
+    );
+    send(nodes, 1, &body(51..52, 100_000));
+    let tags = &spans_of(nodes, 2, 51)[0]["tags"];
+    let payload = tags
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|tag| tag["key"] == "payload")
+        .unwrap();
+    assert!((2_000..=2_048).contains(&payload["value"].as_str().unwrap().len()));
+}
+
+/// Checks TRC-1, TRC-2 and TRC-5.
+#[test]
+fn spans_are_stored_once_found_on_every_node_counted_and_deleted() {
+    let mut nodes = with_flags(&["--traces-metrics-interval=1s", "--enable-admin-api"]).founded(3, 3);
+    assert_eq!(search(&nodes, 1, "{}"), [0; 0]);
+    assert!(!nodes.data_dir(1).join("db/records").exists());
+    let spans = body(1..51, 10);
+    for node in 1..=3 {
+        send(&nodes, node, &spans);
+    }
+    for node in 1..=3 {
+        assert_eq!(spans_of(&nodes, node, 7).len(), 3);
+        let query = "{ resource.service.name = \"shop\" } >> { status = error }";
+        assert_eq!(search(&nodes, node, query), [10, 20, 30, 40, 50]);
+    }
+    assert_eq!(
+        read(&nodes, 2, "/jaeger/api/services", &[])["data"],
+        json!(["cart", "shop"])
+    );
+    assert!(nodes.run("traces show a").contains("GET /cart"));
+    counts_each_span_once(&nodes);
+    limits_hold_for_one_tenant(&nodes);
+
+    nodes.run("traces delete a 14 --yes");
+    nodes.assert_refused("traces delete --match {}>{} --yes", "one span set");
+    assert!(nodes.run("audit").contains("0014"));
+    nodes.stop(1);
+    let log = quorate()
+        .args(["raft-log", "verify", "--data-dir"])
+        .arg(nodes.data_dir(1))
+        .output()
+        .unwrap();
+    assert!(log.status.success(), "{log:?}");
+    nodes.kill(2);
+    nodes.kill(3);
+    (1..=3).for_each(|node| nodes.start_again(node));
+    nodes.await_all_ready();
+    for node in 1..=3 {
+        assert_eq!(search(&nodes, node, "{ status = error }"), [30, 40, 50]);
+        assert_eq!(search(&nodes, node, "{}").len(), 49);
+    }
+}
+
+#[test]
+fn a_node_stores_its_own_requests_in_the_trace_of_their_caller() {
+    let nodes = with_flags(&["--traces-own-min-duration=1h"]).founded(1, 1);
+    for (trace, flags) in [(1, "00"), (2, "01")] {
+        let request = agent().get(format!("http://{}/api/v1/query?query=up", nodes.http(1)));
+        let request = request.header("traceparent", format!("00-{trace:032x}-{:016x}-{flags}", 9));
+        assert_eq!(request.call().unwrap().status(), 200);
+    }
+    let query = "{ kind = server && resource.service.name = \"quorate\" } > { span.db.query.text = \"up\" }";
+    assert_eq!(
+        wait_for("the trace", || Some(search(&nodes, 1, query))
+            .filter(|ids| !ids.is_empty())),
+        [2]
+    );
+    assert_eq!(search(&nodes, 1, "{}"), [2]);
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn span_groups_move_by_snapshots_and_are_erased() {
+    let mut nodes = with_flags(&["--flush-interval=1s"]).founded(1, 1);
+    // More entries than a flush leaves in the logs.
+    for trace in 1..=1_900 {
+        send(&nodes, 1, &body(trace..trace + 1, 100));
+    }
+    nodes.join(2);
+    assert_eq!(search(&nodes, 2, "{}").len(), 1_900);
+    nodes.run("cluster drain 1");
+    let records = nodes.data_dir(1).join("db/records");
+    wait_for("the erasure", || {
+        records.read_dir().unwrap().next().is_none().then_some(())
+    });
+    send(&nodes, 1, &body(1_901..1_902, 100));
+    for node in 1..=2 {
+        assert_eq!(search(&nodes, node, "{}"), Vec::from_iter(1..=1_901));
+    }
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn the_oldest_spans_go_when_their_disk_space_or_their_retention_ends() {
+    const LIMIT_BYTES: u64 = 16 << 20;
+    let flags = [
+        "--flush-interval=1s",
+        "--traces-groups=1",
+        "--traces-max-disk-bytes=16MiB",
+        "--memory-budget-bytes=1GiB",
+    ];
+    let nodes = with_flags(&flags).founded(1, 1);
+    let disk_bytes = || {
+        let replicas = nodes.data_dir(1).join("db/records").read_dir().unwrap();
+        let files = replicas.flat_map(|replica| replica.unwrap().path().read_dir().unwrap());
+        files
+            .filter_map(|file| Some(file.ok()?.metadata().ok()?.len()))
+            .sum::<u64>()
+    };
+    let mut next = 1;
+    wait_for("the first cut", || {
+        send(&nodes, 1, &body(next..next + 100, 2_000));
+        next += 100;
+        spans_of(&nodes, 1, 1).is_empty().then_some(())
+    });
+    wait_for("the space", || (disk_bytes() <= LIMIT_BYTES).then_some(()));
+    send(&nodes, 1, &body(next..next + 1, 10));
+    assert_eq!(post(&nodes, 1, "brief", &body(1..2, 10)).0, 200);
+
+    nodes.run("cluster limits set span_retention=1m --for brief");
+    let has_trace = || {
+        let request = agent().get(format!("http://{}/tempo/api/traces/1", nodes.http(1)));
+        request.header("x-scope-orgid", "brief").call().unwrap().status() == 200
+    };
+    assert!(has_trace());
+    wait_for("the retention", || (!has_trace()).then_some(()));
+    assert_eq!(spans_of(&nodes, 1, next).len(), 3);
+}
