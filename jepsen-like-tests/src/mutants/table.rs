@@ -386,6 +386,26 @@ pub const TESTED: &[Tested] = &[
         "raft-log/tests/it/departure.rs",
         "a_replica_has_left_when_the_membership_without_it_is_committed",
     ),
+    (
+        "span_part_stored_twice",
+        "records/tests/behaviour.rs",
+        "a_repeated_part_is_stored_once",
+    ),
+    (
+        "span_index_misses_events",
+        "records/tests/behaviour.rs",
+        "the_index_knows_the_attributes_of_events",
+    ),
+    (
+        "span_deletion_not_durable",
+        "records/tests/behaviour.rs",
+        "a_deletion_survives_a_restart_and_is_then_erased",
+    ),
+    (
+        "span_flush_drops_last_entry",
+        "records/tests/behaviour.rs",
+        "a_flush_makes_every_applied_entry_durable",
+    ),
 ];
 
 #[cfg(test)]

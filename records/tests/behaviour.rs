@@ -1,0 +1,320 @@
+//! Single promises of the store, and its limits.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use bytes::Bytes;
+use quorate_records::{Command, MAX_FURTHER_FAILED_SPANS, Options, PartOutcome, Store, StoreError};
+use quorate_span::{Attribute, Event, Field, Filter, Scope, Span, Status, Stream, TraceId, Window};
+
+use crate::replica::{Replica, TENANT, at, part, reader, small, span};
+
+const HOUR_MS: i64 = 3_600_000;
+
+#[test]
+fn a_repeated_part_is_stored_once() {
+    let mut replica = Replica::new(small());
+    assert_eq!(replica.write(&[span(1, 1)]), PartOutcome::Stored);
+    assert_eq!(replica.write(&[span(1, 1)]), PartOutcome::Repeated);
+    replica.flush();
+    replica = replica.reopen();
+    replica.now_ms += HOUR_MS;
+    assert_eq!(replica.write(&[span(1, 1)]), PartOutcome::Repeated);
+    assert_eq!(replica.store.stats().spans, 1);
+    replica.now_ms += 1;
+    assert_eq!(replica.write(&[span(1, 1)]), PartOutcome::Stored);
+    assert_eq!(replica.trace(1), [span(1, 1)]);
+}
+
+#[test]
+fn the_index_knows_the_attributes_of_events() {
+    let (replica, mut failed) = (Replica::new(small()), span(1, 1));
+    failed.events.push(Event {
+        attributes: vec![Attribute::new("exception.type", "Timeout")],
+        ..Event::default()
+    });
+    replica.write(&[failed, span(2, 2)]);
+    replica.flush();
+    let field = Field::Attribute(Scope::Event, "exception.type".into());
+    assert_eq!(replica.find(&Filter::equal(field, "Timeout")), [1]);
+}
+
+#[test]
+fn a_deletion_survives_a_restart_and_is_then_erased() {
+    let (mut replica, mut secret) = (Replica::new(small()), span(1, 1));
+    secret.name = "a secret".into();
+    replica.write(&[secret, span(2, 2)]);
+    replica.flush();
+    replica.delete(Filter::equal(Field::Name, "a secret"));
+    assert!(
+        !replica.store.compact(&|| false).unwrap(),
+        "the deletion isn't durable yet"
+    );
+    replica.flush();
+    replica = replica.reopen();
+    assert_eq!(replica.find(&Filter::EVERY_SPAN), [2]);
+    let is_in_manifest = |replica: &Replica| {
+        let manifest = std::fs::read(&replica.files("QRMF")[0]).unwrap();
+        manifest.windows(8).any(|bytes| bytes == b"a secret")
+    };
+    let before = replica.files("QRGN");
+    assert!(is_in_manifest(&replica));
+    assert!(!replica.store.compact(&|| true).unwrap());
+    replica.settle();
+    assert!(!is_in_manifest(&replica) && !before[0].exists());
+    assert_eq!(
+        (replica.store.stats().spans, replica.store.pending_deletions()),
+        (1, 0)
+    );
+}
+
+#[test]
+fn a_flush_makes_every_applied_entry_durable() {
+    let replica = Replica::new(small());
+    assert_eq!(replica.store.flush().unwrap(), None);
+    replica.store.apply_membership(at(1), Bytes::from("voters"));
+    replica.write(&[span(1, 1)]);
+    replica.write(&[span(1, 2)]);
+    assert_eq!(replica.store.flush().unwrap(), Some(3));
+    assert_eq!(
+        (replica.store.flush().unwrap(), replica.store.stats().head_bytes),
+        (None, 0)
+    );
+    replica.write(&[span(1, 3)]);
+    let replica = replica.reopen();
+    assert_eq!(
+        replica.store.durable(),
+        (Some(at(3)), Some(Bytes::from("voters")))
+    );
+    assert_eq!(replica.trace(1), [span(1, 1), span(1, 2)]);
+}
+
+#[test]
+fn a_huge_trace_gives_its_first_spans_and_failed_ones() {
+    let replica = Replica::new(Options::default());
+    let status = |id: u64| if id % 2 == 0 { Status::Error } else { Status::Ok };
+    let spans: Vec<Span> = (1..=3_000)
+        .map(|id| Span {
+            status: status(id),
+            ..span(1, id)
+        })
+        .collect();
+    replica.write(&spans[1_500..]);
+    replica.flush();
+    replica.write(&spans[..1_500]);
+    let further = spans[11..].iter().step_by(2).take(MAX_FURTHER_FAILED_SPANS);
+    let expected: Vec<Span> = spans[..10].iter().chain(further).cloned().collect();
+    for (max_spans, max_bytes) in [(10, usize::MAX), (usize::MAX, 10 * spans[0].memory_bytes())] {
+        let found = reader(&replica.store, TENANT)
+            .trace(TraceId(1), max_spans, max_bytes)
+            .unwrap();
+        assert!(found == (expected.clone(), 1_990));
+    }
+}
+
+#[test]
+fn reads_end_at_their_limit_and_when_they_are_stopped() {
+    let replica = Replica::new(small());
+    replica.write(&[span(1, 1), span(2, 2), span(3, 3)]);
+    let ids = |reader: &quorate_records::Reader, limit| {
+        let (ids, is_partial) = reader
+            .values(&[Field::SpanId], &Filter::EVERY_SPAN, Window::ALL, limit)
+            .unwrap();
+        (ids.len(), is_partial)
+    };
+    let (running, stopped) = (
+        reader(&replica.store, TENANT),
+        replica.store.reader(TENANT, Arc::new(|| true)),
+    );
+    assert_eq!(
+        [ids(&running, 3), ids(&running, 2), ids(&stopped, 3)],
+        [(3, false), (2, true), (0, true)]
+    );
+    assert!(matches!(
+        stopped.trace(TraceId(1), 1, 1),
+        Err(StoreError::Stopped)
+    ));
+    let found: Vec<_> = stopped.candidates(&Filter::EVERY_SPAN, Window::ALL).collect();
+    assert!(matches!(found[..], [Err(StoreError::Stopped)]));
+}
+
+#[test]
+fn services_are_listed_beyond_what_a_summary_holds() {
+    let replica = Replica::new(Options::default());
+    let of_service = |id: u64| Span {
+        stream: Arc::new(Stream {
+            resource: vec![Attribute::new("service.name", &*format!("s{id}"))],
+            ..Stream::default()
+        }),
+        ..span(1, id)
+    };
+    replica.write(&(1..=1_001).map(of_service).collect::<Vec<_>>());
+    replica.flush();
+    let found =
+        reader(&replica.store, TENANT).values(&[Field::Service], &Filter::EVERY_SPAN, Window::ALL, 2_000);
+    assert_eq!(found.unwrap().0.len(), 1_001);
+}
+
+#[test]
+fn cuts_follow_age_and_disk_bytes() {
+    let mut replica = Replica::new(small());
+    for id in 1..=4 {
+        replica.now_ms = id * 25 * HOUR_MS;
+        replica.write(&[span(id as u128, 1)]);
+    }
+    replica.settle();
+    let (store, stats) = (&replica.store, replica.store.stats());
+    assert_eq!(stats.generations, 4, "a generation holds at most a day");
+    assert_eq!(store.cut_for_age(None, 25 * HOUR_MS), None);
+    assert_eq!(store.cut_for_age(Some(TENANT), 51 * HOUR_MS), Some(2));
+    assert_eq!(store.cut_for_age(Some("other"), 51 * HOUR_MS), None);
+    assert_eq!(store.cut_for_bytes(stats.disk_bytes), None);
+    assert_eq!(store.cut_for_bytes(stats.disk_bytes - 1), Some(1));
+    replica.cut(2);
+    assert_eq!(
+        (
+            store.cut_for_bytes(stats.disk_bytes - 1),
+            store.cut_for_age(None, 51 * HOUR_MS)
+        ),
+        (None, None)
+    );
+    assert_eq!(
+        (replica.find(&Filter::EVERY_SPAN), store.tenants()),
+        (vec![4, 3], vec![TENANT.to_owned()])
+    );
+    replica.cut(store.cut_for_bytes(0).unwrap());
+    replica.settle();
+    assert_eq!((store.stats().generations, store.tenants().len()), (0, 0));
+}
+
+#[test]
+fn arrivals_are_taken_in_steps_with_a_bounded_lookback() {
+    let replica = Replica::new(Options {
+        max_lookback_spans: 2,
+        slab_spans: 1,
+        ..small()
+    });
+    replica.store.apply_blank(at(1));
+    (2..=9).for_each(|id| _ = replica.write(&[span(1, id)]));
+    replica.store.apply_blank(at(10));
+    for _ in ["in the head", "flushed"] {
+        assert_eq!(
+            [(0, 0), (0, 3), (4, 2), (4, 100)].map(|(after, max)| replica.store.arrivals(after, max)),
+            [2, 4, 6, 10]
+        );
+        let mut indexes = Vec::new();
+        let mut visit =
+            |_: &str, spans: &[(u64, Span)]| indexes.extend(spans.iter().map(|(index, _)| *index));
+        replica.store.visit_arrivals(8, 9, HOUR_MS, &mut visit).unwrap();
+        assert_eq!(indexes, [7, 8, 9]);
+        replica.flush();
+    }
+}
+
+#[test]
+fn compaction_keeps_files_few_and_within_their_limit() {
+    let replica = Replica::new(Options {
+        slab_spans: 8,
+        ..Options::default()
+    });
+    replica.store.set_max_generation_bytes(4_000);
+    for id in 1..=200 {
+        replica.write(&[span(id.into(), id)]);
+        replica.settle();
+    }
+    let sizes: Vec<u64> = replica
+        .files("QRGN")
+        .iter()
+        .map(|path| path.metadata().unwrap().len())
+        .collect();
+    assert!(
+        sizes.len() < 20 && sizes.iter().all(|bytes| *bytes <= 4_000),
+        "{sizes:?}"
+    );
+    assert!(replica.files("QRFP").len() <= 8);
+    assert_eq!(replica.find(&Filter::EVERY_SPAN), Vec::from_iter((1..=200).rev()));
+}
+
+#[test]
+fn a_file_stays_until_its_last_reader_is_dropped() {
+    let replica = Replica::new(small());
+    replica.write(&[span(1, 1)]);
+    replica.flush();
+    let (pinned, snapshot) = (reader(&replica.store, TENANT), replica.store.snapshot().unwrap());
+    replica.cut(1);
+    replica.settle();
+    assert_eq!(pinned.trace(TraceId(1), 9, usize::MAX).unwrap().0, [span(1, 1)]);
+    drop(pinned);
+    assert_eq!(replica.files("QRGN").len(), 1);
+    drop(snapshot);
+    assert_eq!(replica.files("QRGN").len(), 0);
+}
+
+#[test]
+fn open_removes_orphans_and_finishes_an_erase() {
+    let mut replica = Replica::new(small());
+    replica.write(&[span(1, 1)]);
+    replica.flush();
+    let orphans = ["7.tmp", &"0".repeat(32)].map(|name| replica.dir.path().join(name));
+    orphans
+        .iter()
+        .for_each(|path| std::fs::write(path, "left").unwrap());
+    replica = replica.reopen();
+    assert!(orphans.iter().all(|path| !path.exists()) && replica.trace(1).len() == 1);
+    std::fs::remove_file(&replica.files("QRMF")[0]).unwrap();
+    assert!(
+        Store::open(replica.dir.path(), small())
+            .err()
+            .unwrap()
+            .is_damage()
+    );
+    std::fs::write(replica.dir.path().join("ERASED"), "").unwrap();
+    replica = replica.reopen();
+    assert_eq!((replica.store.applied(), replica.files("QRGN").len()), (None, 0));
+    let nested = replica.dir.path().join("x/y");
+    drop(Store::open(&nested, small()).unwrap());
+    for _ in ["present", "missing"] {
+        Store::erase(&nested).unwrap();
+        assert!(!nested.exists());
+    }
+}
+
+#[test]
+fn flushes_compactions_and_reads_run_beside_apply() {
+    let (replica, plain, is_done) = (
+        Replica::new(small()),
+        Replica::new(small()),
+        AtomicBool::new(false),
+    );
+    let is_running = || !is_done.load(Ordering::Relaxed);
+    let mut counts = Vec::new();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            std::iter::repeat_with(|| replica.flush())
+                .take_while(|()| is_running())
+                .count()
+        });
+        scope.spawn(|| {
+            std::iter::repeat_with(|| replica.store.compact(&|| false).unwrap())
+                .take_while(|_| is_running())
+                .count()
+        });
+        for id in 1..=150 {
+            for replica in [&replica, &plain] {
+                replica.apply(&Command::Write(vec![part(TENANT, &[span(1, id), span(2, id)])]));
+                if id % 10 == 0 {
+                    replica.delete(Filter::equal(Field::TraceId, &*TraceId(2).to_string()));
+                }
+            }
+            let found = reader(&replica.store, TENANT).trace(TraceId(2), usize::MAX, usize::MAX);
+            counts.push(found.map(|(spans, _)| spans.len() as u64).ok());
+        }
+        is_done.store(true, Ordering::Relaxed);
+    });
+    assert_eq!(counts, Vec::from_iter((1..=150).map(|id| Some(id % 10))));
+    replica.flush();
+    assert_eq!(
+        replica.reopen().store.checksum().unwrap(),
+        plain.store.checksum().unwrap()
+    );
+}

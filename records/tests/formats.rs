@@ -1,0 +1,267 @@
+//! Round trips, golden files and damage.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use proptest::prelude::{any, proptest};
+use quorate_records::{
+    Command, Mark, Options, PartOutcome, Store, StoreError, decode_spans, encode_entry, encode_spans,
+};
+use quorate_span::{
+    Attribute, Event, Field, Filter, Kind, Link, Scope, Span, SpanId, Status, Test, TraceId, Value, Window,
+};
+
+use crate::golden;
+use crate::random::Random;
+use crate::replica::{Replica, TENANT, at, chunks, part, reader, small, span};
+
+fn round_trip(spans: &[Span]) -> Vec<Span> {
+    decode_spans(&encode_spans(&spans.iter().collect::<Vec<_>>())).unwrap()
+}
+
+proptest! {
+    #![proptest_config(proptest::prelude::ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn spans_survive_a_round_trip(seed in any::<u64>(), is_one_trace in any::<bool>()) {
+        let mut spans = Random::new(seed).some(300, Random::span);
+        spans.iter_mut().filter(|_| is_one_trace).for_each(|span| span.trace_id = TraceId(1));
+        assert_eq!(round_trip(&spans), spans);
+    }
+}
+
+#[test]
+fn nesting_is_bounded() {
+    let nested = |depth, inner| (0..depth).fold(inner, |value, _| Value::Array([value].into()));
+    let with = |value: Value| {
+        vec![Span {
+            attributes: vec![Attribute::new("k", value)],
+            ..span(1, 1)
+        }]
+    };
+    let replica = Replica::new(small());
+    assert_eq!(
+        round_trip(&with(nested(64, 1.into()))),
+        with(nested(64, 1.into()))
+    );
+    replica.write(&with(nested(65, 1.into())));
+    assert_eq!(replica.trace(1), with(nested(64, Value::Empty)));
+    for (depth, outcomes) in [(129, vec![PartOutcome::Malformed]), (128, vec![])] {
+        let filter = (1..depth).fold(Filter::EVERY_SPAN, |filter, _| Filter::Any(vec![filter]));
+        let (tenant, window) = (TENANT.into(), Window::ALL);
+        assert_eq!(
+            replica.apply(&Command::Delete {
+                tenant,
+                filter,
+                window
+            }),
+            outcomes
+        );
+        assert_eq!(replica.trace(1).len(), outcomes.len());
+    }
+}
+
+fn examples() -> Vec<Span> {
+    let scalars = [
+        Value::Empty,
+        "é".into(),
+        true.into(),
+        (-7).into(),
+        Value::Float(0.5),
+        Value::Bytes([1, 2].into()),
+    ];
+    let attributes = vec![
+        Attribute::new("text", &*"long ".repeat(40)),
+        Attribute::new("array", Value::Array(scalars.into())),
+        Attribute::new("map", Value::Map([Attribute::new("k", false)].into())),
+    ];
+    let child = Span {
+        parent_id: Some(SpanId(1)),
+        trace_state: "ot=th:8".into(),
+        flags: 257,
+        kind: Kind::Client,
+        duration_ns: 1_500,
+        status: Status::Error,
+        status_message: "refused".into(),
+        attributes,
+        dropped_events: 3,
+        events: vec![Event {
+            time_ns: 9,
+            name: "retry".into(),
+            ..Event::default()
+        }],
+        links: vec![Link {
+            trace_id: TraceId(5),
+            span_id: SpanId(6),
+            ..Link::default()
+        }],
+        ..span(1, 2)
+    };
+    vec![
+        span(1, 1),
+        child,
+        Span {
+            parent_id: Some(SpanId(77)),
+            ..span(2, 3)
+        },
+        span(3, 4),
+    ]
+}
+
+fn commands() -> [Command; 4] {
+    let exists = Filter::Test(Field::Attribute(Scope::Link, "k".into()), Test::Exists);
+    [
+        Command::Write(vec![part(TENANT, &examples())]),
+        Command::Cut {
+            tenant: Some("b".into()),
+            through_index: 1,
+        },
+        Command::Delete {
+            tenant: TENANT.into(),
+            filter: Filter::Any(vec![exists, Filter::equal(Field::SpanId, "0000000000000004")]),
+            window: Window {
+                start_ns: 1,
+                end_ns: 9,
+            },
+        },
+        Command::Mark(Mark {
+            index: 1,
+            time_ms: 2,
+            pending: Some((3, 4)),
+        }),
+    ]
+}
+
+fn example_replica() -> Replica {
+    let replica = Replica::new(small());
+    for command in commands() {
+        replica.apply(&command);
+        replica.flush();
+    }
+    replica
+}
+
+#[test]
+fn formats_are_those_of_the_golden_files() {
+    golden::check("spans", &encode_spans(&examples().iter().collect::<Vec<_>>()));
+    golden::check("part", &part(TENANT, &examples()));
+    for (name, command) in ["write", "cut", "delete", "mark"].iter().zip(commands()) {
+        golden::check(&format!("entry-{name}"), &encode_entry(1_000, &command));
+    }
+    let replica = example_replica();
+    for (name, magic) in [
+        ("generation", "QRGN"),
+        ("fingerprints", "QRFP"),
+        ("manifest", "QRMF"),
+    ] {
+        golden::check(name, &std::fs::read(&replica.files(magic)[0]).unwrap());
+    }
+    golden::check(
+        "snapshot",
+        &chunks(&mut replica.store.snapshot().unwrap()).concat(),
+    );
+    assert_eq!(replica.reopen().trace(1), examples()[..2]);
+}
+
+fn answers(store: &Store) -> [Result<String, StoreError>; 4] {
+    let (reader, filter) = (reader(store, TENANT), Filter::equal(Field::Status, "error"));
+    let found: Result<Vec<_>, _> = reader.candidates(&filter, Window::ALL).collect();
+    [
+        found.map(|found| format!("{found:?}")),
+        reader
+            .trace(TraceId(1), 9, usize::MAX)
+            .map(|found| format!("{found:?}")),
+        reader
+            .values(&[Field::Service], &Filter::EVERY_SPAN, Window::ALL, 9)
+            .map(|found| format!("{found:?}")),
+        store.checksum().map(|found| format!("{found:?}")),
+    ]
+}
+
+#[test]
+fn damage_of_any_byte_on_disk_is_an_error_and_never_a_wrong_answer() {
+    let replica = example_replica();
+    let (expected, paths) = (answers(&replica.store).map(Result::unwrap), replica.files("QR"));
+    drop(replica.store);
+    assert_eq!(paths.len(), 3);
+    for path in paths {
+        let intact = std::fs::read(&path).unwrap();
+        let cut = [0, 1, intact.len() / 2, intact.len() - 1].map(|length| intact[..length].to_vec());
+        for damaged in (0..intact.len())
+            .map(|at| changed(&intact, at, 1 << (at % 8)))
+            .chain(cut)
+        {
+            std::fs::write(&path, damaged).unwrap();
+            let verified = Store::open(replica.dir.path(), small()).and_then(|store| {
+                for (answer, expected) in answers(&store).into_iter().zip(&expected) {
+                    assert!(answer.map_or_else(|error| error.is_damage(), |answer| answer == *expected));
+                }
+                store.verify(&|| false)
+            });
+            assert!(verified.unwrap_err().is_damage());
+        }
+        std::fs::write(&path, intact).unwrap();
+    }
+}
+
+fn changed(bytes: &[u8], at: usize, bits: u8) -> Vec<u8> {
+    let mut bytes = bytes.to_vec();
+    bytes[at] ^= bits;
+    bytes
+}
+
+fn with_new_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
+    bytes.truncate(bytes.len() - 4);
+    bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
+    bytes
+}
+
+/// With a right checksum, the damage reaches the decoders, as that of a faulty encoder would.
+#[test]
+fn malformed_entries_and_parts_never_fail_apply_reads_or_flushes() {
+    let replica = Replica::new(Options {
+        max_fingerprints: 0,
+        ..Options::default()
+    });
+    let (part, message) = (
+        part(TENANT, &examples()),
+        encode_spans(&examples().iter().collect::<Vec<_>>()),
+    );
+    let write = |part: Vec<u8>| replica.apply(&Command::Write(vec![Bytes::from(part)]));
+    for bits in [1, 0x7f, 0x80] {
+        for at in 0..part.len() {
+            assert_eq!(write(changed(&part, at, bits)), [PartOutcome::Malformed]);
+            write(with_new_checksum(changed(&part, at, bits)));
+        }
+        for at in 0..message.len() {
+            assert!(
+                decode_spans(&changed(&message, at, bits))
+                    .unwrap_err()
+                    .is_damage()
+            );
+            drop(decode_spans(&with_new_checksum(changed(&message, at, bits))));
+        }
+    }
+    let before = replica.store.checksum().unwrap();
+    replica
+        .store
+        .visit_arrivals(0, u64::MAX, 0, &mut |_, _| ())
+        .unwrap();
+    replica.flush();
+    assert_eq!(replica.store.checksum().unwrap(), before);
+
+    let (store, mut index): (Arc<Store>, u64) =
+        (Store::open(&replica.dir.path().join("x"), small()).unwrap(), 0);
+    for entry in commands().map(|command| encode_entry(1, &command)) {
+        for place in 0..entry.len() {
+            index += 2;
+            let damaged = changed(&entry, place, 0x41);
+            assert_eq!(
+                store.apply(at(index), &damaged).unwrap(),
+                [PartOutcome::Malformed]
+            );
+            store.apply(at(index + 1), &with_new_checksum(damaged)).unwrap();
+        }
+    }
+    assert_eq!(store.flush().unwrap(), Some(index + 1));
+}

@@ -1,0 +1,182 @@
+//! A made-up load: 200 pods of 20 services, 15 spans a trace, 5 to 12 attributes a span.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use quorate_records::{Command, Options};
+use quorate_span::{
+    Attribute, Comparison, Field, Filter, Kind, Scope, Span, SpanId, Status, Stream, Test, TraceId, Window,
+};
+
+use crate::random::Random;
+use crate::replica::{Replica, TENANT, part, reader};
+
+struct Load {
+    random: Random,
+    streams: Vec<Arc<Stream>>,
+    now_ns: u64,
+}
+
+impl Load {
+    fn new() -> Load {
+        let mut random = Random::new(1);
+        let stream = |pod: u64| Stream {
+            resource: vec![
+                Attribute::new("service.name", &*format!("service-{}", pod / 10)),
+                Attribute::new("service.version", &*format!("1.{}.0", pod / 10)),
+                Attribute::new(
+                    "k8s.pod.name",
+                    &*format!("service-{}-{:010x}", pod / 10, random.below(1 << 40)),
+                ),
+                Attribute::new("k8s.node.name", &*format!("node-{}", pod % 16)),
+                Attribute::new("deployment.environment", "production"),
+                Attribute::new("telemetry.sdk.language", "python"),
+            ],
+            scope_name: "opentelemetry.instrumentation.flask".into(),
+            ..Stream::default()
+        };
+        let streams = (0..200).map(stream).map(Arc::new).collect();
+        Load {
+            random,
+            streams,
+            now_ns: 1_800_000_000_000_000_000,
+        }
+    }
+
+    fn attributes(&mut self, service: u64, operation: u64, is_failed: bool) -> Vec<Attribute> {
+        let mut attributes = vec![
+            Attribute::new("http.request.method", ["GET", "POST"][operation as usize % 2]),
+            Attribute::new("http.route", &*format!("/api/v{service}/items/{operation}")),
+            Attribute::new("http.response.status_code", if is_failed { 500 } else { 200 }),
+            Attribute::new("server.address", &*format!("service-{service}.shop.svc")),
+            Attribute::new("http.response.body.size", self.random.below(20_000) as i64),
+            Attribute::new("url.scheme", "http"),
+            Attribute::new("server.port", 8_080),
+            Attribute::new("network.protocol.version", "1.1"),
+            Attribute::new("client.address", &*format!("10.0.0.{}", self.random.below(200))),
+            Attribute::new("cache.hit", self.random.below(2) == 0),
+            Attribute::new("thread.id", self.random.below(16) as i64),
+            Attribute::new("user.id", &*format!("user-{}", self.random.below(1_000_000))),
+        ];
+        attributes.truncate(5 + operation as usize);
+        attributes
+    }
+
+    fn trace(&mut self) -> Vec<Span> {
+        self.now_ns += self.random.below(2_000_000);
+        let trace_id =
+            TraceId(u128::from(self.random.below(u64::MAX)) << 64 | u128::from(self.random.below(u64::MAX)));
+        let mut spans: Vec<Span> = Vec::new();
+        for place in 0..15 {
+            let parent = (place > 0).then(|| &spans[self.random.below(place) as usize]);
+            let (pod, operation, is_failed) = (
+                self.random.below(200),
+                self.random.below(8),
+                self.random.below(100) == 0,
+            );
+            let (from_ns, within_ns) = parent.map_or((self.now_ns, 200_000_000), |parent| {
+                (parent.start_ns, parent.duration_ns)
+            });
+            spans.push(Span {
+                stream: self.streams[pod as usize].clone(),
+                trace_id,
+                span_id: SpanId(1 + self.random.below(u64::MAX)),
+                parent_id: parent.map(|parent| parent.span_id),
+                name: format!("GET /api/v{}/items/{operation}", pod / 10).into(),
+                kind: [Kind::Server, Kind::Client][operation as usize % 2],
+                start_ns: from_ns + self.random.below(within_ns / 2),
+                duration_ns: 50_000 + self.random.below(within_ns / 2),
+                status: if is_failed { Status::Error } else { Status::Unset },
+                attributes: self.attributes(pod / 10, operation, is_failed),
+                ..Span::default()
+            });
+        }
+        spans
+    }
+
+    /// A request of 510 spans, grouped by their resource as in OTLP.
+    fn request(&mut self) -> Vec<Span> {
+        let mut spans: Vec<Span> = (0..34).flat_map(|_| self.trace()).collect();
+        spans.sort_by_key(|span| Arc::as_ptr(&span.stream));
+        spans
+    }
+}
+
+#[test]
+fn a_typical_span_takes_at_most_36_bytes() {
+    let (replica, mut load) = (Replica::new(Options::default()), Load::new());
+    (0..32).for_each(|_| _ = replica.write(&load.request()));
+    let head_bytes = replica.store.stats().head_bytes;
+    replica.flush();
+    let stats = replica.store.stats();
+    let (disk, head) = (
+        stats.disk_bytes as f64 / stats.spans as f64,
+        head_bytes / stats.spans,
+    );
+    println!("a span takes {disk:.1} bytes on disk, and {head} in the head");
+    assert!(disk <= 36.0, "{disk}");
+}
+
+fn timed<T>(seconds: &mut f64, work: impl FnOnce() -> T) -> T {
+    let (began, result) = (Instant::now(), work());
+    *seconds += began.elapsed().as_secs_f64();
+    result
+}
+
+#[test]
+#[ignore = "a measurement: QUORATE_SPANS=10000000 make test-records ARGS='--ignored --nocapture manual_'"]
+fn manual_measure_writes_and_searches() {
+    let spans: u64 = std::env::var("QUORATE_SPANS").map_or(1_000_000, |spans| spans.parse().unwrap());
+    let (replica, mut load, mut seconds) = (Replica::new(Options::default()), Load::new(), [0.0; 5]);
+    let (store, first) = (&replica.store, load.request());
+    replica.write(&first);
+    for index in 2..=spans / 510 {
+        let request = load.request();
+        let part = timed(&mut seconds[0], || part(TENANT, &request));
+        timed(&mut seconds[1], || replica.apply(&Command::Write(vec![part])));
+        timed(&mut seconds[2], || {
+            store
+                .visit_arrivals(index - 1, index, -1, &mut |_, _| ())
+                .unwrap()
+        });
+        if store.stats().head_bytes > 32 << 20 || index == spans / 510 {
+            timed(&mut seconds[3], || replica.flush());
+            timed(&mut seconds[4], || replica.settle());
+        }
+    }
+    for (step, seconds) in ["encode", "apply", "visit", "flush", "compact"]
+        .iter()
+        .zip(seconds)
+    {
+        println!("{step}: {:.2} µs a span", seconds * 1e6 / spans as f64);
+    }
+    println!("{:?}", store.stats());
+    let began = Instant::now();
+    println!(
+        "by id: {} spans in {:?}",
+        replica.trace(first[0].trace_id.0).len(),
+        began.elapsed()
+    );
+    let began = Instant::now();
+    reader(store, TENANT)
+        .values(&[Field::Service], &Filter::EVERY_SPAN, Window::ALL, 100)
+        .unwrap();
+    println!("services: {:?}", began.elapsed());
+    for filter in [
+        Filter::All(vec![
+            Filter::equal(Field::Service, "service-3"),
+            Filter::equal(Field::Name, "GET /api/v3/items/1"),
+        ]),
+        Filter::Test(
+            Field::Duration,
+            Test::Compare(Comparison::Greater, 100_040_000.into()),
+        ),
+        Filter::equal(Field::Status, "error"),
+        Filter::equal(Field::Attribute(Scope::Span, "user.id".into()), "user-4711"),
+    ] {
+        let (began, reader) = (Instant::now(), reader(store, TENANT));
+        let traces = reader.candidates(&filter, Window::ALL).take(20);
+        let traces = traces.map(|found| reader.trace(found.unwrap().1, 10_000, usize::MAX).unwrap());
+        println!("{} traces in {:?} by {filter:?}", traces.count(), began.elapsed());
+    }
+}

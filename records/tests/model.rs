@@ -1,0 +1,344 @@
+//! Two replicas that flush, compact, restart and install at random must answer as a plain list of spans does.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+
+use bytes::Bytes;
+use proptest::prelude::{ProptestConfig, any, proptest};
+use quorate_records::{Command, Mark, Options, PartOutcome, Store, encode_entry};
+use quorate_span::{Field, Filter, Scope, Span, Status, TraceId, Value, ValueRef, Window};
+
+use crate::random::{Random, TRACES, trace_id};
+use crate::replica::{Replica, at, part, reader, small};
+
+const TENANTS: [&str; 2] = ["a", "b"];
+const MAX_FINGERPRINTS: usize = 6;
+const MINUTE_MS: i64 = 60_000;
+
+struct Stored {
+    tenant: &'static str,
+    index: u64,
+    time_ms: i64,
+    span: Span,
+}
+
+#[derive(Default)]
+struct Model {
+    log: Vec<(Bytes, Vec<PartOutcome>)>,
+    now_ms: i64,
+    mark: Mark,
+    spans: Vec<Stored>,
+    sent: Vec<(&'static str, Vec<Span>)>,
+    /// The tenant, the part unless a deletion has cleared it, and the time.
+    remembered: Vec<(&'static str, Option<Bytes>, i64)>,
+}
+
+impl Model {
+    fn append(&mut self, random: &mut Random) {
+        let (index, tenant) = (self.log.len() as u64 + 1, random.pick(&TENANTS));
+        let time_ms = self.now_ms + random.pick(&[-5, 0, 1, 1, 1, 20, 600]) * MINUTE_MS;
+        self.now_ms = self.now_ms.max(time_ms);
+        self.remembered
+            .retain(|(.., then_ms)| self.now_ms - then_ms <= 60 * MINUTE_MS);
+        let mut outcomes = Vec::new();
+        let command = match random.below(14) {
+            0 => {
+                let (tenant, through_index) = (random.pick(&[None, Some(tenant)]), random.below(index + 2));
+                self.spans
+                    .retain(|old| old.index > through_index || tenant.is_some_and(|cut| cut != old.tenant));
+                let tenant = tenant.map(String::from);
+                Command::Cut {
+                    tenant,
+                    through_index,
+                }
+            }
+            1 | 2 => {
+                let (filter, window) = (random.filter(0), random.window());
+                let is_deleted = |span: &Span| window.contains(span.start_ns) && filter.matches(span);
+                self.spans
+                    .retain(|old| old.tenant != tenant || !is_deleted(&old.span));
+                self.remembered
+                    .iter_mut()
+                    .filter(|old| old.0 == tenant)
+                    .for_each(|old| old.1 = None);
+                let tenant = tenant.into();
+                Command::Delete {
+                    tenant,
+                    filter,
+                    window,
+                }
+            }
+            3 => {
+                let pending = random.pick(&[None, Some((index, -1))]);
+                self.mark = Mark {
+                    index,
+                    time_ms,
+                    pending,
+                };
+                Command::Mark(self.mark)
+            }
+            _ => Command::Write(random.some(3, |random| self.write(random, index, &mut outcomes))),
+        };
+        self.log.push((encode_entry(time_ms, &command), outcomes));
+    }
+
+    fn write(&mut self, random: &mut Random, index: u64, outcomes: &mut Vec<PartOutcome>) -> Bytes {
+        let (tenant, spans) = match random.below(4) {
+            0 if !self.sent.is_empty() => random.pick(&self.sent[self.sent.len().saturating_sub(8)..]),
+            _ => (
+                random.pick(&TENANTS),
+                (0..=random.below(7)).map(|_| random.span()).collect(),
+            ),
+        };
+        let (bytes, time_ms) = (part(tenant, &spans), self.now_ms);
+        if self.remembered.iter().any(|old| old.1.as_ref() == Some(&bytes)) {
+            outcomes.push(PartOutcome::Repeated);
+            return bytes;
+        }
+        outcomes.push(PartOutcome::Stored);
+        self.remembered.push((tenant, Some(bytes.clone()), time_ms));
+        self.remembered
+            .drain(..self.remembered.len().saturating_sub(MAX_FINGERPRINTS));
+        self.spans.extend(spans.iter().cloned().map(|span| Stored {
+            tenant,
+            index,
+            time_ms,
+            span,
+        }));
+        self.sent.push((tenant, spans));
+        bytes
+    }
+
+    fn replay(&self, store: &Store) {
+        let applied = store.applied().map_or(0, |position| position.index);
+        for ((entry, outcomes), index) in self.log.iter().zip(1..).skip(applied as usize) {
+            assert_eq!(store.apply(at(index), entry).unwrap(), *outcomes, "entry {index}");
+        }
+    }
+
+    fn of(&self, tenant: &str, id: TraceId) -> impl Iterator<Item = &Stored> {
+        self.spans
+            .iter()
+            .filter(move |stored| stored.tenant == tenant && stored.span.trace_id == id)
+    }
+
+    fn matching(&self, tenant: &str, filter: &Filter, window: Window) -> Vec<&Span> {
+        let spans = self
+            .spans
+            .iter()
+            .filter(|stored| stored.tenant == tenant)
+            .map(|stored| &stored.span);
+        spans
+            .filter(|span| window.contains(span.start_ns) && filter.matches(span))
+            .collect()
+    }
+
+    fn check_traces(&self, store: &Store, random: &mut Random) {
+        let (tenant, id, limit) = (
+            random.pick(&TENANTS),
+            random.trace_id(),
+            random.pick(&[0, 2, 1_000]),
+        );
+        let key = |span: &Span| (span.start_ns, span.span_id, span.kind);
+        let mut all: Vec<&Span> = self.of(tenant, id).map(|stored| &stored.span).collect();
+        all.sort_by_key(|span| key(span));
+        let (mut expected, mut omitted) = (Vec::new(), 0);
+        for (place, mut copies) in all
+            .chunk_by(|one, next| key(one) == key(next))
+            .map(<[_]>::to_vec)
+            .enumerate()
+        {
+            omitted += copies.len() as u64;
+            copies.retain(|span| place < limit || span.status == Status::Error);
+            omitted -= copies.len() as u64;
+            expected.extend(copies.first().copied().cloned());
+        }
+        assert_eq!(
+            reader(store, tenant).trace(id, limit, usize::MAX).unwrap(),
+            (expected, omitted)
+        );
+    }
+
+    fn check_search(&self, store: &Store, random: &mut Random) {
+        let (tenant, filter, window) = (random.pick(&TENANTS), random.filter(0), random.window());
+        let mut expected: Vec<_> = self
+            .matching(tenant, &filter, window)
+            .iter()
+            .map(|span| (span.start_ns, span.trace_id))
+            .collect();
+        expected.sort_unstable_by(|one, next| next.cmp(one));
+        let mut seen = BTreeSet::new();
+        expected.retain(|(_, id)| seen.insert(*id));
+        let found: Vec<_> = reader(store, tenant)
+            .candidates(&filter, window)
+            .map(Result::unwrap)
+            .collect();
+        assert_eq!(found, expected, "{filter:?} in {window:?}");
+    }
+
+    fn check_listings(&self, store: &Store, random: &mut Random) {
+        let (tenant, filter, window) = (random.pick(&TENANTS), random.filter(0), random.window());
+        let (reader, mut keys) = (reader(store, tenant), Vec::new());
+        for span in self.matching(tenant, &filter, window) {
+            for scope in Scope::ALL {
+                scope.any_list(span, |list| {
+                    keys.extend(list.iter().map(|attribute| (scope, attribute.key.clone())));
+                    false
+                });
+            }
+        }
+        assert_lists(reader.keys(&filter, window, 1_000).unwrap(), keys);
+        let any_fields = (vec![random.field(), random.field()], filter);
+        for (fields, filter) in [any_fields, (vec![Field::Service], Filter::EVERY_SPAN)] {
+            let spans = self.matching(tenant, &filter, window);
+            let values = spans
+                .iter()
+                .flat_map(|span| fields.iter().flat_map(|field| values_of(field, span)));
+            assert_lists(
+                reader.values(&fields, &filter, window, 1_000).unwrap(),
+                values.collect(),
+            );
+        }
+        let service = random.pick(&["a", "unknown_service"]);
+        let spans = self.matching(tenant, &Filter::equal(Field::Service, service), window);
+        let operations = spans.iter().map(|span| (span.name.clone(), span.kind));
+        assert_lists(
+            reader.operations(service, window, 1_000).unwrap(),
+            operations.collect(),
+        );
+    }
+
+    fn check_arrivals(&self, store: &Store, random: &mut Random) {
+        let after = random.below(self.log.len() as u64 + 1);
+        let (through, lookback_ms) = (after + random.below(6), random.pick(&[0, 2, 700]) * MINUTE_MS);
+        let mut expected = Vec::new();
+        for (tenant, id) in TENANTS
+            .iter()
+            .flat_map(|tenant| (0..TRACES).map(move |id| (*tenant, trace_id(id))))
+        {
+            let Some(first) = self
+                .of(tenant, id)
+                .find(|stored| (after + 1..=through).contains(&stored.index))
+            else {
+                continue;
+            };
+            let is_wanted =
+                |stored: &&Stored| stored.index <= through && stored.time_ms >= first.time_ms - lookback_ms;
+            let mut spans: Vec<_> = self
+                .of(tenant, id)
+                .filter(is_wanted)
+                .map(|old| (old.index, old.span.clone()))
+                .collect();
+            spans.sort_by_key(|(index, span)| (span.span_id, *index, span.start_ns));
+            spans.dedup_by_key(|(_, span)| span.span_id);
+            expected.push((tenant.to_owned(), spans));
+        }
+        expected.sort_by_key(|(tenant, spans)| (tenant.clone(), spans[0].1.trace_id));
+        let mut visited = Vec::new();
+        let mut visit =
+            |tenant: &str, spans: &[(u64, Span)]| visited.push((tenant.to_owned(), spans.to_vec()));
+        store
+            .visit_arrivals(after, through, lookback_ms, &mut visit)
+            .unwrap();
+        assert_eq!(visited, expected);
+        let before_ms = self.now_ms - lookback_ms;
+        let cut = store.cut_for_age(None, before_ms).unwrap_or(0);
+        assert!(
+            self.spans
+                .iter()
+                .all(|stored| stored.index > cut || stored.time_ms < before_ms)
+        );
+        assert!(
+            self.spans
+                .iter()
+                .all(|stored| stored.index <= cut || stored.time_ms >= before_ms - MINUTE_MS)
+        );
+    }
+}
+
+fn values_of(field: &Field, span: &Span) -> Vec<Value> {
+    let mut values = Vec::new();
+    field.any_value(span, |value| {
+        values.extend(match value {
+            ValueRef::Text(text) => Some(text.into()),
+            ValueRef::Bool(value) => Some(value.into()),
+            ValueRef::Int(value) => Some(value.into()),
+            ValueRef::Float(value) => Some(Value::Float(value)),
+            ValueRef::Other => None,
+        });
+        false
+    });
+    values
+}
+
+fn assert_lists<T: Debug>((found, is_partial): (Vec<T>, bool), expected: Vec<T>) {
+    let mut found: Vec<String> = found.iter().map(|one| format!("{one:?}")).collect();
+    found.sort();
+    let expected: BTreeSet<String> = expected.iter().map(|one| format!("{one:?}")).collect();
+    assert_eq!((found, is_partial), (Vec::from_iter(expected), false));
+}
+
+fn run(seed: u64) {
+    let (mut random, mut model) = (Random::new(seed), Model::default());
+    let options = |slab_spans, max_generation_bytes| Options {
+        slab_spans,
+        max_generation_bytes,
+        max_fingerprints: MAX_FINGERPRINTS,
+        ..small()
+    };
+    let mut replicas = vec![
+        Replica::new(options(5, 1 << 20)),
+        Replica::new(options(40, 12_000)),
+    ];
+    let mut checksums = BTreeMap::new();
+    for _ in 0..40 {
+        model.append(&mut random);
+        replicas.iter().for_each(|replica| model.replay(&replica.store));
+        let mut replica = replicas.swap_remove(random.below(2) as usize);
+        match random.below(12) {
+            0..=4 => replica.flush(),
+            5..=7 => _ = replica.store.compact(&|| false).unwrap(),
+            8 => replica.settle(),
+            9 => replica = replica.reopen(),
+            10 => replicas[0]
+                .store
+                .snapshot()
+                .into_iter()
+                .for_each(|snapshot| replica.install(snapshot)),
+            _ => {}
+        }
+        // After a restart or an install, this compares the durable state with what its position once had.
+        for store in [&replica.store, &replicas[0].store] {
+            let (position, checksum) = store.checksum().unwrap();
+            assert_eq!(*checksums.entry(position).or_insert(checksum), checksum);
+        }
+        let store = &*replica.store;
+        model.replay(store);
+        assert_eq!((store.mark(), store.now_ms()), (model.mark, model.now_ms));
+        for _ in 0..3 {
+            model.check_traces(store, &mut random);
+            model.check_search(store, &mut random);
+        }
+        model.check_listings(store, &mut random);
+        model.check_arrivals(store, &mut random);
+        replicas.push(replica);
+    }
+    for replica in replicas {
+        replica.settle();
+        replica.store.verify(&|| false).unwrap();
+        assert_eq!(replica.store.pending_deletions(), 0);
+        assert_eq!(
+            replica.files("QRGN").len() as u64,
+            replica.store.stats().generations
+        );
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 16, max_shrink_iters: 0, ..ProptestConfig::default() })]
+
+    #[test]
+    fn replicas_answer_as_a_list_of_spans_does(seed in any::<u64>()) {
+        run(seed);
+    }
+}

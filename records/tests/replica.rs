@@ -1,0 +1,156 @@
+//! A store in a temporary directory, and short ways to use it.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_records::{
+    Command, Options, PartOutcome, Position, Reader, Snapshot, Store, encode_entry, encode_part,
+};
+use quorate_span::{Attribute, Filter, Span, SpanId, Stream, TraceId, Window};
+use tempfile::TempDir;
+
+pub(crate) const TENANT: &str = "a";
+
+pub(crate) fn small() -> Options {
+    Options {
+        slab_spans: 8,
+        min_compacted_generations: 2,
+        ..Options::default()
+    }
+}
+
+pub(crate) fn at(index: u64) -> Position {
+    Position { term: 1, index }
+}
+
+/// A span that starts at its id.
+pub(crate) fn span(trace: u128, id: u64) -> Span {
+    Span {
+        stream: Arc::new(Stream {
+            resource: vec![Attribute::new("service.name", "shop")],
+            ..Stream::default()
+        }),
+        trace_id: TraceId(trace),
+        span_id: SpanId(id),
+        name: "get".into(),
+        start_ns: id,
+        ..Span::default()
+    }
+}
+
+pub(crate) fn part(tenant: &str, spans: &[Span]) -> Bytes {
+    encode_part(tenant, &spans.iter().collect::<Vec<_>>())
+}
+
+pub(crate) fn reader(store: &Store, tenant: &str) -> Reader {
+    store.reader(tenant, Arc::new(|| false))
+}
+
+pub(crate) fn chunks(snapshot: &mut Snapshot) -> Vec<Bytes> {
+    std::iter::from_fn(|| snapshot.next_chunk().unwrap()).collect()
+}
+
+pub(crate) struct Replica {
+    pub(crate) store: Arc<Store>,
+    pub(crate) dir: TempDir,
+    pub(crate) now_ms: i64,
+    options: Options,
+}
+
+impl Replica {
+    pub(crate) fn new(options: Options) -> Replica {
+        // The tests sync thousands of times, which costs nothing in memory.
+        let dir = tempfile::tempdir_in("/dev/shm")
+            .or_else(|_| tempfile::tempdir())
+            .unwrap();
+        Replica {
+            store: Store::open(dir.path(), options.clone()).unwrap(),
+            dir,
+            now_ms: 1_000,
+            options,
+        }
+    }
+
+    /// Loses what is not flushed.
+    pub(crate) fn reopen(self) -> Replica {
+        drop(self.store);
+        let store = Store::open(self.dir.path(), self.options.clone()).unwrap();
+        Replica { store, ..self }
+    }
+
+    pub(crate) fn apply(&self, command: &Command) -> Vec<PartOutcome> {
+        let index = self.store.applied().map_or(1, |position| position.index + 1);
+        self.store
+            .apply(at(index), &encode_entry(self.now_ms, command))
+            .unwrap()
+    }
+
+    pub(crate) fn write(&self, spans: &[Span]) -> PartOutcome {
+        self.apply(&Command::Write(vec![part(TENANT, spans)]))[0]
+    }
+
+    pub(crate) fn delete(&self, filter: Filter) {
+        let (tenant, window) = (TENANT.into(), Window::ALL);
+        self.apply(&Command::Delete {
+            tenant,
+            filter,
+            window,
+        });
+    }
+
+    pub(crate) fn cut(&self, through_index: u64) {
+        self.apply(&Command::Cut {
+            tenant: None,
+            through_index,
+        });
+    }
+
+    pub(crate) fn flush(&self) {
+        self.store.flush().unwrap();
+    }
+
+    /// Flushes, and compacts until nothing is left to do.
+    pub(crate) fn settle(&self) {
+        self.flush();
+        assert!(
+            (0..1_000).any(|_| !self.store.compact(&|| false).unwrap()),
+            "compaction doesn't end"
+        );
+    }
+
+    pub(crate) fn install(&self, mut snapshot: Snapshot) {
+        let mut install = self.store.begin_install().unwrap();
+        chunks(&mut snapshot)
+            .iter()
+            .for_each(|chunk| install.write(chunk).unwrap());
+        install
+            .finish(snapshot.position, snapshot.membership.clone())
+            .unwrap();
+    }
+
+    pub(crate) fn trace(&self, id: u128) -> Vec<Span> {
+        reader(&self.store, TENANT)
+            .trace(TraceId(id), usize::MAX, usize::MAX)
+            .unwrap()
+            .0
+    }
+
+    pub(crate) fn find(&self, filter: &Filter) -> Vec<u128> {
+        let reader = reader(&self.store, TENANT);
+        reader
+            .candidates(filter, Window::ALL)
+            .map(|found| found.unwrap().1.0)
+            .collect()
+    }
+
+    /// The files whose content begins with this.
+    pub(crate) fn files(&self, magic: &str) -> Vec<PathBuf> {
+        let paths = std::fs::read_dir(self.dir.path())
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
+        paths
+            .filter(|path| std::fs::read(path).is_ok_and(|bytes| bytes.starts_with(magic.as_bytes())))
+            .collect()
+    }
+}
