@@ -92,7 +92,13 @@ fn a_flush_makes_every_applied_entry_durable() {
 #[test]
 fn a_huge_trace_gives_its_first_spans_and_failed_ones() {
     let replica = Replica::new(Options::default());
-    let status = |id: u64| if id % 2 == 0 { Status::Error } else { Status::Ok };
+    let status = |id: u64| {
+        if id.is_multiple_of(2) {
+            Status::Error
+        } else {
+            Status::Ok
+        }
+    };
     let spans: Vec<Span> = (1..=3_000)
         .map(|id| Span {
             status: status(id),

@@ -20,8 +20,11 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("ring", &[]),
     ("raft-log", &["fault"]),
     ("packing", &["series"]),
+    ("span", &["series"]),
+    ("records", &["fault", "packing", "series", "span"]),
+    ("search", &["series", "span"]),
     ("storage", &["fault", "packing", "series"]),
-    ("ingest", &[]),
+    ("ingest", &["span"]),
     ("query", &["series"]),
     ("relabel", &["yaml", "series", "query"]),
     ("aws", &[]),
@@ -38,7 +41,8 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("runtime", &[]),
     ("api", &["series", "proto", "ingest", "query", "runtime"]),
     ("ruler-api", &["alerting", "api", "proto", "series"]),
-    ("backend", &["api", "ruler-api"]),
+    ("records-api", &["api", "ingest", "proto", "search", "span"]),
+    ("backend", &["proto", "records-api", "api", "ruler-api"]),
     ("replica", &["fault", "raft-log", "storage"]),
     (
         "cluster",
@@ -52,7 +56,15 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("metrics", &["api", "config"]),
     (
         "intake",
-        &["proto", "ingest", "api", "config", "metrics", "runtime"],
+        &[
+            "records-api",
+            "proto",
+            "ingest",
+            "api",
+            "config",
+            "metrics",
+            "runtime",
+        ],
     ),
     (
         "sockets",
@@ -92,6 +104,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "span",
             "series",
             "proto",
             "ingest",
@@ -115,6 +128,9 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "http",
         &[
+            "records-api",
+            "search",
+            "span",
             "yaml",
             "fault",
             "series",
@@ -136,6 +152,9 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "grpc",
         &[
+            "records-api",
+            "search",
+            "span",
             "series",
             "proto",
             "ingest",
@@ -198,7 +217,29 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
             "series", "proto", "ring", "storage", "query", "api", "replica", "cluster", "runtime",
         ],
     ),
-    ("context", &["api", "cluster", "config", "metrics", "runtime"]),
+    (
+        "record-groups",
+        &[
+            "api",
+            "cluster",
+            "config",
+            "fault",
+            "ingest",
+            "metrics",
+            "proto",
+            "raft-log",
+            "records",
+            "records-api",
+            "runtime",
+            "search",
+            "span",
+            "write",
+        ],
+    ),
+    (
+        "context",
+        &["records-api", "api", "cluster", "config", "metrics", "runtime"],
+    ),
     (
         "backup",
         &[
@@ -244,7 +285,19 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "kafka",
         &[
-            "api", "cluster", "config", "context", "fault", "ingest", "metrics", "outgoing", "proto",
+            "intake",
+            "records-api",
+            "search",
+            "span",
+            "api",
+            "cluster",
+            "config",
+            "context",
+            "fault",
+            "ingest",
+            "metrics",
+            "outgoing",
+            "proto",
             "runtime",
         ],
     ),
@@ -257,6 +310,10 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "record-groups",
+            "records-api",
+            "search",
+            "span",
             "transport",
             "fault",
             "series",
@@ -353,6 +410,9 @@ const NESTED: &[(&str, &str)] = &[
     ("backup-store", "node/backup/store"),
     ("clean-service", "node/clean/service"),
     ("scrape-service", "node/sources/scrape/service"),
+    ("span", "lib/span"),
+    ("record-groups", "node/records"),
+    ("records-api", "node/records/api"),
     ("sim", "jepsen-like-tests/sim"),
     ("checks", "scripts/checks"),
 ];
