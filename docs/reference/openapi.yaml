@@ -33,6 +33,14 @@ tags:
     Clients call these routes before they write, or beside their writes. None of
     them stores anything.
   name: Probes of InfluxDB and Datadog clients
+- description: "[Trace APIs](trace-apis.md) shows how to connect Grafana, and lists the differences from Tempo."
+  name: "Traces: Tempo's API"
+- description: "`errors` holds the reason for a failure, and also says why a successful response is incomplete. [Trace APIs](trace-apis.md) lists the differences from Jaeger."
+  name: "Traces: Jaeger's API"
+- description: "The parameters may also have their older names, such as `query.service_name` and `query.num_traces`. An error is `{\"error\": {\"httpCode\": 400, \"message\": \"…\"}}`."
+  name: "Traces: Jaeger's API v3"
+- description: The route returns 503 unless `enable_admin_api` is set.
+  name: "Traces: deletion"
 - description: "`/api/v1/rules` and `/api/v1/alerts` follow Prometheus's API. The other two are Quorate's own."
   name: Rules and alerts
 - description: These routes follow the API of Mimir's ruler, which Grafana and `mimirtool` use.
@@ -1372,6 +1380,62 @@ paths:
       tags:
       - Other write protocols
       x-role: write@TENANT
+  /api/v1/admin/traces/delete:
+    post:
+      description: >-
+        It takes either `trace_id` or `query`. No backup is made first, and spans that
+        arrive later are stored.
+      operationId: post_api_v1_admin_traces_delete
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "With `query`, the latest start of a span. Default: no bound."
+                  type: string
+                query:
+                  description: >-
+                    Delete the spans that match one span set of TraceQL, such as `{ span.user.id =
+                    "17" }`.
+                  type: string
+                start:
+                  description: "With `query`, the earliest start of a span. Default: no bound."
+                  type: string
+                timeout:
+                  description: "The longest duration to wait. Default and maximum: `read.timeout`."
+                  type: string
+                trace_id:
+                  description: Delete all spans of this trace. A request may name 1,000.
+                  items:
+                    type: string
+                  type: array
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete traces or spans
+      tags:
+      - "Traces: deletion"
+      x-role: admin@TENANT
   /api/v1/admin/tsdb/clean_tombstones:
     post:
       description: >-
@@ -7512,6 +7576,847 @@ paths:
       tags:
       - Probes of InfluxDB and Datadog clients
       x-role: write@TENANT
+  /jaeger/api/dependencies:
+    get:
+      description: The counts come from the metric `traces_service_graph_request_total`.
+      operationId: get_jaeger_api_dependencies
+      parameters:
+      - description: "The end of the time range, in Unix milliseconds. Default: now."
+        in: query
+        name: endTs
+        required: false
+        schema:
+          type: integer
+      - description: "Its length in milliseconds. Default: a day."
+        in: query
+        name: lookback
+        required: false
+        schema:
+          type: integer
+      - description: Count only the requests from and to this service.
+        in: query
+        name: service
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      properties:
+                        callCount:
+                          type: integer
+                        child:
+                          type: string
+                        parent:
+                          type: string
+                      required:
+                      - parent
+                      - child
+                      - callCount
+                      type: object
+                    type: array
+                  errors:
+                    $ref: "#/components/schemas/JaegerErrors"
+                  limit:
+                    type: integer
+                  offset:
+                    type: integer
+                  total:
+                    type: integer
+                required:
+                - data
+                - total
+                - limit
+                - offset
+                - errors
+                type: object
+          description: Count the requests between services
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "422":
+          $ref: "#/components/responses/Protocol422"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count the requests between services
+      tags:
+      - "Traces: Jaeger's API"
+      x-role: read@TENANT
+  "/jaeger/api/metrics/{metric}":
+    get:
+      operationId: get_jaeger_api_metrics_metric
+      parameters:
+      - description: Any name, such as `calls`.
+        in: path
+        name: metric
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "501":
+          content:
+            application/json:
+              schema: {}
+          description: Refuse a metrics query of Jaeger's UI
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse a metrics query of Jaeger's UI
+      tags:
+      - "Traces: Jaeger's API"
+      x-role: read@TENANT
+  /jaeger/api/operations:
+    get:
+      operationId: get_jaeger_api_operations
+      parameters:
+      - description: The name of a service.
+        in: query
+        name: service
+        required: true
+        schema:
+          type: string
+      - description: List only the operations of this kind.
+        in: query
+        name: spanKind
+        required: false
+        schema:
+          enum:
+          - server
+          - client
+          - producer
+          - consumer
+          - internal
+          - unspecified
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/JaegerOperation"
+                    type: array
+                  errors:
+                    $ref: "#/components/schemas/JaegerErrors"
+                  limit:
+                    type: integer
+                  offset:
+                    type: integer
+                  total:
+                    type: integer
+                required:
+                - data
+                - total
+                - limit
+                - offset
+                - errors
+                type: object
+          description: List operations in Jaeger's format
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List operations in Jaeger's format
+      tags:
+      - "Traces: Jaeger's API"
+      x-role: read@TENANT
+  /jaeger/api/services:
+    get:
+      operationId: get_jaeger_api_services
+      parameters:
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  errors:
+                    $ref: "#/components/schemas/JaegerErrors"
+                  limit:
+                    type: integer
+                  offset:
+                    type: integer
+                  total:
+                    type: integer
+                required:
+                - data
+                - total
+                - limit
+                - offset
+                - errors
+                type: object
+          description: List services in Jaeger's format
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List services in Jaeger's format
+      tags:
+      - "Traces: Jaeger's API"
+      x-role: read@TENANT
+  "/jaeger/api/services/{service}/operations":
+    get:
+      operationId: get_jaeger_api_services_service_operations
+      parameters:
+      - description: The name of a service.
+        in: path
+        name: service
+        required: true
+        schema:
+          type: string
+      - description: List only the operations of this kind.
+        in: query
+        name: spanKind
+        required: false
+        schema:
+          enum:
+          - server
+          - client
+          - producer
+          - consumer
+          - internal
+          - unspecified
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  errors:
+                    $ref: "#/components/schemas/JaegerErrors"
+                  limit:
+                    type: integer
+                  offset:
+                    type: integer
+                  total:
+                    type: integer
+                required:
+                - data
+                - total
+                - limit
+                - offset
+                - errors
+                type: object
+          description: List the names of a service's operations
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the names of a service's operations
+      tags:
+      - "Traces: Jaeger's API"
+      x-role: read@TENANT
+  /jaeger/api/traces:
+    get:
+      description: It returns the newest traces in which one span meets all conditions.
+      operationId: get_jaeger_api_traces
+      parameters:
+      - description: The service of the span.
+        in: query
+        name: service
+        required: false
+        schema:
+          type: string
+      - description: The name of the span.
+        in: query
+        name: operation
+        required: false
+        schema:
+          type: string
+      - description: Attributes as a JSON object of strings, such as `{"error":"true"}`.
+        in: query
+        name: tags
+        required: false
+        schema:
+          type: string
+      - description: An attribute as `KEY:VALUE`.
+        in: query
+        name: tag
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: The shortest duration of the span, such as `1.5s`.
+        in: query
+        name: minDuration
+        required: false
+        schema:
+          type: string
+      - description: The longest duration of the span.
+        in: query
+        name: maxDuration
+        required: false
+        schema:
+          type: string
+      - description: "The earliest start of the span, in Unix microseconds. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: integer
+      - description: "The latest start of the span, in Unix microseconds. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: integer
+      - description: "The maximum number of traces, up to 2,000. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: Return these traces instead of searching.
+        in: query
+        name: traceID
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/JaegerTrace"
+                    type: array
+                  errors:
+                    $ref: "#/components/schemas/JaegerErrors"
+                  limit:
+                    type: integer
+                  offset:
+                    type: integer
+                  total:
+                    type: integer
+                required:
+                - data
+                - total
+                - limit
+                - offset
+                - errors
+                type: object
+          description: Search for whole traces in Jaeger's format
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "422":
+          $ref: "#/components/responses/Protocol422"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Search for whole traces in Jaeger's format
+      tags:
+      - "Traces: Jaeger's API"
+      x-role: read@TENANT
+  "/jaeger/api/traces/{trace_id}":
+    get:
+      operationId: get_jaeger_api_traces_trace_id
+      parameters:
+      - description: Up to 32 hexadecimal digits.
+        in: path
+        name: trace_id
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/JaegerTrace"
+                    type: array
+                  errors:
+                    $ref: "#/components/schemas/JaegerErrors"
+                  limit:
+                    type: integer
+                  offset:
+                    type: integer
+                  total:
+                    type: integer
+                required:
+                - data
+                - total
+                - limit
+                - offset
+                - errors
+                type: object
+          description: Get a trace in Jaeger's format
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Protocol404"
+        "422":
+          $ref: "#/components/responses/Protocol422"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a trace in Jaeger's format
+      tags:
+      - "Traces: Jaeger's API"
+      x-role: read@TENANT
+  /jaeger/api/v3/operations:
+    get:
+      operationId: get_jaeger_api_v3_operations
+      parameters:
+      - description: The name of a service.
+        in: query
+        name: service
+        required: true
+        schema:
+          type: string
+      - description: List only the operations of this kind.
+        in: query
+        name: spanKind
+        required: false
+        schema:
+          enum:
+          - server
+          - client
+          - producer
+          - consumer
+          - internal
+          - unspecified
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  operations:
+                    items:
+                      $ref: "#/components/schemas/JaegerOperation"
+                    type: array
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - operations
+                type: object
+          description: List operations
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List operations
+      tags:
+      - "Traces: Jaeger's API v3"
+      x-role: read@TENANT
+  /jaeger/api/v3/services:
+    get:
+      operationId: get_jaeger_api_v3_services
+      parameters:
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  services:
+                    items:
+                      type: string
+                    type: array
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - services
+                type: object
+          description: List services
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List services
+      tags:
+      - "Traces: Jaeger's API v3"
+      x-role: read@TENANT
+  /jaeger/api/v3/trace-summaries:
+    get:
+      operationId: get_jaeger_api_v3_trace_summaries
+      parameters:
+      - description: The service of a span.
+        in: query
+        name: query.serviceName
+        required: false
+        schema:
+          type: string
+      - description: The name of the span.
+        in: query
+        name: query.operationName
+        required: false
+        schema:
+          type: string
+      - description: Its attributes, as a JSON object of strings.
+        in: query
+        name: query.attributes
+        required: false
+        schema:
+          type: string
+      - description: Its shortest duration, such as `1.5s`.
+        in: query
+        name: query.durationMin
+        required: false
+        schema:
+          type: string
+      - description: Its longest duration.
+        in: query
+        name: query.durationMax
+        required: false
+        schema:
+          type: string
+      - description: "Its earliest start, in RFC 3339. Default: no bound."
+        in: query
+        name: query.startTimeMin
+        required: false
+        schema:
+          type: string
+      - description: "Its latest start, in RFC 3339. Default: no bound."
+        in: query
+        name: query.startTimeMax
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of traces, up to 2,000. Default: 100."
+        in: query
+        name: query.searchDepth
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  summaries:
+                    items:
+                      $ref: "#/components/schemas/JaegerTraceSummary"
+                    type: array
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - summaries
+                type: object
+          description: Search for summaries of traces
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "422":
+          $ref: "#/components/responses/Protocol422"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Search for summaries of traces
+      tags:
+      - "Traces: Jaeger's API v3"
+      x-role: read@TENANT
+  /jaeger/api/v3/traces:
+    get:
+      description: As in Jaeger, the status is 404 if no trace matches.
+      operationId: get_jaeger_api_v3_traces
+      parameters:
+      - description: The service of a span.
+        in: query
+        name: query.serviceName
+        required: false
+        schema:
+          type: string
+      - description: The name of the span.
+        in: query
+        name: query.operationName
+        required: false
+        schema:
+          type: string
+      - description: Its attributes, as a JSON object of strings.
+        in: query
+        name: query.attributes
+        required: false
+        schema:
+          type: string
+      - description: Its shortest duration, such as `1.5s`.
+        in: query
+        name: query.durationMin
+        required: false
+        schema:
+          type: string
+      - description: Its longest duration.
+        in: query
+        name: query.durationMax
+        required: false
+        schema:
+          type: string
+      - description: "Its earliest start, in RFC 3339. Default: no bound."
+        in: query
+        name: query.startTimeMin
+        required: false
+        schema:
+          type: string
+      - description: "Its latest start, in RFC 3339. Default: no bound."
+        in: query
+        name: query.startTimeMax
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of traces, up to 2,000. Default: 100."
+        in: query
+        name: query.searchDepth
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  result:
+                    properties:
+                      resourceSpans:
+                        items: {}
+                        type: array
+                    required:
+                    - resourceSpans
+                    type: object
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - result
+                type: object
+          description: Search for whole traces in OTLP
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Protocol404"
+        "422":
+          $ref: "#/components/responses/Protocol422"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Search for whole traces in OTLP
+      tags:
+      - "Traces: Jaeger's API v3"
+      x-role: read@TENANT
+  "/jaeger/api/v3/traces/{trace_id}":
+    get:
+      operationId: get_jaeger_api_v3_traces_trace_id
+      parameters:
+      - description: Up to 32 hexadecimal digits.
+        in: path
+        name: trace_id
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  result:
+                    properties:
+                      resourceSpans:
+                        items: {}
+                        type: array
+                    required:
+                    - resourceSpans
+                    type: object
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - result
+                type: object
+          description: Get a trace in OTLP
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Protocol404"
+        "422":
+          $ref: "#/components/responses/Protocol422"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a trace in OTLP
+      tags:
+      - "Traces: Jaeger's API v3"
+      x-role: read@TENANT
   /metrics:
     get:
       operationId: get_metrics
@@ -8291,6 +9196,665 @@ paths:
       tags:
       - Probes of InfluxDB and Datadog clients
       x-role: write@TENANT
+  /tempo/api/echo:
+    get:
+      operationId: get_tempo_api_echo
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            text/plain: {}
+          description: The body holds the word `echo`.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Test a Tempo data source
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
+  /tempo/api/metrics/query:
+    get:
+      operationId: get_tempo_api_metrics_query
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            text/plain: {}
+          description: The body holds the metrics to query instead.
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse a TraceQL metrics query
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
+  /tempo/api/metrics/query_range:
+    get:
+      operationId: get_tempo_api_metrics_query_range
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            text/plain: {}
+          description: The body holds the metrics to query instead.
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse a TraceQL metrics query
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
+  /tempo/api/metrics/summary:
+    get:
+      operationId: get_tempo_api_metrics_summary
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            text/plain: {}
+          description: The body holds the metrics to query instead.
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse a TraceQL metrics query
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
+  /tempo/api/search:
+    get:
+      description: It returns the newest traces that match.
+      operationId: get_tempo_api_search
+      parameters:
+      - description: A TraceQL query. It excludes `tags`, `minDuration` and `maxDuration`.
+        in: query
+        name: q
+        required: false
+        schema:
+          type: string
+      - description: "The attributes of one span, in logfmt: `service.name=shop name=\"GET /\"`."
+        in: query
+        name: tags
+        required: false
+        schema:
+          type: string
+      - description: The shortest duration of the trace, such as `1.5s`.
+        in: query
+        name: minDuration
+        required: false
+        schema:
+          type: string
+      - description: The longest duration of the trace.
+        in: query
+        name: maxDuration
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of traces, up to 2,000. Default: 20."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The maximum number of spans of each span set, up to 100. Default: 3."
+        in: query
+        name: spss
+        required: false
+        schema:
+          type: integer
+      - description: "The earliest start of a span, in Unix seconds. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: integer
+      - description: "The latest start of a span, in Unix seconds. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  metrics:
+                    additionalProperties:
+                      type: integer
+                    type: object
+                  traces:
+                    items:
+                      $ref: "#/components/schemas/TempoTrace"
+                    type: array
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - traces
+                - metrics
+                type: object
+          description: Search for traces with TraceQL
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Search for traces with TraceQL
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
+  "/tempo/api/search/tag/{tag}/values":
+    get:
+      operationId: get_tempo_api_search_tag_tag_values
+      parameters:
+      - description: The key of an attribute of any scope, or an intrinsic field.
+        in: path
+        name: tag
+        required: true
+        schema:
+          type: string
+      - description: >-
+          TraceQL that narrows the spans down. If it is invalid, it is ignored with a
+          warning.
+        in: query
+        name: q
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of results. Default: all, up to 10,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The earliest start of a span, in Unix seconds. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: integer
+      - description: "The latest start of a span, in Unix seconds. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  metrics:
+                    additionalProperties:
+                      type: integer
+                    type: object
+                  tagValues:
+                    items:
+                      type: string
+                    type: array
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - tagValues
+                - metrics
+                type: object
+          description: List the values of a tag
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the values of a tag
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
+  /tempo/api/search/tags:
+    get:
+      operationId: get_tempo_api_search_tags
+      parameters:
+      - description: List only the tags of this scope.
+        in: query
+        name: scope
+        required: false
+        schema:
+          enum:
+          - resource
+          - span
+          - event
+          - link
+          - instrumentation
+          - intrinsic
+          type: string
+      - description: >-
+          TraceQL that narrows the spans down. If it is invalid, it is ignored with a
+          warning.
+        in: query
+        name: q
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of results. Default: all, up to 10,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The earliest start of a span, in Unix seconds. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: integer
+      - description: "The latest start of a span, in Unix seconds. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  metrics:
+                    additionalProperties:
+                      type: integer
+                    type: object
+                  tagNames:
+                    items:
+                      type: string
+                    type: array
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - tagNames
+                - metrics
+                type: object
+          description: List the tags of spans
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the tags of spans
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
+  /tempo/api/status/buildinfo:
+    get:
+      operationId: get_tempo_api_status_buildinfo
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                additionalProperties:
+                  type: string
+                type: object
+          description: Get the version of Tempo's API
+        "401":
+          $ref: "#/components/responses/Json401"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the version of Tempo's API
+      tags:
+      - "Traces: Tempo's API"
+      x-role: any
+  "/tempo/api/traces/{trace_id}":
+    get:
+      description: >-
+        In JSON, the spans are in the field `batches`. With protobuf, a warning is in
+        the header `Quorate-Warning`.
+      operationId: get_tempo_api_traces_trace_id
+      parameters:
+      - description: Up to 32 hexadecimal digits.
+        in: path
+        name: trace_id
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/protobuf: {}
+          description: The body holds the spans in OTLP, as protobuf if `Accept` names it.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Text404"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a trace from Tempo's first API
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
+  "/tempo/api/v2/search/tag/{tag}/values":
+    get:
+      operationId: get_tempo_api_v2_search_tag_tag_values
+      parameters:
+      - description: A field of TraceQL, such as `resource.service.name` or `kind`.
+        in: path
+        name: tag
+        required: true
+        schema:
+          type: string
+      - description: >-
+          TraceQL that narrows the spans down. If it is invalid, it is ignored with a
+          warning.
+        in: query
+        name: q
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of results. Default: all, up to 10,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The earliest start of a span, in Unix seconds. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: integer
+      - description: "The latest start of a span, in Unix seconds. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  metrics:
+                    additionalProperties:
+                      type: integer
+                    type: object
+                  tagValues:
+                    items:
+                      properties:
+                        type:
+                          type: string
+                        value:
+                          type: string
+                      required:
+                      - type
+                      - value
+                      type: object
+                    type: array
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - tagValues
+                - metrics
+                type: object
+          description: List the typed values of a tag
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the typed values of a tag
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
+  /tempo/api/v2/search/tags:
+    get:
+      operationId: get_tempo_api_v2_search_tags
+      parameters:
+      - description: List only the tags of this scope.
+        in: query
+        name: scope
+        required: false
+        schema:
+          enum:
+          - resource
+          - span
+          - event
+          - link
+          - instrumentation
+          - intrinsic
+          type: string
+      - description: >-
+          TraceQL that narrows the spans down. If it is invalid, it is ignored with a
+          warning.
+        in: query
+        name: q
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of results. Default: all, up to 10,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The earliest start of a span, in Unix seconds. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: integer
+      - description: "The latest start of a span, in Unix seconds. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  metrics:
+                    additionalProperties:
+                      type: integer
+                    type: object
+                  scopes:
+                    items:
+                      properties:
+                        name:
+                          type: string
+                        tags:
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - name
+                      - tags
+                      type: object
+                    type: array
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - scopes
+                - metrics
+                type: object
+          description: List the tags of spans by scope
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the tags of spans by scope
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
+  "/tempo/api/v2/traces/{trace_id}":
+    get:
+      description: >-
+        The spans are in the field `trace`, which is empty for an unknown id. If spans
+        are left out, `status` is `PARTIAL` and `message` says how many.
+      operationId: get_tempo_api_v2_traces_trace_id
+      parameters:
+      - description: Up to 32 hexadecimal digits.
+        in: path
+        name: trace_id
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/protobuf: {}
+          description: The body holds the spans in OTLP, as protobuf if `Accept` names it.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a trace from Tempo's API
+      tags:
+      - "Traces: Tempo's API"
+      x-role: read@TENANT
   "/tenants/{tenant}":
     get:
       description: Links in the notifications of a tenant begin with this path.
@@ -8816,6 +10380,10 @@ components:
       content:
         "*/*": {}
       description: A parameter or the body is invalid, or some samples were refused for good.
+    Protocol404:
+      content:
+        "*/*": {}
+      description: The object does not exist.
     Protocol413:
       content:
         "*/*": {}
@@ -8824,6 +10392,10 @@ components:
       content:
         "*/*": {}
       description: The content type or the content encoding is not supported.
+    Protocol422:
+      content:
+        "*/*": {}
+      description: The query is valid, but it can't be evaluated or it exceeds a limit.
     Protocol503:
       content:
         "*/*": {}
@@ -8840,6 +10412,10 @@ components:
       content:
         text/plain: {}
       description: The credential lacks the role.
+    Text404:
+      content:
+        text/plain: {}
+      description: The object does not exist.
     Text413:
       content:
         text/plain: {}
@@ -9248,6 +10824,95 @@ components:
       - type
       - name
       - retentionRules
+      type: object
+    JaegerErrors:
+      anyOf:
+      - type: "null"
+      - items:
+          properties:
+            msg:
+              type: string
+            traceID:
+              type: string
+          required:
+          - msg
+          type: object
+        type: array
+    JaegerOperation:
+      properties:
+        name:
+          type: string
+        spanKind:
+          type: string
+      required:
+      - name
+      - spanKind
+      type: object
+    JaegerTrace:
+      properties:
+        processes:
+          additionalProperties: {}
+          type: object
+        spans:
+          items: {}
+          type: array
+        traceID:
+          type: string
+        warnings:
+          anyOf:
+          - type: "null"
+          - items:
+              type: string
+            type: array
+      required:
+      - traceID
+      - spans
+      - processes
+      - warnings
+      type: object
+    JaegerTraceSummary:
+      properties:
+        errorSpanCount:
+          type: integer
+        maxEndTimeUnixNano:
+          type: string
+        minStartTimeUnixNano:
+          type: string
+        orphanSpanCount:
+          type: integer
+        rootOperationName:
+          type: string
+        rootServiceName:
+          type: string
+        services:
+          items:
+            properties:
+              errorSpanCount:
+                type: integer
+              name:
+                type: string
+              spanCount:
+                type: integer
+            required:
+            - name
+            - spanCount
+            - errorSpanCount
+            type: object
+          type: array
+        spanCount:
+          type: integer
+        traceId:
+          type: string
+      required:
+      - traceId
+      - rootServiceName
+      - rootOperationName
+      - minStartTimeUnixNano
+      - maxEndTimeUnixNano
+      - spanCount
+      - errorSpanCount
+      - orphanSpanCount
+      - services
       type: object
     Matcher:
       properties:
@@ -10174,6 +11839,79 @@ components:
       - scrapeInterval
       - scrapeTimeout
       - node
+      type: object
+    TempoSpanSet:
+      properties:
+        attributes:
+          items: {}
+          type: array
+        matched:
+          type: integer
+        spans:
+          items:
+            properties:
+              attributes:
+                items: {}
+                type: array
+              durationNanos:
+                type: string
+              name:
+                type: string
+              spanID:
+                type: string
+              startTimeUnixNano:
+                type: string
+            required:
+            - spanID
+            - name
+            - startTimeUnixNano
+            - durationNanos
+            - attributes
+            type: object
+          type: array
+      required:
+      - spans
+      - matched
+      - attributes
+      type: object
+    TempoTrace:
+      properties:
+        durationMs:
+          type: integer
+        rootServiceName:
+          type: string
+        rootTraceName:
+          type: string
+        serviceStats:
+          additionalProperties:
+            properties:
+              errorCount:
+                type: integer
+              spanCount:
+                type: integer
+            required:
+            - spanCount
+            - errorCount
+            type: object
+          type: object
+        spanSet:
+          $ref: "#/components/schemas/TempoSpanSet"
+        spanSets:
+          items:
+            $ref: "#/components/schemas/TempoSpanSet"
+          type: array
+        startTimeUnixNano:
+          type: string
+        traceID:
+          type: string
+      required:
+      - traceID
+      - rootServiceName
+      - rootTraceName
+      - startTimeUnixNano
+      - durationMs
+      - serviceStats
+      - spanSets
       type: object
     TsdbStatus:
       properties:

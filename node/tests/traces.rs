@@ -165,7 +165,7 @@ fn spans_are_stored_once_found_on_every_node_counted_and_deleted() {
     limits_hold_for_one_tenant(&nodes);
 
     nodes.run("traces delete a 14 --yes");
-    nodes.assert_refused("traces delete --match {}>{} --yes", "one span set");
+    nodes.assert_refused("traces delete --match {}>{} --yes", "span set");
     assert!(nodes.run("audit").contains("0014"));
     nodes.stop(1);
     let log = quorate()

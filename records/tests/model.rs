@@ -70,12 +70,17 @@ impl Model {
             }
             3 => {
                 let pending = random.pick(&[None, Some((index, -1))]);
-                self.mark = Mark {
-                    index,
+                // A former leader's mark changes nothing.
+                let is_stale = self.mark.index > 0 && random.pick(&[false, false, true]);
+                let mark = Mark {
+                    index: if is_stale { self.mark.index - 1 } else { index },
                     time_ms,
                     pending,
                 };
-                Command::Mark(self.mark)
+                if !is_stale {
+                    self.mark = mark;
+                }
+                Command::Mark(mark)
             }
             _ => Command::Write(random.some(3, |random| self.write(random, index, &mut outcomes))),
         };

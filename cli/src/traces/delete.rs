@@ -27,6 +27,9 @@ pub struct DeleteArgs {
     /// Don't ask for confirmation.
     #[arg(long, short)]
     yes: bool,
+    /// Don't make a backup first.
+    #[arg(long)]
+    no_backup: bool,
     #[command(flatten)]
     connect: ConnectArgs,
 }
@@ -50,6 +53,11 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     if !args.yes {
         confirm(&what)?;
     }
+    let client = if args.no_backup {
+        client.without_backup()
+    } else {
+        client
+    };
     client.delete_spans(&request).await?;
     print::line(format_args!("Deleted {what}."))
 }
@@ -81,7 +89,7 @@ fn confirm(what: &str) -> anyhow::Result<()> {
         io::stdin().is_terminal() && io::stderr().is_terminal(),
         "nothing was deleted; to delete {what}, add --yes"
     );
-    write!(io::stderr(), "Delete {what}? It can't be undone. [y/N] ").context("can't ask")?;
+    write!(io::stderr(), "Delete {what}? [y/N] ").context("can't ask")?;
     let mut answer = String::new();
     io::stdin()
         .read_line(&mut answer)

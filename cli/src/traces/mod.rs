@@ -19,7 +19,7 @@ pub enum TracesCommand {
     Show(show::ShowArgs),
     /// Delete whole traces, or the spans that match a query.
     ///
-    /// It needs the role admin, and enable_admin_api on the nodes. No backup is made first.
+    /// It needs the role admin, and enable_admin_api on the nodes. If the cluster has a store, it makes a backup first.
     Delete(delete::DeleteArgs),
 }
 

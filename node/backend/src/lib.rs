@@ -6,6 +6,7 @@
 mod spans;
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use quorate_api::{
     AccessApi, AdminApi, ApiError, BackupApi, Caller, CleaningApi, ClusterApi, Grant, MembershipApi,
@@ -48,15 +49,22 @@ pub struct Apis {
 }
 
 impl Apis {
-    /// Deletes spans if the admin API is enabled, with a record in the audit log.
+    /// Deletes spans if the admin API is enabled, with a record in the audit log. A backup is made first, unless `no_backup`.
     pub async fn delete_spans(
         &self,
-        caller: &Caller,
+        mut caller: Caller,
         grant: &Grant,
         deletion: Deletion,
+        no_backup: bool,
     ) -> Result<(), ApiError> {
         self.admin.check()?;
-        let record = grant.asks(spans::in_words(&deletion, &caller.tenant)?);
-        self.traces.delete(caller, deletion, record).await
+        let what = spans::in_words(&deletion, &caller.tenant)?;
+        if !no_backup {
+            // The backup has a limit of its own.
+            let began = Instant::now();
+            self.backups.before(what.clone()).await?;
+            caller.deadline += began.elapsed();
+        }
+        self.traces.delete(&caller, deletion, grant.asks(what)).await
     }
 }

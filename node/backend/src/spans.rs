@@ -34,6 +34,9 @@ pub(crate) fn in_words(deletion: &Deletion, tenant: &str) -> Result<String, ApiE
             refuse("the start is after the end".to_owned())
         }
         Deletion::Matching(query, window) => {
+            if let Err(error) = quorate_search::span_filter(query) {
+                return refuse(error.to_string());
+            }
             let (start, end) = (window.start_ns / 1_000_000, window.end_ns / 1_000_000);
             let range = match (window.start_ns, window.end_ns) {
                 (0, u64::MAX) => String::new(),

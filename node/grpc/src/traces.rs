@@ -3,9 +3,9 @@
 use prost::Message as _;
 use quorate_api::ApiError;
 use quorate_ingest::spans::encode_protobuf;
-use quorate_proto::ErrorCode;
 use quorate_proto::v1::traces_server::Traces;
 use quorate_proto::v1::{self, search_traces_request};
+use quorate_proto::{ErrorCode, NO_BACKUP_HEADER};
 use quorate_records_api::{Deletion, Trace};
 use quorate_runtime::off_worker;
 use quorate_search::{Found, Query, Search, SimpleQuery, SpanSet};
@@ -13,7 +13,7 @@ use quorate_span::{Attribute, IdError, TraceId, Window};
 use tonic::{Request, Response, Status};
 
 use super::Frontend;
-use super::caller::{caller, grant};
+use super::caller::{caller, flag, grant};
 use super::query::QueryService;
 
 /// The largest response. It is half of what the client accepts by default.
@@ -80,7 +80,12 @@ impl Traces for TracesService {
         );
         self.0
             .apis()?
-            .delete_spans(&caller, grant(&request)?, deletion)
+            .delete_spans(
+                caller,
+                grant(&request)?,
+                deletion,
+                flag(&request, NO_BACKUP_HEADER)?,
+            )
             .await?;
         Ok(Response::new(v1::DeleteSpansResponse {}))
     }

@@ -78,7 +78,10 @@ impl Reads {
             ));
         }
         let is_linearizable = self.is_linearizable(options);
-        let Some(placement) = self.placement(is_linearizable, caller.deadline).await? else {
+        let deadline = caller
+            .deadline
+            .min(Instant::now() + self.node.parts.config.read.timeout);
+        let Some(placement) = self.placement(is_linearizable, deadline).await? else {
             return Ok(Vec::new());
         };
         let groups: Vec<GroupId> = match question {
@@ -94,7 +97,7 @@ impl Reads {
         try_join_all(
             groups
                 .into_iter()
-                .map(|group| self.ask_group(group, &read, caller.deadline)),
+                .map(|group| self.ask_group(group, &read, deadline)),
         )
         .await
     }

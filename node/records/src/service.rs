@@ -26,7 +26,7 @@ use crate::message::{Question, Request, Response, mismatch};
 use crate::metrics::TraceMetrics;
 use crate::node::{Node, Parts};
 use crate::read::{Reads, merge_lists, order_values};
-use crate::write::{Writer, condition};
+use crate::write::Writer;
 use crate::{maintenance, span_metrics};
 
 /// The traces of the cluster, as one node serves them.
@@ -222,7 +222,6 @@ impl TraceApi for Traces {
 
     fn delete<'a>(&'a self, caller: &'a Caller, deletion: Deletion, change: Change) -> Reply<'a, ()> {
         Box::pin(async move {
-            condition(&deletion)?;
             self.node.parts.audit.record(change).await?;
             match self.reads.placement(true, caller.deadline).await? {
                 Some(placement) => self.writer.delete(caller, placement, &deletion).await,

@@ -41,7 +41,6 @@ const LOST_TRIES: u32 = 3;
 const ENTRY_BYTES: usize = 512 << 10;
 const ENTRIES_IN_FLIGHT: usize = 2;
 const QUEUED_PARTS: usize = 256;
-const MAX_DELETED_TRACES: usize = 1_000;
 
 pub(crate) struct Writer {
     node: Arc<Node>,
@@ -234,13 +233,9 @@ impl Writer {
 }
 
 /// What a deletion matches.
-pub(crate) fn condition(deletion: &Deletion) -> Result<(Filter, Window), ApiError> {
+fn condition(deletion: &Deletion) -> Result<(Filter, Window), ApiError> {
     let refused = |what: String| ApiError::new(ErrorCode::BadData, what);
     match deletion {
-        Deletion::Traces(ids) if ids.is_empty() || ids.len() > MAX_DELETED_TRACES => Err(refused(format!(
-            "a deletion takes 1 to {MAX_DELETED_TRACES} trace ids, found {}",
-            ids.len()
-        ))),
         Deletion::Traces(ids) => {
             let has_id = |id: &TraceId| Filter::equal(Field::TraceId, id.to_string().as_str());
             Ok((Filter::Any(ids.iter().map(has_id).collect()), Window::ALL))
@@ -322,12 +317,5 @@ mod tests {
         }
         starts.sort_unstable();
         assert_eq!(starts, Vec::from_iter(0..3_000));
-    }
-
-    #[test]
-    fn a_deletion_has_a_bounded_number_of_ids() {
-        let deletion = |count| Deletion::Traces(vec![TraceId(1); count]);
-        assert!(condition(&deletion(MAX_DELETED_TRACES)).is_ok());
-        assert!(condition(&deletion(MAX_DELETED_TRACES + 1)).is_err() && condition(&deletion(0)).is_err());
     }
 }

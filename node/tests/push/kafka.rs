@@ -69,6 +69,31 @@ fn send(brokers: &mut Script, times_ms: Range<i64>) {
     });
 }
 
+#[test]
+fn spans_are_stored_and_an_invalid_message_is_skipped() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some((mut brokers, addresses)) = Script::start("brokers.py", &["", ""]) else {
+        return;
+    };
+    let settings = [
+        ("QUORATE_KAFKA_BROKERS", &*addresses),
+        ("QUORATE_KAFKA_TOPICS", "otlp=otlp_spans_json"),
+        ("QUORATE_TRACES_METRICS_INTERVAL", "1s"),
+    ];
+    let cluster = start_cluster(dir.path(), 1, &settings);
+    let message = |trace| (now_ms(), crate::traces::body(trace..trace + 1, 10).into_bytes());
+    let mut messages: Vec<_> = (1..=100).map(message).collect();
+    messages.insert(1, (now_ms(), b"\xffpoison".into()));
+    brokers.ask(&json!(["send", "otlp", 0, messages]));
+    assert_eq!(
+        value(cluster.http(0), "sum(traces_spanmetrics_calls_total)", 300.0),
+        300.0
+    );
+    wait_for("the end of the partition", || {
+        (metric(&cluster, 0, "quorate_kafka_lag_messages") == [0.0]).then_some(())
+    });
+}
+
 /// KFK-1.
 #[test]
 fn every_message_is_stored_once_when_its_reader_is_killed() {

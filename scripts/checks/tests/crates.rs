@@ -42,7 +42,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("api", &["series", "proto", "ingest", "query", "runtime"]),
     ("ruler-api", &["alerting", "api", "proto", "series"]),
     ("records-api", &["api", "ingest", "proto", "search", "span"]),
-    ("backend", &["proto", "records-api", "api", "ruler-api"]),
+    ("backend", &["search", "proto", "records-api", "api", "ruler-api"]),
     ("replica", &["fault", "raft-log", "storage"]),
     (
         "cluster",

@@ -7,7 +7,7 @@ use super::description::{Body, ErrorFormat, Parameter, optional, required};
 use super::parameters::READ_OPTIONS;
 use super::route::Method::{Get, Post};
 use super::route::{ADMIN, READ, Section, route};
-use super::schema::Schema::{Any, AnyOf, Array, Enum, Integer, Map, Named, Null, Object, Text};
+use super::schema::Schema::{Any, AnyOf, Array, Boolean, Enum, Integer, Map, Named, Null, Object, Text};
 use super::schema::{LABELS, Schema, TEXTS};
 use crate::traces::{delete, jaeger, jaeger_v3, tempo, tempo_tags};
 
@@ -362,12 +362,13 @@ pub(super) fn deletion() -> Section {
         route(&[Post], "/api/v1/admin/traces/delete", delete::delete)
             .guard(ADMIN, "delete_traces")
             .describe("Delete traces or spans", 204, Empty)
-            .details("It takes either `trace_id` or `query`. No backup is made first, and spans that arrive later are stored.")
+            .details("It takes either `trace_id` or `query`. If the cluster has a store, it makes a backup first. Spans that arrive later are stored.")
             .parameters(&[
                 optional("trace_id", TEXTS, "Delete all spans of this trace. A request may name 1,000."),
                 optional("query", Text, "Delete the spans that match one span set of TraceQL, such as `{ span.user.id = \"17\" }`."),
                 optional("start", Text, "With `query`, the earliest start of a span. Default: no bound."),
                 optional("end", Text, "With `query`, the latest start of a span. Default: no bound."),
+                optional("no_backup", Boolean, "With `true`, no backup is made first."),
                 optional("timeout", Text, "The longest duration to wait. Default and maximum: `read.timeout`."),
             ])
             .request(Form),

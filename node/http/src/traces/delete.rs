@@ -17,7 +17,10 @@ pub(crate) async fn delete(State(app): State<App>, request: Request) -> Response
     let deleted = async {
         let (call, _) = read_call(&app, request).await?;
         let deletion = read_deletion(&call.params)?;
-        call.apis.delete_spans(&call.caller, &grant?, deletion).await
+        let no_backup = call.params.flag("no_backup")? == Some(true);
+        call.apis
+            .delete_spans(call.caller, &grant?, deletion, no_backup)
+            .await
     };
     match deleted.await {
         Ok(()) => StatusCode::NO_CONTENT.into_response(),

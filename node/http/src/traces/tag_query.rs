@@ -52,8 +52,10 @@ fn condition(key: &str, value: &str) -> Result<String, String> {
         _ => {
             // A tag has no type, so it also matches the number or the boolean that it spells.
             let spells = |shown: Option<String>| shown.is_some_and(|shown| shown == value);
+            // TraceQL has no literal for the smallest integer.
+            let integer = value.parse::<i64>().ok().filter(|number| *number != i64::MIN);
             let is_typed = value.parse::<bool>().is_ok()
-                || spells(value.parse::<i64>().ok().map(|number| number.to_string()))
+                || spells(integer.map(|number| number.to_string()))
                 || value.contains('.') && spells(value.parse::<f64>().ok().map(|number| number.to_string()));
             let field = format!(".{}", quoted(key));
             match is_typed {

@@ -82,7 +82,9 @@ impl Round<'_> {
         while counted < applied {
             counted = self.count_after(counted).await?;
         }
-        self.tenants.retain(|_, active| !active.is_empty());
+        let view = parts.view.known()?;
+        self.tenants
+            .retain(|tenant, active| !active.is_empty() && view.limit(&MAX_SPAN_OPERATIONS, tenant) > 0);
         let idle = self
             .tenants
             .iter_mut()
