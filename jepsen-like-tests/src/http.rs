@@ -68,7 +68,16 @@ impl Http {
 
     /// Gets a path.
     pub fn get(&self, path: &str) -> Result<Answer> {
-        let response = self.agent.get(format!("{}{path}", self.base)).call();
+        self.get_with(path, &[])
+    }
+
+    /// Gets a path, and sends these headers.
+    pub fn get_with(&self, path: &str, headers: &[(&str, &str)]) -> Result<Answer> {
+        let mut request = self.agent.get(format!("{}{path}", self.base));
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+        let response = request.call();
         answer(response.with_context(|| format!("GET {}{path}", self.base))?)
     }
 

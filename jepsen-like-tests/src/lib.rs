@@ -31,6 +31,7 @@ pub mod report;
 pub mod report_html;
 pub mod run;
 pub mod server;
+pub mod spans;
 pub mod turn;
 pub mod upgrade;
 pub mod values;

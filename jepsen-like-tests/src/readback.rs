@@ -46,6 +46,7 @@ pub async fn judge(nodes: &[Node], level: ReadLevel, history: &[Operation]) -> R
 pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -> Result<Verdict> {
     let outcomes = Outcomes::of(&recorder.operations());
     let keeps = recorder.any_since(0, |operation| matches!(operation.action, Action::Keep { .. }));
+    let has_spans = recorder.any_since(0, |operation| matches!(operation.action, Action::Spans(_)));
     let deadline = Instant::now() + limit;
     loop {
         let before = settled_sums(nodes, limit).await?;
@@ -58,6 +59,10 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
                 }
             }
         }
+        let span_metrics = match nodes.first().filter(|_| has_spans) {
+            Some(node) => Some(workload::spans::metrics_size(node, recorder).await?),
+            None => None,
+        };
         let after = settled_sums(nodes, limit).await?;
         if before != after {
             // A late write arrived after its client had given up, and sums and samples are of different times.
@@ -68,6 +73,9 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
         stored.iter().for_each(|stored| stored.record(recorder));
         for kept in kept {
             recorder.record(Stage::Ok, Action::Kept(Box::new(kept)));
+        }
+        if let Some(size) = span_metrics {
+            recorder.record(Stage::Ok, size);
         }
         break;
     }

@@ -26,4 +26,5 @@ mod queries;
 mod query_cache;
 mod real_prometheus;
 mod snapshots;
+mod spans;
 mod takeover;

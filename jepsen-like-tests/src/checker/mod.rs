@@ -20,6 +20,7 @@ mod replicated;
 mod resends;
 pub mod scrapes;
 mod sessions;
+mod spans;
 mod stored;
 mod terms;
 #[cfg(test)]
@@ -44,6 +45,7 @@ pub use replicas::check_replicas;
 pub use replicated::{Comeback, META_GROUP, NodeReport, RULES_GROUP, Survey, check_replicated};
 pub use resends::check_resends;
 pub use sessions::check_sessions;
+pub use spans::check_spans;
 pub use stored::{check_found, check_samples, check_seen};
 pub use terms::check_terms;
 pub use verdict::Verdict;
@@ -67,6 +69,9 @@ pub fn check_history(history: &[Operation]) -> Verdict {
     let (kept_wrong, deleted) = check_keeping(history);
     verdict.deleted = deleted;
     verdict.blame_all(kept_wrong);
+    let (spans_wrong, spans) = check_spans(history);
+    verdict.spans = spans;
+    verdict.blame_all(spans_wrong);
     verdict.blame_all(check_coverage(history));
     verdict
 }

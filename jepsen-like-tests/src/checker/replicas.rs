@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Violation;
-use crate::history::{Action, Found, GroupSum, Operation};
+use crate::history::{Action, Found, GroupSum, Operation, SpanCall};
 use crate::keeping::Extent;
 
 /// Checks the newest checksums in a history.
@@ -50,6 +50,7 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
 fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Option<Violation> {
     let mut last: BTreeMap<u32, &Found> = BTreeMap::new();
     let (mut node, mut strangers, mut kept) = (None, 0, None);
+    let mut of_spans = (0, 0);
     // The last node's result stands for all, because the others are compared with the same samples.
     for operation in history {
         match &operation.action {
@@ -62,6 +63,11 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
             }
             Action::Strangers { series, .. } => strangers += series.len(),
             Action::Kept(own) if own.extent == Extent::All => kept = Some(own),
+            Action::Spans(spans) => {
+                if let SpanCall::MetricsSize { series, samples } = spans.call {
+                    of_spans = (series, samples);
+                }
+            }
             _ => {}
         }
     }
@@ -69,6 +75,8 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
         return None;
     }
     let (mut series, mut samples) = kept.map_or((0, 0), |kept| kept.size());
+    series += of_spans.0;
+    samples += of_spans.1;
     for group in last.values().flat_map(|found| &found.groups) {
         let members = group.series().count() as u64;
         series += members;

@@ -19,6 +19,8 @@ pub struct Verdict {
     pub unknown_absent: u64,
     /// Samples that had to be gone because they were deleted.
     pub deleted: u64,
+    /// Spans that were acknowledged.
+    pub spans: u64,
     /// How many acknowledged samples are lost.
     pub lost: u64,
     /// How many samples are invented.

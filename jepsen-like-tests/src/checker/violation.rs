@@ -253,10 +253,19 @@ pub enum Violation {
     },
     /// A cluster at rest doesn't have the members and replicas that it should have.
     NotReplicated(String),
+    /// A node's answer about spans is wrong.
+    Spans {
+        /// The rule of [`super::check_spans`] that is broken.
+        rule: &'static str,
+        /// The node that answered.
+        node: u64,
+        /// What was seen.
+        detail: String,
+    },
 }
 
 /// Every name that [`Violation::checker`] gives.
-pub const CHECKERS: [&str; 31] = [
+pub const CHECKERS: [&str; 41] = [
     "lost",
     "invented",
     "altered",
@@ -288,6 +297,16 @@ pub const CHECKERS: [&str; 31] = [
     "told_twice",
     "wrong_sum",
     "replicated",
+    "span_lost",
+    "span_altered",
+    "span_repeated",
+    "span_invented",
+    "span_undeleted",
+    "span_stale",
+    "span_diverged",
+    "span_unfound",
+    "span_miscounted",
+    "span_refused",
 ];
 
 impl Violation {
@@ -319,7 +338,7 @@ impl Violation {
             Violation::QuotaLost { .. } => "quota_lost",
             Violation::NeverFired(_) | Violation::Idle(_) => "void",
             Violation::Crashed { .. } => "crashed",
-            Violation::Slot { rule, .. } => rule,
+            Violation::Slot { rule, .. } | Violation::Spans { rule, .. } => rule,
             Violation::Untold(_) => "untold",
             Violation::ToldTwice(_) => "told_twice",
             Violation::WrongSum { .. } => "wrong_sum",

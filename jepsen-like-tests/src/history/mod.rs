@@ -15,6 +15,7 @@ mod found;
 mod outcomes;
 mod read;
 mod recorder;
+mod spans;
 mod zstd;
 
 pub use fault::{FaultKind, Phase};
@@ -25,6 +26,7 @@ pub use read::{
     Answer, BOUND_US, Form, Level, Matcher, Pattern, Question, Read, STEPS, SeriesPoints, ShardRead,
 };
 pub use recorder::Recorder;
+pub use spans::{FoundTrace, Moment, SpanCall, SpanOperation, SpanSearch};
 
 /// A line of the history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -105,6 +107,8 @@ pub enum Action {
     },
     /// What a node returned of the tenants to whom that is done; recorded when the read ended.
     Kept(Box<Kept>),
+    /// Spans are written, deleted or read.
+    Spans(Box<SpanOperation>),
     /// The plan of a run. A run in which a planned fault never happened proves nothing.
     Plan {
         /// The seed of all random choices in the run.

@@ -6,6 +6,7 @@
 mod operated;
 mod play;
 mod simulated;
+mod spans;
 mod stage;
 mod table;
 mod tested;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use quorate_client::{QueryOptions, RangeWindow, Series, StatusResponse};
 
+use super::spans;
 use super::stage::{READY, SETTLE, Stage, between};
 use super::table::Scenario;
 use crate::bed::{Clock, DiskFault, Rot, Wal};
@@ -59,6 +60,9 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
         Scenario::ManySeries => extra.max_series = Some(many_series(stage).await?),
         Scenario::LateSamples => extra.outdated = late_samples(stage).await?,
         Scenario::Months => months(stage).await?,
+        Scenario::SpanPartsFail => spans::parts_fail(stage).await?,
+        Scenario::SpansCutOff => spans::cut_off(stage).await?,
+        Scenario::CrashInSpanMetrics => spans::crash_in_metrics(stage).await?,
     }
     Ok(extra)
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::workload::MONTHS_SETTINGS;
+use crate::workload::{MONTHS_SETTINGS, spans};
 
 /// How long followers in [`Scenario::ForgottenLease`] wait for their leader: the longest election timeout.
 pub(super) const LEASE: Duration = Duration::from_secs(5);
@@ -60,10 +60,16 @@ pub enum Scenario {
     LateSamples,
     /// The load of the mix `months`, without its faults.
     Months,
+    /// Two leaders of spans do not reach each other, so of most requests a part fails.
+    SpanPartsFail,
+    /// Spans are read from a node that is cut off from the others.
+    SpansCutOff,
+    /// A leader dies between the write of span metrics and the entry that marks them as written.
+    CrashInSpanMetrics,
 }
 
 /// Every scenario.
-pub const SCENARIOS: [Scenario; 19] = [
+pub const SCENARIOS: [Scenario; 22] = [
     Scenario::Calm,
     Scenario::Overwrites,
     Scenario::PowerCuts,
@@ -83,6 +89,9 @@ pub const SCENARIOS: [Scenario; 19] = [
     Scenario::ManySeries,
     Scenario::LateSamples,
     Scenario::Months,
+    Scenario::SpanPartsFail,
+    Scenario::SpansCutOff,
+    Scenario::CrashInSpanMetrics,
 ];
 
 const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) -> Mutant {
@@ -95,7 +104,7 @@ const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) 
 
 /// The planted bugs that real nodes show, each with the invariant that it breaks. Where something else would hide a
 /// bug, that is switched off too.
-pub const MUTANTS: [Mutant; 32] = [
+pub const MUTANTS: [Mutant; 35] = [
     // ACK-1: the leader answers when the entry is in its own log.
     mutant("ack_before_quorum", Scenario::DeafLeader, "lost"),
     // ACK-1, RFT-3: the log writer reports entries as synced that are only written.
@@ -169,6 +178,24 @@ pub const MUTANTS: [Mutant; 32] = [
     mutant("returning_series_not_counted", Scenario::Months, "over_limit"),
     // STO-15: a shard forgets what it has returned of its quota when it is granted more.
     mutant("grant_undoes_return", Scenario::Months, "over_limit"),
+    // TRC-1: a request is acknowledged when one group has stored its spans.
+    mutant(
+        "spans_acked_after_first_part",
+        Scenario::SpanPartsFail,
+        "span_lost",
+    ),
+    // RDS-1: a replica of spans answers a linearizable read without catching up.
+    mutant(
+        "spans_read_without_read_index",
+        Scenario::SpansCutOff,
+        "span_stale",
+    ),
+    // TRC-5: a new leader repeats unfinished counts with another timestamp, so they are added again.
+    mutant(
+        "span_metrics_repeated_at_new_time",
+        Scenario::CrashInSpanMetrics,
+        "span_miscounted",
+    ),
 ];
 
 /// The mutant of this name.
@@ -193,6 +220,7 @@ impl Scenario {
             Scenario::Months => {
                 settings.extend(MONTHS_SETTINGS.into_iter().chain([("enable_admin_api", "true")]))
             }
+            _ if self.has_spans() => settings.extend(spans::SETTINGS),
             // A lease that outlasts the restart of a process.
             Scenario::ForgottenLease => settings.extend([
                 ("raft.election_timeout_min", "4s"),
@@ -224,9 +252,17 @@ impl Scenario {
 
     /// Whether there is load from the start.
     pub(super) fn has_load(self) -> bool {
-        !matches!(
+        let has_own = matches!(
             self,
             Scenario::ForgottenLease | Scenario::ReadsInTurn | Scenario::Months
+        );
+        !has_own && !self.has_spans()
+    }
+
+    fn has_spans(self) -> bool {
+        matches!(
+            self,
+            Scenario::SpanPartsFail | Scenario::SpansCutOff | Scenario::CrashInSpanMetrics
         )
     }
 

@@ -15,9 +15,9 @@ use super::fault::Fault;
 use super::scene::Scene;
 
 /// Places that every node passes again and again under load, with small logs: around a batch of the log writer,
-/// around applying an entry, and the steps of a flush up to the purge of the log. Before the sync, a batch is
-/// written already.
-const UNDER_LOAD: [&str; 12] = [
+/// around applying an entry, the steps of a flush up to the purge of the log, and after span metrics are written.
+/// Before the sync, a batch is written already.
+const UNDER_LOAD: [&str; 13] = [
     "log_before_write",
     "log_before_sync",
     "log_after_sync",
@@ -30,6 +30,7 @@ const UNDER_LOAD: [&str; 12] = [
     "flush_after_ingest",
     "flush_after_meta",
     "purge_before",
+    "span_metrics_before_mark",
 ];
 /// Places that are passed when an empty node is filled: while a snapshot is sent, and around the row that makes it
 /// count.

@@ -103,7 +103,7 @@ pub struct Coverage {
 }
 
 /// Every checker, with what it verifies.
-pub const CHECKERS: [(&str, &str); 21] = [
+pub const CHECKERS: [(&str, &str); 31] = [
     ("lost", "Every acknowledged sample is returned by every node."),
     (
         "invented",
@@ -164,6 +164,31 @@ pub const CHECKERS: [(&str, &str); 21] = [
     (
         "quota_lost",
         "Quota that a deletion frees can be used on any shard.",
+    ),
+    ("span_lost", "Every acknowledged span is returned by every node."),
+    ("span_altered", "Every span is as it was sent."),
+    (
+        "span_repeated",
+        "A trace has each span once, and a search each trace.",
+    ),
+    ("span_invented", "No span is returned that nobody sent."),
+    (
+        "span_undeleted",
+        "A deleted trace is gone on every node and stays gone.",
+    ),
+    (
+        "span_stale",
+        "A linearizable read has all spans that were acknowledged before it began.",
+    ),
+    (
+        "span_diverged",
+        "After healing, all nodes return the same spans at all read levels.",
+    ),
+    ("span_unfound", "A search finds every trace that matches."),
+    ("span_miscounted", "Span metrics count each stored span once."),
+    (
+        "span_refused",
+        "No valid write or deletion of spans is refused permanently.",
     ),
     ("crashed", "No node exits unless it is stopped or killed."),
     ("void", "Every planned fault happened, and the load ran under it."),

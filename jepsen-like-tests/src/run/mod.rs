@@ -27,10 +27,14 @@ use crate::nemesis::mixes::Mix;
 use crate::nemesis::scene::Scene;
 use crate::nemesis::{Injected, Nemesis, RESERVE_BYTES};
 use crate::report_html;
+use crate::workload::spans::{self, Spans};
 use crate::workload::{self, Keeping, MONTHS_SETTINGS, Workload, WorkloadOptions};
 
 /// Of each node, in MiB: far more than a run writes, so that a full disk is always the nemesis's doing.
 const DISK_MIB: u64 = 1_024;
+
+/// Between two requests of a client of spans. Together they send about 50 spans a second.
+const SPAN_PAUSE: Duration = Duration::from_millis(400);
 
 /// What to run.
 #[derive(Debug, Clone)]
@@ -91,10 +95,9 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
 }
 
 fn bed_options(options: &RunOptions) -> BedOptions {
-    let mut settings = vec![
-        ("disk_reserve_bytes".to_owned(), RESERVE_BYTES.to_string()),
-        ("enable_admin_api".to_owned(), "true".to_owned()),
-    ];
+    let mut settings = vec![("disk_reserve_bytes".to_owned(), RESERVE_BYTES.to_string())];
+    // They enable the admin API, which deletions of series need too.
+    settings.extend(spans::SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
     if options.mix.small_logs {
         settings.push(("flush.interval".to_owned(), "4s".to_owned()));
         settings.push(("flush.log_bytes".to_owned(), "1MiB".to_owned()));
@@ -132,6 +135,9 @@ fn inject_and_judge(
     let variable = options.environment.iter().find(|(name, _)| name == CRASH_FILE);
     scene.crash_file = variable.map(|(_, path)| PathBuf::from(path));
     let (workload, keeping) = runtime.block_on(start_load(options, &nodes, shards, recorder))?;
+    // The shards of `months` have no room for span metrics.
+    let spans = (!options.mix.months).then(|| Spans::start(&nodes, SPAN_PAUSE, options.seed, recorder));
+    let spans = spans.map(|start| runtime.block_on(start)).transpose()?;
     let (over, injected, mut troubles) = run_faults(options, &scene);
     let mut result = RunResult::new(options, &injected);
     // Whatever went wrong, the cluster has to come together now.
@@ -145,9 +151,10 @@ fn inject_and_judge(
     });
     let (stopped, concluded) = runtime.block_on(async { tokio::join!(workload.stop(), keeping.stop()) });
     stopped?;
+    let sent = spans.map_or(Ok(()), |spans| runtime.block_on(spans.stop()));
     result.loaded_s = recorder.now_us() as f64 / 1e6;
     result.troubles.append(&mut troubles);
-    let errors = [writes, concluded].into_iter().filter_map(Result::err);
+    let errors = [writes, concluded, sent].into_iter().filter_map(Result::err);
     result.troubles.extend(errors.map(|error| format!("{error:#}")));
     if is_whole {
         judge(options, &scene, runtime, &nodes, &mut result)?;

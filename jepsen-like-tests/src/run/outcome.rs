@@ -28,6 +28,8 @@ pub struct RunResult {
     pub acked: u64,
     /// Samples that had to be gone because they were deleted.
     pub deleted: u64,
+    /// Spans that were acknowledged.
+    pub spans: u64,
     /// Samples of unknown outcome that are there.
     pub unknown_stored: u64,
     /// Samples of unknown outcome that are not.
@@ -57,6 +59,7 @@ impl RunResult {
             began: jiff::Zoned::now().strftime("%Y-%m-%d %H:%M:%S").to_string(),
             acked: 0,
             deleted: 0,
+            spans: 0,
             unknown_stored: 0,
             unknown_absent: 0,
             loaded_s: 0.0,
@@ -107,6 +110,7 @@ impl RunResult {
         };
         self.acked = self.acked.max(verdict.acked);
         self.deleted = self.deleted.max(verdict.deleted);
+        self.spans = self.spans.max(verdict.spans);
         self.unknown_stored = verdict.unknown_stored;
         self.unknown_absent = verdict.unknown_absent;
         for (checker, count) in &verdict.by_checker {
@@ -207,12 +211,13 @@ impl fmt::Display for RunResult {
             .collect();
         write!(
             f,
-            "mix {} seed {}: {} acknowledged samples in {:.0} s, {} deleted, {} faults ({}); ",
+            "mix {} seed {}: {} acknowledged samples in {:.0} s, {} deleted, {} spans, {} faults ({}); ",
             self.mix,
             self.seed,
             self.acked,
             self.loaded_s,
             self.deleted,
+            self.spans,
             self.faults(),
             fired.join(", ")
         )?;

@@ -10,6 +10,7 @@ use crate::checker::Verdict;
 use crate::cluster::{Node, client_of_all};
 use crate::history::{Action, Recorder, Stage};
 use crate::nemesis::scene::Scene;
+use crate::workload::spans;
 use crate::{readback, wait};
 
 /// How long a healed cluster may take until it is whole.
@@ -82,6 +83,10 @@ pub(super) async fn await_writes(recorder: &Recorder, from: usize, shards: u32) 
 
 /// Reads everything back from every node in every way.
 pub(super) async fn read_all(nodes: &[Node], recorder: &Recorder) -> Result<Verdict> {
+    if recorder.any_since(0, |operation| matches!(operation.action, Action::Spans(_))) {
+        spans::read_back(nodes, recorder, HEAL).await?;
+        spans::stop_metrics(nodes).await?;
+    }
     readback::final_check(nodes, recorder, HEAL).await
 }
 

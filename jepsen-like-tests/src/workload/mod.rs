@@ -13,6 +13,7 @@ mod questions;
 mod readers;
 pub mod scrapes;
 mod send;
+pub mod spans;
 mod storm;
 
 use std::time::{SystemTime, UNIX_EPOCH};

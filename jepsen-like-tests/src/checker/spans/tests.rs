@@ -1,0 +1,185 @@
+use std::collections::BTreeSet;
+
+use super::*;
+use crate::checker::{CHECKERS, check_history};
+use crate::spans::DELETED;
+
+const WHOLE: &[u8] = &[0, 1, 2, 3, 4, 5];
+const TRACE: TraceKey = TraceKey {
+    writer: 0,
+    round: 0,
+    slot: 0,
+};
+const OF_DELETED: TraceKey = TraceKey { writer: 2, ..TRACE };
+const LINEARIZABLE: Moment = Moment {
+    level: Level::Linearizable,
+    is_settled: false,
+};
+const LOCAL: Moment = Moment {
+    level: Level::Local,
+    is_settled: false,
+};
+const SETTLED: Moment = Moment {
+    level: Level::Local,
+    is_settled: true,
+};
+
+/// Operations that follow each other, 10 µs apart.
+#[derive(Clone, Default)]
+struct History(Vec<Operation>);
+
+impl History {
+    /// The whole rounds of both traces are acknowledged.
+    fn written() -> History {
+        let requests = [TRACE, OF_DELETED].map(|trace| (0..PARTS).map(move |part| trace.request(part)));
+        let write = |history: History, request| history.add(Stage::Ok, SpanCall::Write(request));
+        requests.into_iter().flatten().fold(History::default(), write)
+    }
+
+    fn add(mut self, stage: Stage, call: SpanCall) -> History {
+        let index = self.0.len() as u64;
+        let spans = SpanOperation {
+            node: 1,
+            began_us: 10 * index,
+            call,
+            error: None,
+        };
+        self.0.push(Operation {
+            index,
+            time_us: 10 * index + 5,
+            stage,
+            action: Action::Spans(Box::new(spans)),
+        });
+        self
+    }
+
+    /// The last operation began before all others.
+    fn overlapping(mut self) -> History {
+        if let Action::Spans(spans) = &mut self.0.last_mut().unwrap().action {
+            spans.began_us = 0;
+        }
+        self
+    }
+
+    fn read(self, moment: Moment, trace: TraceKey, spans: &[u8]) -> History {
+        self.add(Stage::Ok, SpanCall::Read(moment, vec![found(trace, spans)]))
+    }
+
+    fn search(self, tenant: &str, found: impl IntoIterator<Item = TraceKey>) -> History {
+        let search = SpanSearch {
+            tenant: tenant.to_owned(),
+            rounds: 0..9,
+            part: Some(1),
+            found: found.into_iter().collect(),
+            strangers: Vec::new(),
+        };
+        self.add(Stage::Ok, SpanCall::Search(LINEARIZABLE, search))
+    }
+
+    #[track_caller]
+    fn breaks(&self, expected: &[&str]) {
+        let rules = check_history(&self.0).by_checker.into_keys();
+        let rules: BTreeSet<&str> = rules.filter(|rule| *rule != "void").collect();
+        assert!(rules.iter().all(|rule| CHECKERS.contains(rule)));
+        assert_eq!(Vec::from_iter(rules), expected);
+    }
+}
+
+fn found(trace: TraceKey, spans: &[u8]) -> FoundTrace {
+    FoundTrace {
+        trace,
+        spans: spans.to_vec(),
+        altered: Vec::new(),
+        strangers: Vec::new(),
+    }
+}
+
+#[test]
+fn a_run_without_fault_passes_if_it_is_read_back() {
+    let history = History::written();
+    assert!(check_history(&history.0).is_void());
+    let history = history.read(SETTLED, TRACE, WHOLE);
+    let history = history.add(Stage::Ok, SpanCall::Calls(vec![2, 2, 2]));
+    assert_eq!(check_history(&history.0).into_result().unwrap().spans, 48);
+    let mut text = Vec::new();
+    crate::history::write_lines(&history.0, &mut text).unwrap();
+    assert_eq!(crate::history::read_lines(text.as_slice()).unwrap(), history.0);
+}
+
+#[test]
+fn an_acknowledged_span_is_returned_once_by_every_read_that_promises_it() {
+    let read = |moment, spans| History::written().read(moment, TRACE, spans);
+    read(SETTLED, &WHOLE[1..]).breaks(&["span_lost"]);
+    read(LINEARIZABLE, &[]).breaks(&["span_stale"]);
+    read(LINEARIZABLE, &[]).overlapping().breaks(&[]);
+    read(LOCAL, &[]).breaks(&[]);
+    read(LOCAL, &[3, 3]).breaks(&["span_repeated"]);
+}
+
+#[test]
+fn nothing_is_returned_that_was_not_sent() {
+    let unknown = History::default().add(Stage::Info, SpanCall::Write(TRACE.request(0)));
+    unknown.clone().read(SETTLED, TRACE, &[]).breaks(&[]);
+    unknown.clone().read(SETTLED, TRACE, &[0, 1]).breaks(&[]);
+    unknown.read(LOCAL, TRACE, &[2]).breaks(&["span_invented"]);
+    let (mut altered, mut strange) = (found(TRACE, WHOLE), found(TRACE, WHOLE));
+    altered.altered.push("{}".into());
+    strange.strangers.push("{}".into());
+    for (found, rule) in [(altered, "span_altered"), (strange, "span_invented")] {
+        let read = SpanCall::Read(LOCAL, vec![found]);
+        History::written().add(Stage::Ok, read).breaks(&[rule]);
+    }
+}
+
+#[test]
+fn a_deleted_trace_stays_gone_unless_a_write_may_have_come_later() {
+    let delete = |history: History, stage| history.add(stage, SpanCall::Delete(OF_DELETED));
+    let deleted = delete(History::written(), Stage::Ok);
+    deleted.clone().read(SETTLED, OF_DELETED, &[]).breaks(&[]);
+    let back = deleted.clone().read(LINEARIZABLE, OF_DELETED, &[4]);
+    back.breaks(&["span_undeleted"]);
+    back.overlapping().breaks(&[]);
+    let all = OF_DELETED.request(0).traces();
+    deleted.search(DELETED, all).breaks(&["span_undeleted"]);
+    let unknown = delete(History::written(), Stage::Info);
+    unknown.clone().read(SETTLED, OF_DELETED, &[]).breaks(&[]);
+    unknown.read(SETTLED, OF_DELETED, WHOLE).breaks(&[]);
+    let late = History::written().add(Stage::Info, SpanCall::Write(OF_DELETED.request(2)));
+    let late = delete(late, Stage::Ok);
+    late.clone().read(SETTLED, OF_DELETED, &[4, 5]).breaks(&[]);
+    late.read(SETTLED, OF_DELETED, &[3]).breaks(&["span_undeleted"]);
+}
+
+#[test]
+fn settled_nodes_agree_even_where_either_answer_is_allowed() {
+    let unknown = History::default().add(Stage::Info, SpanCall::Write(TRACE.request(0)));
+    let history = unknown.read(SETTLED, TRACE, &[0, 1]).read(SETTLED, TRACE, &[]);
+    history.breaks(&["span_diverged"]);
+}
+
+#[test]
+fn a_search_finds_exactly_the_traces_that_match() {
+    let all = || TRACE.request(0).traces();
+    let search = |found: Vec<TraceKey>| History::written().search(COUNTED, found);
+    search(all().collect()).breaks(&[]);
+    search(all().skip(1).collect()).breaks(&["span_unfound"]);
+    search([TRACE].into_iter().chain(all()).collect()).breaks(&["span_repeated"]);
+    for other in [TraceKey { round: 1, ..TRACE }, OF_DELETED] {
+        search(all().chain([other]).collect()).breaks(&["span_invented"]);
+    }
+}
+
+#[test]
+fn span_metrics_count_each_stored_span_once() {
+    for calls in [vec![2, 4, 2], vec![2, 2, 1]] {
+        let history = History::written().read(SETTLED, TRACE, WHOLE);
+        let history = history.add(Stage::Ok, SpanCall::Calls(calls));
+        history.breaks(&["span_miscounted"]);
+    }
+}
+
+#[test]
+fn no_valid_request_is_refused_for_good() {
+    let history = History::default().add(Stage::Fail, SpanCall::Write(TRACE.request(0)));
+    history.breaks(&["span_refused"]);
+}

@@ -1,0 +1,90 @@
+//! The scenarios of spans. Each ends by reading all spans back into the history.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::stage::{READY, SETTLE, Stage, between};
+use crate::cluster::client_of;
+use crate::spans::GROUPS;
+use crate::wait;
+use crate::workload::spans::{self, Spans};
+
+const PAUSE: Duration = Duration::from_millis(50);
+const CRASH_POINT: &str = "span_metrics_before_mark";
+
+/// Node 1 reaches the leaders of two groups, but not that of the third. So does node 2.
+pub(super) async fn parts_fail(stage: &Stage) -> Result<()> {
+    let load = start(stage).await?;
+    for (group, node) in GROUPS.zip(stage.bed.ids()) {
+        move_leader(stage, group, node).await?;
+    }
+    stage.bed.cut(&between(1, 2))?;
+    spans::await_writes(&stage.recorder, 12, READY).await?;
+    finish(stage, load).await
+}
+
+/// Clients read from a node that the others don't reach, while the others take writes.
+pub(super) async fn cut_off(stage: &Stage) -> Result<()> {
+    let load = start(stage).await?;
+    for other in stage.others(1) {
+        stage.bed.cut(&between(1, other))?;
+    }
+    spans::await_writes(&stage.recorder, 18, READY).await?;
+    finish(stage, load).await
+}
+
+/// A leader dies after it has written counts, and before its group knows that.
+pub(super) async fn crash_in_metrics(stage: &Stage) -> Result<()> {
+    let (load, bed) = (start(stage).await?, &stage.bed);
+    bed.kill_all()?;
+    for id in bed.ids() {
+        bed.start_node_with(id, &[("QUORATE_CRASH_AT".into(), CRASH_POINT.into())])?;
+    }
+    let dead = wait::until_async("a node to reach the crash point", READY, async || {
+        let dead = bed.ids().into_iter().find(|id| !bed.is_running(*id));
+        dead.context("all of them run")
+    });
+    let dead = dead.await?;
+    let log = std::fs::read_to_string(bed.log(dead)?)?;
+    let has_reached = log.contains(&format!("crash point {CRASH_POINT} reached"));
+    ensure!(has_reached, "node {dead} ended otherwise");
+    bed.kill_all()?;
+    stage.start(&bed.ids()).await?;
+    finish(stage, load).await
+}
+
+async fn start(stage: &Stage) -> Result<Spans> {
+    let load = Spans::start(&stage.bed.nodes(), PAUSE, stage.seed, &stage.recorder).await?;
+    spans::await_writes(&stage.recorder, 20, READY).await?;
+    Ok(load)
+}
+
+async fn finish(stage: &Stage, load: Spans) -> Result<()> {
+    stage.bed.heal_network()?;
+    spans::await_writes(&stage.recorder, 10, READY).await?;
+    load.stop().await?;
+    spans::read_back(&stage.bed.nodes(), &stage.recorder, SETTLE).await
+}
+
+async fn move_leader(stage: &Stage, group: u32, to: u64) -> Result<()> {
+    let client = client_of(&stage.node(to)?)?;
+    wait::until_async(
+        format_args!("node {to} to lead group {group}"),
+        READY,
+        async || {
+            let groups = client.membership().await?.groups;
+            let placement = groups.iter().find(|placement| placement.group == group);
+            let leader = placement.and_then(|placement| placement.leader_node);
+            let leader = leader.context("it has no leader")?;
+            if leader != to {
+                client_of(&stage.node(leader)?)?
+                    .transfer_leader(group, to)
+                    .await?;
+            }
+            ensure!(leader == to, "node {leader} leads it");
+            Ok(())
+        },
+    )
+    .await
+}

@@ -1,0 +1,143 @@
+//! A client that sends the rounds of one writer, and repeats each change until it is acknowledged.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use rand::RngExt as _;
+use rand::rngs::StdRng;
+
+use crate::cluster::Node;
+use crate::history::{Action, Recorder, SpanCall, SpanOperation, Stage};
+use crate::http::{Answer, Http};
+use crate::spans::{DELETED, PARTS, RequestKey, SLOTS, TraceKey, tenant_of};
+
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
+const RETRY: Duration = Duration::from_millis(100);
+/// How long a change may stay unacknowledged once the writer has been told to stop.
+const LAST_CHANGE: Duration = Duration::from_secs(60);
+/// A deletion hits a round that is at least so much older than the newest, and a resend one that is younger.
+const RESENT_ROUNDS: u32 = 3;
+
+pub(super) struct Writer {
+    next: RequestKey,
+    /// Whether a deletion comes before the next request.
+    is_deletion_due: bool,
+    nodes: Vec<(u64, Http)>,
+    attempts: usize,
+    recorder: Recorder,
+    rng: StdRng,
+}
+
+impl Writer {
+    pub(super) fn new(writer: u8, nodes: &[Node], recorder: &Recorder, rng: StdRng) -> Writer {
+        let client = |node: &Node| (node.id, node.http_client(ATTEMPT_TIMEOUT));
+        Writer {
+            next: RequestKey {
+                writer,
+                round: 0,
+                part: 0,
+            },
+            is_deletion_due: false,
+            nodes: nodes.iter().map(client).collect(),
+            attempts: writer.into(),
+            recorder: recorder.clone(),
+            rng,
+        }
+    }
+
+    /// Makes the next change, and returns a trace that it concerns.
+    pub(super) fn step(&mut self, is_stopped: &dyn Fn() -> bool) -> Result<TraceKey> {
+        let RequestKey { writer, round, part } = self.next;
+        let slot = self.rng.random_range(0..SLOTS);
+        let trace = |round| TraceKey { writer, round, slot };
+        if std::mem::take(&mut self.is_deletion_due) {
+            // Every other deletion hits a trace that may have been flushed long ago.
+            let newest = round - RESENT_ROUNDS;
+            let oldest = if self.rng.random() { newest } else { 0 };
+            let deleted = trace(self.rng.random_range(oldest..=newest));
+            self.delete(deleted, is_stopped)?;
+            return Ok(deleted);
+        }
+        if round >= RESENT_ROUNDS && self.rng.random_ratio(1, 6) {
+            let round = round - self.rng.random_range(1..RESENT_ROUNDS);
+            self.write(RequestKey { round, ..self.next }, is_stopped)?;
+        }
+        // The parts come in another order in each round, so children may come before their parents.
+        let part = ((u32::from(part) + round) % u32::from(PARTS)) as u8;
+        self.write(RequestKey { part, ..self.next }, is_stopped)?;
+        self.next.part += 1;
+        if self.next.part == PARTS {
+            (self.next.round, self.next.part) = (round + 1, 0);
+            self.is_deletion_due = tenant_of(writer) == DELETED && self.next.round >= RESENT_ROUNDS;
+        }
+        Ok(trace(round))
+    }
+
+    fn write(&mut self, request: RequestKey, is_stopped: &dyn Fn() -> bool) -> Result<()> {
+        let headers = [
+            ("content-type", "application/json"),
+            ("x-scope-orgid", tenant_of(request.writer)),
+        ];
+        let body = request.body();
+        let send = |node: &Http| node.post("/v1/traces", &headers, body.as_bytes());
+        self.repeat(&SpanCall::Write(request), is_stopped, send)
+    }
+
+    fn delete(&mut self, trace: TraceKey, is_stopped: &dyn Fn() -> bool) -> Result<()> {
+        let path = format!("/api/v1/admin/traces/delete?trace_id={}", trace.id());
+        let send = |node: &Http| node.post(&path, &[("x-scope-orgid", tenant_of(trace.writer))], &[]);
+        self.repeat(&SpanCall::Delete(trace), is_stopped, send)
+    }
+
+    /// Asks one node after another until one acknowledges the change or refuses it for good.
+    fn repeat(
+        &mut self,
+        call: &SpanCall,
+        is_stopped: &dyn Fn() -> bool,
+        send: impl Fn(&Http) -> Result<Answer>,
+    ) -> Result<()> {
+        let (mut is_first, mut stopped_at) = (true, None);
+        loop {
+            self.attempts += 1;
+            let at = self.attempts.checked_rem(self.nodes.len());
+            let (node, http) = &self.nodes[at.context("there is no node")?];
+            let began_us = self.recorder.now_us();
+            let record = |stage, error| {
+                let operation = SpanOperation {
+                    node: *node,
+                    began_us,
+                    call: call.clone(),
+                    error,
+                };
+                self.recorder.record(stage, Action::Spans(Box::new(operation)));
+            };
+            if std::mem::take(&mut is_first) {
+                record(Stage::Invoke, None);
+            }
+            let (stage, error) = outcome(send(http));
+            record(stage, error.clone());
+            if stage != Stage::Info {
+                return Ok(());
+            }
+            if is_stopped() {
+                let waited = stopped_at.get_or_insert_with(Instant::now).elapsed();
+                ensure!(waited < LAST_CHANGE, "{call:?} is not acknowledged: {error:?}");
+            }
+            std::thread::sleep(RETRY);
+        }
+    }
+}
+
+/// OTLP's clients repeat a request only after these statuses, or if there is no answer.
+fn outcome(answer: Result<Answer>) -> (Stage, Option<String>) {
+    let answer = match answer {
+        Ok(answer) => answer,
+        Err(error) => return (Stage::Info, Some(format!("{error:#}"))),
+    };
+    let stage = match answer.status {
+        200 | 204 if !answer.text().contains("rejectedSpans") => return (Stage::Ok, None),
+        429 | 502..=504 => Stage::Info,
+        _ => Stage::Fail,
+    };
+    (stage, Some(format!("{} {}", answer.status, answer.text())))
+}

@@ -1,0 +1,73 @@
+//! Spans are written, resent, deleted and read while their leaders, and then all nodes, are killed.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_jepsen_like_tests::checker::check_history;
+use quorate_jepsen_like_tests::history::Recorder;
+use quorate_jepsen_like_tests::report::{say, seed};
+use quorate_jepsen_like_tests::server::{Server, start_all};
+use quorate_jepsen_like_tests::spans::GROUPS;
+use quorate_jepsen_like_tests::workload::spans::{self, Spans};
+use quorate_jepsen_like_tests::{turn, wait};
+
+const LIMIT: Duration = Duration::from_secs(60);
+const PAUSE: Duration = Duration::from_millis(50);
+/// The writes that have to be acknowledged between two faults.
+const WRITES: usize = 20;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn spans_are_kept_and_counted_once_when_leaders_and_all_nodes_die() -> Result<()> {
+    let _turn = turn::take()?;
+    let directory = tempfile::tempdir()?;
+    let mut servers = Server::cluster(3, directory.path())?;
+    let settings = spans::SETTINGS.into_iter();
+    let settings = settings.chain([("shards", "2"), ("flush.interval", "2s")]);
+    let settings = Vec::from_iter(settings.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    for server in &mut servers {
+        server.settings.clone_from(&settings);
+    }
+    let mut processes = start_all(&servers, LIMIT)?;
+    let (nodes, recorder) = (
+        Vec::from_iter(servers.iter().map(Server::as_node)),
+        Recorder::default(),
+    );
+    let load = Spans::start(&nodes, PAUSE, seed("spans"), &recorder).await?;
+    for group in GROUPS.take(2) {
+        spans::await_writes(&recorder, WRITES, LIMIT).await?;
+        let leader = leader_of(&servers, group).await?;
+        processes[leader].kill()?;
+        spans::await_writes(&recorder, WRITES, LIMIT).await?;
+        processes[leader] = start_all(&servers[leader..=leader], LIMIT)?.remove(0);
+    }
+    spans::await_writes(&recorder, WRITES, LIMIT).await?;
+    processes.iter_mut().try_for_each(|process| process.kill())?;
+    processes = start_all(&servers, LIMIT)?;
+    spans::await_writes(&recorder, WRITES, LIMIT).await?;
+    load.stop().await?;
+
+    spans::read_back(&nodes, &recorder, LIMIT).await?;
+    processes
+        .iter_mut()
+        .try_for_each(|process| process.check_running())?;
+    let verdict = check_history(&recorder.operations()).into_result()?;
+    say(format_args!(
+        "spans: {} acknowledged, no violation",
+        verdict.spans
+    ));
+    ensure!(verdict.spans > 0, "no span was acknowledged");
+    Ok(())
+}
+
+/// The index of the server that leads a group.
+async fn leader_of(servers: &[Server], group: u32) -> Result<usize> {
+    let client = servers[0].client()?;
+    wait::until_async(format_args!("a leader of group {group}"), LIMIT, async || {
+        let groups = client.membership().await?.groups;
+        let placement = groups.iter().find(|placement| placement.group == group);
+        let leader = placement.and_then(|placement| placement.leader_node);
+        let at = servers.iter().position(|server| Some(server.id) == leader);
+        at.context("there is none")
+    })
+    .await
+}
