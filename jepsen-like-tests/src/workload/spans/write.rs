@@ -128,7 +128,6 @@ impl Writer {
     }
 }
 
-/// OTLP's clients repeat a request only after these statuses, or if there is no answer.
 fn outcome(answer: Result<Answer>) -> (Stage, Option<String>) {
     let answer = match answer {
         Ok(answer) => answer,
@@ -136,7 +135,7 @@ fn outcome(answer: Result<Answer>) -> (Stage, Option<String>) {
     };
     let stage = match answer.status {
         200 | 204 if !answer.text().contains("rejectedSpans") => return (Stage::Ok, None),
-        429 | 502..=504 => Stage::Info,
+        408 | 429 | 500..=599 => Stage::Info,
         _ => Stage::Fail,
     };
     (stage, Some(format!("{} {}", answer.status, answer.text())))
