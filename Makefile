@@ -258,6 +258,12 @@ bench-notify: ## Measure the CPU time of 10,000 alerts with inhibition and 1,000
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))notify" $(ARGS)
 
+.PHONY: bench-traces
+bench-traces: ## Measure what spans cost and how fast they are found: make bench-traces ARGS="--peer PATH"
+	@scripts/setup.sh build
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))traces" $(ARGS)
+
 .PHONY: bench-disk
 bench-disk: ## Measure flushed samples: their bytes, and how fast they are compacted and scanned
 	@scripts/setup.sh build

@@ -12,6 +12,7 @@ pub mod measure;
 pub mod pushes;
 mod random;
 pub mod servers;
+pub mod spans;
 pub mod table;
 pub mod tenant;
 pub mod transfer;

@@ -188,14 +188,27 @@ impl std::fmt::Display for Refused {
     }
 }
 
-/// Sends one request until it is acknowledged, and returns the number of retries.
+/// Sends one remote write until it is acknowledged, and returns the number of retries.
 pub(crate) fn post(agent: &ureq::Agent, url: &str, body: &[u8]) -> Result<u32> {
+    let headers = [
+        ("content-encoding", "snappy"),
+        ("x-prometheus-remote-write-version", "0.1.0"),
+    ];
+    post_with(agent, url, &headers, body)
+}
+
+/// The same with any body of protobuf.
+pub(crate) fn post_with(
+    agent: &ureq::Agent,
+    url: &str,
+    headers: &[(&str, &str)],
+    body: &[u8],
+) -> Result<u32> {
     for retries in 0..=MAX_RETRIES {
-        let request = agent
-            .post(url)
-            .header("content-type", "application/x-protobuf")
-            .header("content-encoding", "snappy")
-            .header("x-prometheus-remote-write-version", "0.1.0");
+        let mut request = agent.post(url).header("content-type", "application/x-protobuf");
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
         let mut response = request.send(body).with_context(|| format!("POST {url}"))?;
         let status = response.status().as_u16();
         // Read to its end, so that the connection can be used again.

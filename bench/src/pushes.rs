@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::ops::Range;
 
-use crate::wire::put_varint;
+use crate::wire::message;
 
 /// A host has measurements, each for some devices and with some fields.
 const MEASUREMENTS: u64 = 10;
@@ -107,14 +107,4 @@ fn resource_metrics(host: u64, time_s: u64) -> Vec<u8> {
         ));
     }
     message(1, &[&resource, &message(2, &[&metrics])])
-}
-
-/// A field of protobuf that holds these pieces.
-fn message(number: u8, pieces: &[&[u8]]) -> Vec<u8> {
-    let length: usize = pieces.iter().map(|piece| piece.len()).sum();
-    let mut out = Vec::with_capacity(length + 4);
-    out.push(number << 3 | 2);
-    put_varint(&mut out, length as u64);
-    pieces.iter().for_each(|piece| out.extend_from_slice(piece));
-    out
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize;
 
@@ -51,6 +51,9 @@ pub enum Product {
     /// Debian's Alertmanager, with the `alertmanager.yml` of the directory that it is started below.
     #[value(skip)]
     Alertmanager,
+    /// VictoriaTraces, single node. Debian lacks it, so it is started by [`Product::start_program`].
+    #[value(skip)]
+    VictoriaTraces,
 }
 
 /// Where servers keep their data while they are measured.
@@ -124,6 +127,7 @@ impl Product {
             Product::QuorateAlone => "quorate-1",
             Product::QuorateServer => "quorate-server",
             Product::Alertmanager => "alertmanager",
+            Product::VictoriaTraces => "victoria-traces",
         }
     }
 
@@ -135,6 +139,7 @@ impl Product {
             | Product::VictoriaMetrics
             | Product::QuorateAlone
             | Product::QuorateServer
+            | Product::VictoriaTraces
             | Product::Alertmanager => 1,
         }
     }
@@ -156,6 +161,7 @@ impl Product {
                 "/usr/bin/victoria-metrics".into(),
                 "apt-get install victoria-metrics",
             ),
+            Product::VictoriaTraces => bail!("VictoriaTraces has no usual path; name its program"),
         };
         ensure!(path.is_file(), "{} not found: {hint}", path.display());
         Ok(path)
@@ -238,7 +244,7 @@ impl Product {
                 command.arg(format!("--web.listen-address={address}"));
                 command.arg("--cluster.listen-address=");
             }
-            Product::VictoriaMetrics => {
+            Product::VictoriaMetrics | Product::VictoriaTraces => {
                 command.arg(format!("-storageDataPath={}", data.display()));
                 command.arg(format!("-httpListenAddr={address}"));
                 command.arg(format!("-retentionPeriod={RETENTION}"));
@@ -268,7 +274,7 @@ impl Product {
             Product::QuorateServer | Product::Prometheus | Product::Alertmanager => {
                 running.await_ok("/-/ready")
             }
-            Product::VictoriaMetrics => running.await_ok("/health"),
+            Product::VictoriaMetrics | Product::VictoriaTraces => running.await_ok("/health"),
         };
         started.with_context(|| std::fs::read_to_string(&errors).unwrap_or_default())?;
         if let Some(file) = std::env::var_os("QUORATE_BENCH_CLEANING").filter(|_| self == Product::Quorate) {

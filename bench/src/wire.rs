@@ -1,4 +1,4 @@
-//! A direct encoder of remote write 1.0. It is deterministic, and cheap enough not to disturb a measurement.
+//! A direct encoder of protobuf and of remote write 1.0. It is deterministic, and cheap enough not to disturb a measurement.
 
 /// Appends a series with its samples (milliseconds since the Unix epoch, value) to a `WriteRequest`.
 pub(crate) fn put_series(body: &mut Vec<u8>, labels: &[u8], samples: impl Iterator<Item = (i64, f64)>) {
@@ -40,4 +40,14 @@ pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
         value >>= 7;
     }
     out.push(value as u8);
+}
+
+/// A field of protobuf that holds these pieces.
+pub(crate) fn message(number: u8, pieces: &[&[u8]]) -> Vec<u8> {
+    let length: usize = pieces.iter().map(|piece| piece.len()).sum();
+    let mut out = Vec::with_capacity(length + 4);
+    out.push(number << 3 | 2);
+    put_varint(&mut out, length as u64);
+    pieces.iter().for_each(|piece| out.extend_from_slice(piece));
+    out
 }
