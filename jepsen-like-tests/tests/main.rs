@@ -28,3 +28,4 @@ mod real_prometheus;
 mod snapshots;
 mod spans;
 mod takeover;
+mod traced_services;
