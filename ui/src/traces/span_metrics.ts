@@ -60,7 +60,7 @@ export interface Service {
   name: string;
   /** False for a peer that is known only from the spans of others. */
   hasSpans: boolean;
-  /** The requests that it handles. Undefined if it only sends some. */
+  /** The requests that it handles. Undefined if it receives none. */
   traffic: Traffic | undefined;
 }
 

@@ -57,7 +57,7 @@ function searchFor({ name, hasSpans, traffic }: Service): Record<string, string>
 
 function Box({ service, at, onPoint }: { service: Service; at: Point; onPoint: (name?: string) => void }) {
   const { name, hasSpans, traffic } = service;
-  const lines = traffic ? [loadText(traffic), errorsText(traffic)] : ['only sends requests'];
+  const lines = traffic ? [loadText(traffic), errorsText(traffic)] : ['receives no requests'];
   return (
     <a
       href={urlOf('traces', searchFor(service))}
