@@ -19,10 +19,10 @@ use serde_json::Value;
 
 /// The deadline of each step.
 const LIMIT: Duration = Duration::from_secs(60);
-/// The pause between requests. The SDKs queue 2,048 spans, which lasts for 50 seconds at this rate.
-const PACE: Duration = Duration::from_millis(50);
+/// The pause between requests. The SDKs queue 2,048 spans, which lasts for 100 seconds at this rate.
+const PACE: Duration = Duration::from_millis(100);
 /// How many requests each phase has at least. They take ten times as long as the SDKs wait between exports.
-const REQUESTS: usize = 20;
+const REQUESTS: usize = 10;
 /// OTLP's numbers for the kinds of spans.
 const INTERNAL: u64 = 1;
 const SERVER: u64 = 2;

@@ -59,11 +59,15 @@ impl Store {
     /// It gives those spans, and the trace's spans of earlier entries that arrived at most `lookback_ms` before its first
     /// entry in the range, up to [`Options::max_lookback_spans`](crate::Options::max_lookback_spans) of the latest. They
     /// are in the order of their ids. An id that came twice appears once, with its first entry.
+    ///
+    /// The whole range is in memory. With `only`, it is small whatever the spans carry: they and their resources have just
+    /// the attributes with these keys, and no scope, events, links, trace state or status message.
     pub fn visit_arrivals(
         &self,
         after_index: u64,
         through_index: u64,
         lookback_ms: i64,
+        only: Option<&[&str]>,
         visit: &mut VisitTrace<'_>,
     ) -> Result<(), StoreError> {
         let (scanner, max_earlier) = (Scanner::new(self.view()), self.options.max_lookback_spans);
@@ -72,7 +76,7 @@ impl Store {
             |extent: &Extent| extent.index.max > after_index && extent.index.min <= through_index;
         scanner.each_source(is_in_range, |source| {
             let traces = tenants.entry(source.tenant().clone()).or_default();
-            add_new(&scanner, &source, traces, |arrival| {
+            add_new(&scanner, &source, only, traces, |arrival| {
                 arrival.index > after_index && arrival.index <= through_index
             })
         })?;
@@ -91,7 +95,7 @@ impl Store {
             let Some(traces) = tenants.get_mut(source.tenant()) else {
                 return Ok(());
             };
-            add_earlier(&scanner, &source, traces, max_earlier, |trace, arrival| {
+            add_earlier(&scanner, &source, only, traces, max_earlier, |trace, arrival| {
                 arrival.index <= after_index && arrival.time_ms >= trace.first_ms.saturating_sub(lookback_ms)
             })
         })?;
@@ -117,25 +121,27 @@ fn decoder<'a>(
     scanner: &Scanner,
     source: &Source,
     table: &'a Table,
+    only: Option<&'a [&'a str]>,
     selection: &mut [bool],
 ) -> Result<Option<SpanDecoder<'a>>> {
     scanner.mask(source).keep_visible(table, selection)?;
     selection
         .contains(&true)
-        .then(|| SpanDecoder::of(table))
+        .then(|| SpanDecoder::new(table, only))
         .transpose()
 }
 
 fn add_new(
     scanner: &Scanner,
     source: &Source,
+    only: Option<&[&str]>,
     traces: &mut Traces,
     wanted: impl Fn(&Arrival) -> bool,
 ) -> Result<()> {
     let table = scanner.table(source)?;
     let (arrivals, mut selection) = (table.arrivals()?, vec![true; table.rows]);
     keep(&mut selection, arrivals, wanted);
-    let Some(mut decoder) = decoder(scanner, source, &table, &mut selection)? else {
+    let Some(mut decoder) = decoder(scanner, source, &table, only, &mut selection)? else {
         return Ok(());
     };
     for run in table
@@ -159,6 +165,7 @@ fn add_new(
 fn add_earlier(
     scanner: &Scanner,
     source: &Source,
+    only: Option<&[&str]>,
     traces: &mut Traces,
     max_spans: usize,
     wanted: impl Fn(&Trace, &Arrival) -> bool,
@@ -173,7 +180,7 @@ fn add_earlier(
                 .for_each(|row| selection[row] = wanted(trace, &arrivals[row]));
         }
     }
-    let Some(mut decoder) = decoder(scanner, source, &table, &mut selection)? else {
+    let Some(mut decoder) = decoder(scanner, source, &table, only, &mut selection)? else {
         return Ok(());
     };
     let arrivals = table.arrivals()?;

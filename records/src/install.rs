@@ -66,6 +66,13 @@ impl Store {
         (bytes, description)
     }
 
+    /// Removes what interrupted snapshots have left. An install that has begun fails from now on.
+    pub fn discard_staged(&self) -> Result<(), StoreError> {
+        let mut latest = self.staging.lock();
+        *latest += 1;
+        remove(&self.staged_path())
+    }
+
     /// Begins to receive a snapshot. An earlier install fails from now on.
     pub fn begin_install(self: &Arc<Self>) -> Result<Install, StoreError> {
         let mut latest = self.staging.lock();

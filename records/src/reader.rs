@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::Arc;
 
-use hashbrown::HashSet;
-use quorate_span::{Filter, Span, Status, TraceId, Window};
+use hashbrown::{HashMap, HashSet};
+use quorate_span::{Filter, Span, Status, Stream, TraceId, Window};
 
 use crate::columns::Tag;
 use crate::error::{Result, StoreError};
@@ -33,6 +33,8 @@ struct FirstSpans {
     max_bytes: usize,
     /// Each with the number of its copies.
     spans: BTreeMap<SpanKey, (Span, u64)>,
+    /// How many of them share each stream, whose memory counts once.
+    streams: HashMap<*const Stream, usize>,
     bytes: usize,
     /// The first span that is known not to fit.
     end: Option<SpanKey>,
@@ -44,6 +46,7 @@ impl FirstSpans {
             max_spans,
             max_bytes,
             spans: BTreeMap::new(),
+            streams: HashMap::new(),
             bytes: 0,
             end: None,
         }
@@ -54,13 +57,23 @@ impl FirstSpans {
             *copies += 1;
         } else if self.end.is_none_or(|end| key < end) {
             let span = decode()?;
-            self.bytes += span.memory_bytes();
+            let uses = self.streams.entry(Arc::as_ptr(&span.stream)).or_default();
+            self.bytes += span.memory_bytes() + if *uses == 0 { span.stream.memory_bytes() } else { 0 };
+            *uses += 1;
             self.spans.insert(key, (span, 1));
         }
         while (self.spans.len() > self.max_spans || self.bytes > self.max_bytes && self.spans.len() > 1)
             && let Some((key, (span, _))) = self.spans.pop_last()
         {
             self.bytes -= span.memory_bytes();
+            let stream = Arc::as_ptr(&span.stream);
+            match self.streams.get_mut(&stream) {
+                Some(uses) if *uses > 1 => *uses -= 1,
+                _ => {
+                    self.streams.remove(&stream);
+                    self.bytes -= span.stream.memory_bytes();
+                }
+            }
             self.end = Some(key);
         }
         Ok(())
@@ -80,7 +93,7 @@ impl Reader {
     /// The spans of a trace by start and id, and how many were omitted. Of spans with the same id, kind and start, only
     /// the one that arrived first is returned.
     ///
-    /// Beyond `max_spans`, or `max_bytes` of [`Span::memory_bytes`], these are the first spans and up to
+    /// Beyond `max_spans`, or `max_bytes` of memory with their streams, these are the first spans and up to
     /// [`MAX_FURTHER_FAILED_SPANS`] failed ones. The very first span is returned whatever its size. Each copy of an
     /// omitted span counts, because telling them apart would take unbounded memory.
     pub fn trace(

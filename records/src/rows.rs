@@ -161,11 +161,19 @@ pub(crate) struct SpanDecoder<'a> {
     names: Decoded<Text>,
     statuses: Decoded<(Status, Text)>,
     details: Decoded<Details>,
-    attributes: Vec<(Text, Decoded<Value>)>,
+    /// `None` for a column that is left out.
+    attributes: Vec<Option<(Text, Decoded<Value>)>>,
+    only: Option<&'a [&'a str]>,
 }
 
 impl<'a> SpanDecoder<'a> {
     pub(crate) fn of(table: &'a Table) -> Result<SpanDecoder<'a>> {
+        SpanDecoder::new(table, None)
+    }
+
+    /// With `only`, spans and resources have just the attributes with these keys. Spans then have no scope, events, links,
+    /// trace state or status message.
+    pub(crate) fn new(table: &'a Table, only: Option<&'a [&'a str]>) -> Result<SpanDecoder<'a>> {
         let rows = Rows::of(table)?;
         Ok(SpanDecoder {
             streams: Decoded(Vec::new()),
@@ -175,8 +183,12 @@ impl<'a> SpanDecoder<'a> {
             attributes: rows
                 .attributes
                 .iter()
-                .map(|(key, _)| ((*key).into(), Decoded(Vec::new())))
+                .map(|(key, _)| {
+                    only.is_none_or(|keys| keys.contains(key))
+                        .then(|| ((*key).into(), Decoded(Vec::new())))
+                })
                 .collect(),
+            only,
             rows,
         })
     }
@@ -190,26 +202,54 @@ impl<'a> SpanDecoder<'a> {
         let (rows, numbers) = (&self.rows, self.rows.numbers(row));
         let column = |tag: Tag| rows.properties[tag as usize];
         let text = |item: &[u8]| str::from_utf8(item).ok().map(Text::from);
+        let only = self.only;
+        let (events, links) = match only {
+            Some(_) => (Vec::new(), Vec::new()),
+            None => (
+                values::events(column(Tag::Events).of_row(row), numbers.start_ns)?,
+                values::links(column(Tag::Links).of_row(row))?,
+            ),
+        };
         let (status, status_message) = self.statuses.of_row(column(Tag::Status), row, |item| {
             let (status, message) = item.split_first()?;
-            Some((Status::from_number((*status).into())?, text(message)?))
+            Some((
+                Status::from_number((*status).into())?,
+                text(if only.is_some() { &[] } else { message })?,
+            ))
         })?;
         let details = self.details.of_row(column(Tag::Details), row, values::details)?;
-        let mut attributes = Vec::with_capacity(rows.cells(row).len());
+        let mut attributes = Vec::with_capacity(if only.is_some() { 0 } else { rows.cells(row).len() });
         for (attribute, code) in rows.cells(row) {
-            let (key, decoded) = &mut self.attributes[*attribute as usize];
+            let Some((key, decoded)) = &mut self.attributes[*attribute as usize] else {
+                continue;
+            };
             let decode = |item: &[u8]| whole(item, |reader| values::value(reader, 0));
             let value = decoded.get(rows.attributes[*attribute as usize].1, *code, decode)?;
             attributes.push(Attribute::new(key.clone(), value));
         }
         Some(Span {
             stream: self.streams.of_row(column(Tag::Stream), row, |item| {
-                values::stream(item).map(Arc::new)
+                let mut stream = values::stream(item)?;
+                if let Some(keys) = only {
+                    stream
+                        .resource
+                        .retain(|attribute| keys.contains(&&*attribute.key));
+                    stream.resource.shrink_to_fit();
+                    stream = Stream {
+                        resource: stream.resource,
+                        ..Stream::default()
+                    };
+                }
+                Some(Arc::new(stream))
             })?,
             trace_id: TraceId(numbers.trace_id),
             span_id: SpanId(numbers.span_id),
             parent_id: (numbers.parent_id != 0).then_some(SpanId(numbers.parent_id)),
-            trace_state: details.trace_state,
+            trace_state: if only.is_some() {
+                Text::default()
+            } else {
+                details.trace_state
+            },
             flags: details.flags,
             name: self.names.of_row(column(Tag::Name), row, text)?,
             kind: Kind::from_number((*column(Tag::Kind).of_row(row).first()?).into())?,
@@ -219,9 +259,9 @@ impl<'a> SpanDecoder<'a> {
             status_message,
             attributes,
             dropped_attributes: details.dropped_attributes,
-            events: values::events(column(Tag::Events).of_row(row), numbers.start_ns)?,
+            events,
             dropped_events: details.dropped_events,
-            links: values::links(column(Tag::Links).of_row(row))?,
+            links,
             dropped_links: details.dropped_links,
         })
     }

@@ -110,7 +110,13 @@ fn a_huge_trace_gives_its_first_spans_and_failed_ones() {
     replica.write(&spans[..1_500]);
     let further = spans[11..].iter().step_by(2).take(MAX_FURTHER_FAILED_SPANS);
     let expected: Vec<Span> = spans[..10].iter().chain(further).cloned().collect();
-    for (max_spans, max_bytes) in [(10, usize::MAX), (usize::MAX, 10 * spans[0].memory_bytes())] {
+    for (max_spans, max_bytes) in [
+        (10, usize::MAX),
+        (
+            usize::MAX,
+            10 * spans[0].memory_bytes() + spans[0].stream.memory_bytes(),
+        ),
+    ] {
         let found = reader(&replica.store, TENANT)
             .trace(TraceId(1), max_spans, max_bytes)
             .unwrap();
@@ -211,7 +217,10 @@ fn arrivals_are_taken_in_steps_with_a_bounded_lookback() {
         let mut indexes = Vec::new();
         let mut visit =
             |_: &str, spans: &[(u64, Span)]| indexes.extend(spans.iter().map(|(index, _)| *index));
-        replica.store.visit_arrivals(8, 9, HOUR_MS, &mut visit).unwrap();
+        replica
+            .store
+            .visit_arrivals(8, 9, HOUR_MS, None, &mut visit)
+            .unwrap();
         assert_eq!(indexes, [7, 8, 9]);
         replica.flush();
     }
@@ -322,5 +331,45 @@ fn flushes_compactions_and_reads_run_beside_apply() {
     assert_eq!(
         replica.reopen().store.checksum().unwrap(),
         plain.store.checksum().unwrap()
+    );
+}
+
+#[test]
+fn large_resources_count_for_the_memory_of_a_trace_and_are_left_out_of_arrivals() {
+    let replica = Replica::new(small());
+    let large = |id: u64| {
+        let text = format!("{id}{}", "x".repeat(10_000));
+        let attributes = vec![Attribute::new("kept", 1), Attribute::new("large", &*text)];
+        let stream = Arc::new(Stream {
+            resource: attributes.clone(),
+            ..Stream::default()
+        });
+        let (events, attributes) = (vec![Event::default()], attributes[..1].to_vec());
+        Span {
+            stream,
+            events,
+            attributes,
+            ..span(1, id)
+        }
+    };
+    replica.write(&Vec::from_iter((1..=20).map(large)));
+    let (spans, omitted) = reader(&replica.store, TENANT)
+        .trace(TraceId(1), 100, 60_000)
+        .unwrap();
+    assert_eq!((spans.len(), omitted), (5, 15));
+
+    let mut visited = Vec::new();
+    let mut visit =
+        |_: &str, spans: &[(u64, Span)]| visited.extend(spans.iter().map(|(_, span)| span.clone()));
+    replica
+        .store
+        .visit_arrivals(0, u64::MAX, 0, Some(&["kept"]), &mut visit)
+        .unwrap();
+    let kept = [Attribute::new("kept", 1)];
+    assert_eq!(visited.len(), 20);
+    assert!(
+        visited
+            .iter()
+            .all(|span| span.attributes == kept && span.stream.resource == kept && span.events.is_empty())
     );
 }

@@ -245,7 +245,7 @@ fn malformed_entries_and_parts_never_fail_apply_reads_or_flushes() {
     let before = replica.store.checksum().unwrap();
     replica
         .store
-        .visit_arrivals(0, u64::MAX, 0, &mut |_, _| ())
+        .visit_arrivals(0, u64::MAX, 0, None, &mut |_, _| ())
         .unwrap();
     replica.flush();
     assert_eq!(replica.store.checksum().unwrap(), before);

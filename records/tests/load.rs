@@ -136,7 +136,7 @@ fn manual_measure_writes_and_searches() {
         timed(&mut seconds[1], || replica.apply(&Command::Write(vec![part])));
         timed(&mut seconds[2], || {
             store
-                .visit_arrivals(index - 1, index, -1, &mut |_, _| ())
+                .visit_arrivals(index - 1, index, -1, Some(&[]), &mut |_, _| ())
                 .unwrap()
         });
         if store.stats().head_bytes > 32 << 20 || index == spans / 510 {

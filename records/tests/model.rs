@@ -243,7 +243,7 @@ impl Model {
         let mut visit =
             |tenant: &str, spans: &[(u64, Span)]| visited.push((tenant.to_owned(), spans.to_vec()));
         store
-            .visit_arrivals(after, through, lookback_ms, &mut visit)
+            .visit_arrivals(after, through, lookback_ms, None, &mut visit)
             .unwrap();
         assert_eq!(visited, expected);
         let before_ms = self.now_ms - lookback_ms;

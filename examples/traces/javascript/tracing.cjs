@@ -20,7 +20,7 @@ new HttpInstrumentation().setTracerProvider(provider);
 // The last spans are still in the processor's queue when the process is told to stop.
 for (const signal of ["SIGINT", "SIGTERM"]) {
   process.once(signal, async () => {
-    await provider.shutdown();
+    await provider.shutdown().catch((error) => console.error(`The last spans were not exported: ${error}`));
     process.exit();
   });
 }

@@ -65,11 +65,7 @@ impl GroupKind for SpanKind {
             true => io::Error::other(format!("{error}. {REJOIN}")),
             false => io::Error::other(error),
         })?;
-        let received_bytes = Arc::default();
-        let machine = Arc::new(Machine {
-            store,
-            received_bytes,
-        });
+        let machine = Arc::new(Machine::new(store));
         Ok(Loaded::new(machine.clone(), |_| OpenReplica(machine)))
     }
 
@@ -104,10 +100,22 @@ pub(crate) fn store_of(replica: &Replica) -> Option<Arc<Store>> {
     replica.state::<OpenReplica>().map(|open| open.0.store.clone())
 }
 
+/// The bytes of the entries that a replica has applied since it last purged its log.
+pub(crate) fn log_bytes(replica: &Replica) -> u64 {
+    replica
+        .state::<OpenReplica>()
+        .map_or(0, |open| open.0.log_bytes.load(Ordering::Relaxed))
+}
+
 impl ReplicaState for OpenReplica {
     fn flush(&self) -> BoxFuture<'_, io::Result<Option<u64>>> {
         let store = self.0.store.clone();
-        flush_blocking(move || store.flush().map_err(io::Error::other))
+        self.0.log_bytes.store(0, Ordering::Relaxed);
+        flush_blocking(move || {
+            store.flush().map_err(io::Error::other)?;
+            // Earlier flushes may have kept the log.
+            Ok(store.durable().0.map(|position| position.index))
+        })
     }
 
     fn close(&self) -> InUse {

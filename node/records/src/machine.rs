@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use quorate_raft_log::{
@@ -18,8 +18,32 @@ pub(crate) const MALFORMED: u8 = 1;
 /// One replica of a span group.
 pub(crate) struct Machine {
     pub(crate) store: Arc<Store>,
-    /// The bytes of snapshots that have arrived. They tell the planner that a move goes on.
+    /// The bytes of snapshots that have arrived. They tell the planner that a move goes on. Each install shares it.
     pub(crate) received_bytes: Arc<AtomicU64>,
+    /// The bytes of the entries that were applied since the log was last purged.
+    pub(crate) log_bytes: AtomicU64,
+    may_have_staged: AtomicBool,
+}
+
+impl Machine {
+    pub(crate) fn new(store: Arc<Store>) -> Machine {
+        Machine {
+            store,
+            received_bytes: Arc::default(),
+            log_bytes: AtomicU64::new(0),
+            may_have_staged: AtomicBool::new(true),
+        }
+    }
+
+    /// A replica that follows the log again doesn't need an interrupted snapshot, whose spans would never expire.
+    fn discard_staged(&self) {
+        if Arc::strong_count(&self.received_bytes) == 1
+            && self.may_have_staged.swap(false, Ordering::Relaxed)
+            && let Err(error) = self.store.discard_staged()
+        {
+            tracing::warn!(%error, "the files of an interrupted snapshot stay until the next start");
+        }
+    }
 }
 
 fn to_store(LogPosition { term, index }: LogPosition) -> Position {
@@ -41,6 +65,8 @@ impl StateMachine for Machine {
         let position = to_store(position);
         match payload {
             Payload::Command(entry) => {
+                self.discard_staged();
+                self.log_bytes.fetch_add(entry.len() as u64, Ordering::Relaxed);
                 let outcomes = self.store.apply(position, entry).map_err(io::Error::other)?;
                 let byte = |outcome| match outcome {
                     PartOutcome::Stored | PartOutcome::Repeated => STORED,
@@ -67,8 +93,10 @@ impl StateMachine for Machine {
     }
 
     fn begin_install(&self) -> io::Result<Box<dyn SnapshotWriter>> {
+        let received_bytes = self.received_bytes.clone();
+        self.may_have_staged.store(true, Ordering::Relaxed);
         let install = self.store.begin_install().map_err(io::Error::other)?;
-        Ok(Box::new(Incoming(install, self.received_bytes.clone())))
+        Ok(Box::new(Incoming(install, received_bytes)))
     }
 
     fn is_large(&self) -> bool {

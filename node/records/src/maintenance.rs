@@ -6,12 +6,14 @@ use std::time::{Duration, Instant};
 
 use quorate_api::ApiError;
 use quorate_api::limits::SPAN_RETENTION;
-use quorate_cluster::groups::Replica;
+use quorate_cluster::groups::{Replica, flush_blocking};
 use quorate_raft_log::ReplicaId;
 use quorate_records::{Command, Store};
+use quorate_replica::purge_after_flush;
 use quorate_runtime::next_round;
 use tokio_util::sync::CancellationToken;
 
+use crate::kind::log_bytes;
 use crate::node::{Node, blocking, propose};
 use crate::placement::Placement;
 
@@ -57,9 +59,15 @@ async fn flush(node: &Node, placement: Placement) {
                 0 => interval,
                 _ => interval.min(FLUSH_AFTER_DELETION),
             };
-            if store.stats().head_bytes >= most_bytes || last.elapsed() >= interval {
+            if last.elapsed() >= interval || log_bytes(&replica) >= node.parts.config.flush.log_bytes.0 {
                 replica.flush().await;
                 *last = Instant::now();
+            } else if store.stats().head_bytes >= most_bytes {
+                // The log is kept, or a follower that is away for a moment would need a snapshot.
+                let store = store.clone();
+                let flushed =
+                    flush_blocking(move || store.flush().map(|_| None).map_err(std::io::Error::other));
+                purge_after_flush(replica.group(), flushed.await).await;
             }
             let stats = store.stats();
             (spans, disk_bytes) = (spans + stats.spans, disk_bytes + stats.disk_bytes);
@@ -98,7 +106,7 @@ async fn compact(node: &Node, placement: Placement) {
     }
 }
 
-/// The disk space of one group. A node holds at most one replica of each.
+/// The disk space of one group: its share on the node that holds the most groups.
 fn max_group_bytes(node: &Node, placement: Placement) -> u64 {
     let config = &node.parts.config;
     let of_disk = || {
@@ -109,7 +117,15 @@ fn max_group_bytes(node: &Node, placement: Placement) -> u64 {
         })
     };
     let given = Some(config.traces.max_disk_bytes.0).filter(|bytes| *bytes > 0);
-    given.unwrap_or_else(of_disk) / u64::from(placement.count)
+    let mut held: HashMap<u64, u64> = HashMap::new();
+    if let Some(view) = node.parts.view.get() {
+        for info in placement.groups().filter_map(|group| view.groups.get(&group)) {
+            info.replicas
+                .iter()
+                .for_each(|voter| *held.entry(voter.node).or_default() += 1);
+        }
+    }
+    given.unwrap_or_else(of_disk) / held.into_values().max().unwrap_or(1)
 }
 
 async fn expire(node: &Node, placement: Placement) {

@@ -65,6 +65,6 @@ mod tests {
         let body = placement.first().body.unwrap().0;
         assert_eq!(*body, *b"QSPG\x01\xa5\xa0\x2d\x41\x03");
         let groups = (1..=8).map(|id| placement.group_of("default", TraceId(id)) - SPAN_GROUPS.start());
-        assert_eq!(groups.collect::<Vec<_>>(), [0; 8]);
+        assert_eq!(groups.collect::<Vec<_>>(), [0, 1, 0, 0, 2, 1, 1, 2]);
     }
 }

@@ -1,17 +1,19 @@
 //! Reads: one replica of each group answers, and the node that was asked merges the answers.
 
 use std::cmp::Ordering;
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
+use parking_lot::Mutex;
 use quorate_api::{ApiError, Caller, ReadLevel, ReadOptions};
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_records_api::{Listed, MAX_LISTED};
 use quorate_span::{Value, ValueRef};
-use tokio::sync::Semaphore;
+use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use crate::answer::answer;
@@ -32,6 +34,8 @@ pub(crate) struct Reads {
     node: Arc<Node>,
     /// Spans have slots of their own, so that searches don't delay PromQL.
     slots: Arc<Semaphore>,
+    /// Half of them for each tenant that reads at the moment.
+    shares: Mutex<HashMap<String, Weak<Semaphore>>>,
 }
 
 impl Reads {
@@ -39,7 +43,29 @@ impl Reads {
         let slots = Arc::new(Semaphore::new(
             node.parts.config.traces.max_concurrent_reads as usize,
         ));
-        Reads { node, slots }
+        Reads {
+            node,
+            slots,
+            shares: Mutex::default(),
+        }
+    }
+
+    /// Waits for a slot. One tenant can't take them all.
+    async fn slot(&self, tenant: &str) -> Result<[OwnedSemaphorePermit; 2], AcquireError> {
+        let share = {
+            let mut shares = self.shares.lock();
+            shares.retain(|_, share| share.strong_count() > 0);
+            shares.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| {
+                let slots = self.node.parts.config.traces.max_concurrent_reads.div_ceil(2);
+                let share = Arc::new(Semaphore::new(slots as usize));
+                shares.insert(tenant.to_owned(), Arc::downgrade(&share));
+                share
+            })
+        };
+        Ok([
+            share.acquire_owned().await?,
+            self.slots.clone().acquire_owned().await?,
+        ])
     }
 
     /// A linearizable read meets every bound on staleness too.
@@ -165,11 +191,11 @@ impl Reads {
         }
         drop(replica);
         let stop_at = began + timeout.mul_f64(SEARCH_SHARE);
-        let slot = tokio::time::timeout_at(stop_at.into(), self.slots.clone().acquire_owned()).await;
+        let slot = tokio::time::timeout_at(stop_at.into(), self.slot(&read.tenant)).await;
         let slot = slot.map_err(|_| {
             let (own, most) = (parts.peers.own(), parts.config.traces.max_concurrent_reads);
             let what =
-                format!("node {own} is busy with traces.max_concurrent_reads={most} other reads; retry");
+                format!("node {own} is busy with other reads; a tenant gets half of traces.max_concurrent_reads={most}");
             ApiError::new(ErrorCode::Overloaded, what)
         })?;
         parts.memory.check()?;

@@ -121,7 +121,7 @@ impl TraceApi for Traces {
         request: &'a DecodedSpans,
     ) -> Reply<'a, ()> {
         Box::pin(async move {
-            self.writer.store(caller, &request.spans).await?;
+            self.writer.store(caller, request).await?;
             // A request that failed comes again, and is counted then.
             let (metrics, labels) = (&self.node.metrics, [("protocol", protocol)]);
             metrics

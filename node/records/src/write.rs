@@ -13,6 +13,7 @@ use quorate_cluster::groups::{BatchLimits, Batchers, Proposer, Replica};
 use quorate_cluster::table::Blob;
 use quorate_cluster::{Gate, Leader, level};
 use quorate_fault::mutant;
+use quorate_ingest::spans::DecodedSpans;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_records::{Command, MAX_PENDING_DELETIONS, encode_part};
@@ -31,8 +32,6 @@ use crate::placement::Placement;
 const PART_BYTES: usize = 1 << 20;
 /// The parts of one request that are on their way at a time.
 const PARTS_IN_FLIGHT: usize = 6;
-/// Encoding so many spans takes long enough to delay the writes of samples on the same thread.
-const MANY_SPANS: usize = 1_000;
 /// Writes are refused while a head is so many times as large as that which is flushed, because the disk doesn't keep up.
 const MAX_HEADS: u64 = 4;
 /// The tries at a leader after the local replica has lost its quorum.
@@ -64,13 +63,14 @@ impl Writer {
     }
 
     /// Returns when all parts are committed (TRC-1).
-    pub(crate) async fn store(&self, caller: &Caller, spans: &[Span]) -> Result<(), ApiError> {
+    pub(crate) async fn store(&self, caller: &Caller, request: &DecodedSpans) -> Result<(), ApiError> {
+        let spans = &request.spans;
         if spans.is_empty() {
             return Ok(());
         }
         self.admit(&caller.tenant, spans.len())?;
         let placement = self.placement(caller.deadline).await?;
-        let parts = off_worker(spans.len() >= MANY_SPANS, || {
+        let parts = off_worker(request.memory_bytes >= PART_BYTES, || {
             let parts = split(placement, &caller.tenant, spans).into_iter();
             let encoded = parts.map(|(group, spans)| (group, encode_part(&caller.tenant, &spans)));
             encoded.collect::<Vec<_>>()

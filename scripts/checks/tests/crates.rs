@@ -220,6 +220,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "record-groups",
         &[
+            "replica",
             "api",
             "cluster",
             "config",

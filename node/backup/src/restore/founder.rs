@@ -5,10 +5,11 @@ use std::io;
 use quorate_backup_store::{BackupStore, Choice, Manifest, StoreError};
 use quorate_cluster::level;
 use quorate_cluster::meta::{
-    Cluster, Command, META_GROUP, MetaState, cluster_of_snapshot, is_shard, snapshot_of_cluster,
+    Cluster, Command, META_GROUP, MetaState, SPAN_GROUPS, cluster_of_snapshot, is_shard, snapshot_of_cluster,
 };
 use quorate_config::{StoreConfig, StoreUrl};
 use quorate_raft_log::{StateMachine, seed_of};
+use quorate_ring::{NodeSpec, place};
 use quorate_series::show_time_ms;
 use tokio_util::sync::CancellationToken;
 
@@ -106,6 +107,17 @@ impl Restore {
         let Restore { manifest, state } = self;
         let (_, first_shard) = new.groups.iter().find(|(group, _)| is_shard(**group))?;
         let nodes: Vec<u64> = first_shard.replicas.iter().map(|voter| voter.node).collect();
+        let specs = new.nodes.values().map(|node| NodeSpec {
+            id: node.id,
+            weight: node.weight,
+            zone: node.zone.clone(),
+        });
+        let span_groups = manifest
+            .groups
+            .iter()
+            .map(|entry| entry.group)
+            .filter(|group| SPAN_GROUPS.contains(group));
+        let spread = place(&Vec::from_iter(span_groups), &Vec::from_iter(specs), nodes.len()).ok();
         let own = state.tenants.retentions(&state.limits);
         let shortest_ms = own.into_values().fold(state.limits.retention_ms, u64::min);
         let oldest_ms = manifest
@@ -141,7 +153,8 @@ impl Restore {
         };
         // The shards are there already, so this adds the groups of other kinds.
         for group in groups {
-            let nodes = nodes.clone();
+            let spread = spread.as_ref().and_then(|spread| spread.assignments.get(&group));
+            let nodes = spread.unwrap_or(&nodes).clone();
             restored.apply(Command::AddGroup { group, nodes });
         }
         for change in [

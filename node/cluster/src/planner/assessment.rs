@@ -9,7 +9,9 @@ use quorate_ring::{MAX_WEIGHT, MIN_WEIGHT, RingError};
 use super::healing::{Healing, HealingBlocked, judge};
 use super::stalls::is_given_up;
 use super::survey::Survey;
-use crate::meta::{Cluster, GroupInfo, META_GROUP, MoveReason, MoveStep, NodeState, ReplicaInfo, is_shard};
+use crate::meta::{
+    Cluster, GroupInfo, META_GROUP, MoveReason, MoveStep, NodeState, ReplicaInfo, SPAN_GROUPS, is_shard,
+};
 
 /// What a cluster needs.
 pub(super) struct Assessment<'a> {
@@ -91,7 +93,8 @@ pub(super) fn is_as_founded(cluster: &Cluster) -> bool {
 fn kind(group: GroupId) -> GroupKind {
     match group {
         META_GROUP => GroupKind::Meta,
-        _ if is_shard(group) => GroupKind::Shard,
+        // Span groups are as large as shards, so they count for the balance.
+        _ if is_shard(group) || SPAN_GROUPS.contains(&group) => GroupKind::Shard,
         _ => GroupKind::Other,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use quorate_span::{Kind, Span, SpanId, Status, Text, TraceId, Value, find};
+use quorate_span::{Kind, SERVICE_NAME, Span, SpanId, Status, Text, TraceId, Value, find};
 
 /// The upper bounds of Tempo's buckets for the latency of operations, in seconds. Edges use them too, because its own for
 /// those begin at 100 ms.
@@ -11,16 +11,18 @@ pub(super) const BOUNDS: [f64; 14] = [
 ];
 /// What stands for names beyond the limit.
 const OTHER: &str = "other";
-/// The attributes that make a client span a call of a database, and those that name the database, the best first.
-const DATABASE_KEYS: [&str; 2] = ["db.system.name", "db.system"];
-const DATABASE_NAMES: [&str; 6] = [
+/// The attributes that are read: the service, and then those that name a database, the best first.
+pub(super) const KEYS: [&str; 7] = [
+    SERVICE_NAME,
     "peer.service",
+    "server.address",
     "db.namespace",
     "db.name",
-    "server.address",
     "db.system.name",
     "db.system",
 ];
+/// The attributes that make a client span a call of a database.
+const DATABASE_KEYS: [&str; 2] = ["db.system.name", "db.system"];
 
 /// What one set of series describes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -211,6 +213,10 @@ impl Counter {
         server.inspect(|span| counts.latency.observe(span));
     }
 
+    pub(super) fn subjects(&self) -> usize {
+        self.counts.len()
+    }
+
     /// In an order that all replicas share.
     pub(super) fn finish(self) -> BTreeMap<Subject, Counts> {
         self.counts.into_iter().collect()
@@ -218,7 +224,7 @@ impl Counter {
 }
 
 fn service_of(span: &Span) -> Text {
-    match find(&span.stream.resource, quorate_span::SERVICE_NAME) {
+    match find(&span.stream.resource, SERVICE_NAME) {
         Some(Value::Text(name)) => name.clone(),
         _ => span.service().into(),
     }
@@ -231,14 +237,14 @@ fn database_of(span: &Span) -> Option<Text> {
             .filter(|text| !text.is_empty())
     };
     DATABASE_KEYS.iter().find_map(text)?;
-    DATABASE_NAMES.iter().find_map(text).map(Text::from)
+    KEYS[1..].iter().find_map(text).map(Text::from)
 }
 
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
-    use quorate_span::{Attribute, SERVICE_NAME, Stream};
+    use quorate_span::{Attribute, Stream};
 
     use super::*;
 

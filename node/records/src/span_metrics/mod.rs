@@ -10,7 +10,7 @@ mod series;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::future::join_all;
 use quorate_api::limits::MAX_SPAN_OPERATIONS;
@@ -21,10 +21,10 @@ use quorate_fault::{crash_point, mutant};
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_records::{Command, Mark, Store};
-use quorate_runtime::next_round;
+use quorate_runtime::{next_round, off_worker};
 
 use self::active::Active;
-use self::count::{Counter, Counts, Subject};
+use self::count::{Counter, Counts, KEYS, Subject};
 use self::series::Deltas;
 use crate::kind::store_of;
 use crate::node::{Node, blocking, propose};
@@ -36,7 +36,9 @@ const PAIRING_MS: i64 = 60_000;
 /// In each period of this length, every group has two milliseconds of its own: one for counts, and one for zeros. So no
 /// label has to tell the groups apart, and their deltas never conflict.
 const PERIOD_MS: i64 = 200;
-const SUBJECTS_PER_WRITE: usize = 500;
+const SUBJECTS_PER_WRITE: usize = 100;
+/// Sorting so many takes long enough to delay the writes of samples on the same thread.
+const MANY_SUBJECTS: usize = 1_000;
 
 /// Never returns. It has no timer until the cluster stores spans.
 pub(crate) async fn run(node: Arc<Node>) {
@@ -124,11 +126,11 @@ impl Round<'_> {
             if limit == 0 {
                 continue;
             }
-            let admitted =
-                self.tenants
-                    .entry(tenant.clone())
-                    .or_default()
-                    .admit(counter.finish(), limit, now_ms);
+            let (active, is_long) = (
+                self.tenants.entry(tenant.clone()).or_default(),
+                counter.subjects() > MANY_SUBJECTS,
+            );
+            let admitted = off_worker(is_long, || active.admit(counter.finish(), limit, now_ms));
             // `increase` sees the first spans of a series only if it begins with 0.
             let interval = self.node.parts.config.traces.metrics_interval;
             let before_ms = time_ms - i64::try_from(interval.as_millis()).unwrap_or(0);
@@ -190,7 +192,7 @@ impl Round<'_> {
             let too_large = pushed.and_then(|()| deltas.describe()).err();
             // A range may be repeated long after its time.
             batch.set_backfill(true);
-            let timeout: Duration = self.node.parts.config.write.request_timeout;
+            let timeout = self.node.parts.config.write.request_timeout;
             let caller = Caller {
                 tenant: tenant.into(),
                 deadline: Instant::now() + timeout,
@@ -216,12 +218,18 @@ impl Round<'_> {
 /// The counts of a range of the log, by tenant. It blocks.
 fn count(store: &Store, after_index: u64, through_index: u64) -> Result<BTreeMap<String, Counter>, ApiError> {
     let mut tenants: BTreeMap<String, Counter> = BTreeMap::new();
-    let visited = store.visit_arrivals(after_index, through_index, PAIRING_MS, &mut |tenant, spans| {
-        tenants
-            .entry(tenant.to_owned())
-            .or_default()
-            .count_trace(after_index, spans);
-    });
+    let visited = store.visit_arrivals(
+        after_index,
+        through_index,
+        PAIRING_MS,
+        Some(&KEYS),
+        &mut |tenant, spans| {
+            tenants
+                .entry(tenant.to_owned())
+                .or_default()
+                .count_trace(after_index, spans);
+        },
+    );
     visited.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
     Ok(tenants)
 }
