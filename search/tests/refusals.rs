@@ -35,6 +35,10 @@ fn an_error_says_where_and_what_was_expected() {
             "syntax error at 1:8: expected an integer",
         ),
         ("{} /*", "syntax error at 1:4: expected a comment that ends"),
+        (
+            "status=error",
+            "syntax error at 1:1: expected a span set in braces such as { status = error }",
+        ),
         (".a = 1", "syntax error at 1:1: expected a span set in braces"),
         (
             "{} | count()",

@@ -98,30 +98,59 @@ pub(super) async fn run(args: SearchArgs) -> anyhow::Result<()> {
     let request = args.request(now_ms())?;
     let client = args.connect.client().await?;
     let response = client.search_traces(&request, args.read.level()).await?;
-    let warnings = Vec::from_iter(response.searched_back_to_ns.map(|time_ns| {
-        format!(
-            "the search ran out of time, and spans that start before {} were not searched; narrow it, or raise --timeout",
-            show_time_ns(time_ns)
-        )
-    }));
+    let warnings = Vec::from_iter(warning(&response));
     if args.json {
         let traces: Value = response.traces.iter().map(as_json).collect();
         let inspected = response.inspected_traces;
         return print::line(json!({"traces": traces, "inspectedTraces": inspected, "warnings": warnings}));
     }
     print::warnings(&warnings);
-    print::line(describe(&response, args.query.is_some()))?;
+    print::line(describe(&request, &response))?;
     if response.traces.len() >= args.limit as usize {
         print::note("There may be older ones; raise --limit, or set --end.");
     }
     Ok(())
 }
 
-/// A table of the traces. `with_matches` adds the attributes that a query has named, selected or computed.
-fn describe(response: &SearchTracesResponse, with_matches: bool) -> String {
-    if response.traces.is_empty() {
-        return "no traces".to_owned();
+/// Says so if the search has not covered its time range.
+fn warning(response: &SearchTracesResponse) -> Option<String> {
+    let gap = match response.searched_back_to_ns? {
+        u64::MAX => " before it covered any of its time range".to_owned(),
+        time_ns => format!(
+            ", and spans that start before {} were not searched",
+            show_time_ns(time_ns)
+        ),
+    };
+    // A response doesn't say which limit has ended it, but an empty one can't have reached that of its size.
+    let why = match response.traces.is_empty() {
+        true => "ran out of time",
+        false => "reached its timeout or the size limit of a result",
+    };
+    Some(format!("the search {why}{gap}; narrow it, or raise --timeout"))
+}
+
+/// Names the time range that was searched in vain.
+fn no_traces(request: &SearchTracesRequest, response: &SearchTracesResponse) -> String {
+    if response.searched_back_to_ns >= Some(request.end_ns.unwrap_or(u64::MAX)) {
+        return "no traces were searched".to_owned();
     }
+    let start = response.searched_back_to_ns.or(request.start_ns);
+    match (start.map(show_time_ns), request.end_ns.map(show_time_ns)) {
+        (Some(start), Some(end)) => format!("no traces from {start} to {end}"),
+        (Some(start), None) => format!("no traces since {start}"),
+        (None, Some(end)) => format!("no traces until {end}"),
+        (None, None) => "no traces at any time".to_owned(),
+    }
+}
+
+/// A table of the traces, with the spans that match.
+fn describe(request: &SearchTracesRequest, response: &SearchTracesResponse) -> String {
+    if response.traces.is_empty() {
+        return no_traces(request, response);
+    }
+    // Flags such as --error name no attribute, but their spans tell apart the traces that have the same root.
+    let has_flags =
+        matches!(&request.query, Some(Query::Conditions(all)) if *all != SpanConditions::default());
     let mut rows = table::table(
         ["trace id", "start", "duration", "spans", "errors", "root span"],
         &[2, 3, 4],
@@ -135,9 +164,7 @@ fn describe(response: &SearchTracesResponse, with_matches: bool) -> String {
             (Some(service), Some(name)) => print::one_line(&format!("{service}: {name}")),
             _ => "(missing)".to_owned(),
         }];
-        if with_matches {
-            lines.extend(trace.span_sets.iter().flat_map(matches));
-        }
+        lines.extend(trace.span_sets.iter().flat_map(|set| matches(set, has_flags)));
         let services = trace.services.iter();
         rows.add_row([
             trace.trace_id.clone(),
@@ -158,20 +185,23 @@ fn describe(response: &SearchTracesResponse, with_matches: bool) -> String {
     )
 }
 
-/// A line for a span set and for each of its spans, if they have attributes.
-fn matches(set: &FoundSpanSet) -> impl Iterator<Item = String> {
+/// A line for a span set and for each of its spans, if they have attributes. `all_spans` lists the other spans too.
+fn matches(set: &FoundSpanSet, all_spans: bool) -> impl Iterator<Item = String> {
     let spans = set
         .spans
         .iter()
-        .map(|span| (span.name.as_str(), &span.attributes));
-    let all = [("span set", &set.attributes)].into_iter().chain(spans);
-    all.filter(|(_, attributes)| !attributes.is_empty())
-        .map(|(name, attributes)| {
-            let pairs = attributes
-                .iter()
-                .map(|label| (label.name.as_str(), label.value.as_str()));
-            format!("- {}: {}", print::one_line(name), table::show_labels(pairs))
-        })
+        .filter(move |span| all_spans || !span.attributes.is_empty());
+    let spans = spans.map(|span| (span.name.as_str(), &span.attributes));
+    let whole = (!set.attributes.is_empty()).then_some(("span set", &set.attributes));
+    whole.into_iter().chain(spans).map(|(name, attributes)| {
+        let pairs = attributes
+            .iter()
+            .map(|label| (label.name.as_str(), label.value.as_str()));
+        match attributes.is_empty() {
+            true => format!("- {}", print::one_line(name)),
+            false => format!("- {}: {}", print::one_line(name), table::show_labels(pairs)),
+        }
+    })
 }
 
 /// Nanoseconds are strings, as in OTLP, because many readers of JSON round large numbers.
@@ -240,6 +270,49 @@ mod tests {
     }
 
     #[test]
+    fn a_search_by_flags_lists_the_spans_that_match() {
+        let mut response = SearchTracesResponse::default();
+        response.traces.push(FoundTrace {
+            span_sets: vec![FoundSpanSet {
+                spans: vec![FoundSpan {
+                    name: "charge".into(),
+                    ..FoundSpan::default()
+                }],
+                ..FoundSpanSet::default()
+            }],
+            ..FoundTrace::default()
+        });
+        let lists = |line| describe(&request(line).unwrap(), &response).contains("- charge");
+        assert_eq!([lists("search --error"), lists("search")], [true, false]);
+        response.searched_back_to_ns = Some(1);
+        assert!(warning(&response).unwrap().contains("timeout or the size limit"));
+    }
+
+    #[test]
+    fn an_empty_result_names_the_time_range_that_was_searched() {
+        let mut response = SearchTracesResponse::default();
+        let text = |line: &str, response: &SearchTracesResponse| describe(&request(line).unwrap(), response);
+        let at = |seconds: u64| show_time_ns(seconds * 1_000_000_000);
+        assert_eq!(text("search", &response), "no traces at any time");
+        assert_eq!(
+            text("search --since 1m", &response),
+            format!("no traces since {}", at(40))
+        );
+        response.searched_back_to_ns = Some(5_000_000_000);
+        assert_eq!(
+            text("search --start 1 --end 9", &response),
+            format!("no traces from {} to {}", at(5), at(9))
+        );
+        response.searched_back_to_ns = Some(u64::MAX);
+        assert_eq!(text("search", &response), "no traces were searched");
+        assert!(
+            warning(&response)
+                .unwrap()
+                .contains("ran out of time before it covered any")
+        );
+    }
+
+    #[test]
     fn the_table_has_whole_ids_and_escapes_text() {
         let span = FoundSpan {
             name: "pay".into(),
@@ -270,7 +343,7 @@ mod tests {
             traces: vec![trace],
             ..SearchTracesResponse::default()
         };
-        let text = describe(&response, true);
+        let text = describe(&request("search {}").unwrap(), &response);
         for part in [
             &*"ab".repeat(16),
             "1.235ms",

@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
-use quorate_span::{Span, Status};
+use quorate_span::{Span, Status, find};
 
 use super::time_range::{show_duration_ns, show_time_ns};
 use super::tree::{Root, Tree};
@@ -244,13 +244,13 @@ impl Waterfall<'_> {
         };
         for span in failed.iter().take(listed) {
             let time = show_duration_ns(span.end_ns() - self.start_ns);
-            let colon = if span.status_message.is_empty() { "" } else { ": " };
+            let reason = reason(span);
+            let colon = if reason.is_empty() { "" } else { ": " };
             let text = format!(
-                "{time:>DURATION_WIDTH$}  {}  {}: {}{colon}{}",
+                "{time:>DURATION_WIDTH$}  {}  {}: {}{colon}{reason}",
                 span.span_id,
                 span.service(),
-                span.name,
-                span.status_message
+                span.name
             );
             *out += &(self.fitted(&text, 2 * self.style.width) + "\n");
         }
@@ -260,11 +260,27 @@ impl Waterfall<'_> {
     }
 }
 
+/// Why a span has failed: its status message, or else its last exception, or else its HTTP status. It may be empty.
+fn reason(span: &Span) -> String {
+    if !span.status_message.is_empty() {
+        return span.status_message.to_string();
+    }
+    let exception = span.events.iter().rfind(|event| &*event.name == "exception");
+    let parts = ["exception.type", "exception.message"].into_iter();
+    let parts = parts.filter_map(|key| Some(find(&exception?.attributes, key)?.to_string()));
+    let parts: Vec<_> = parts.filter(|part| !part.is_empty()).collect();
+    let mut keys = ["http.response.status_code", "http.status_code"].into_iter();
+    match keys.find_map(|key| find(&span.attributes, key)) {
+        Some(code) if parts.is_empty() => format!("HTTP {code}"),
+        _ => parts.join(": "),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
-    use quorate_span::{Attribute, SERVICE_NAME, SpanId, Stream};
+    use quorate_span::{Attribute, Event, SERVICE_NAME, SpanId, Stream};
 
     use super::*;
 
@@ -336,6 +352,27 @@ Errors, by the end of their spans:
                 .count(),
             6
         );
+    }
+
+    #[test]
+    fn an_error_without_a_message_gives_its_exception_or_its_http_status() {
+        let mut spans = [failed(span(1, 0, "s: get", 0, 1), "")];
+        for key in ["http.status_code", "http.response.status_code"] {
+            spans[0].attributes = vec![Attribute::new(key, 502)];
+            assert!(draw(&spans, STYLE).ends_with("s: get: HTTP 502\n"));
+        }
+        spans[0].events.push(Event {
+            time_ns: 0,
+            name: "exception".into(),
+            attributes: vec![
+                Attribute::new("exception.message", "no\nkey"),
+                Attribute::new("exception.type", "KeyError"),
+            ],
+            dropped_attributes: 0,
+        });
+        assert!(draw(&spans, STYLE).ends_with("s: get: KeyError: no\\nkey\n"));
+        spans[0].status_message = "declined".into();
+        assert!(draw(&spans, STYLE).ends_with("s: get: declined\n"));
     }
 
     #[test]

@@ -55,6 +55,27 @@ fn every_field_is_read_and_written_as_opentelemetry_does_it() {
 }
 
 #[test]
+fn an_integer_beyond_64_bits_becomes_a_float() {
+    for (sent, value) in [
+        ("1e+21", Value::Float(1e21)),
+        ("-1e+21", Value::Float(-1e21)),
+        ("9223372036854775808", Value::Float(2f64.powi(63))),
+        ("\"18446744073709551615\"", Value::Float(2f64.powi(64))),
+        ("9223372036854775807", Value::Int(i64::MAX)),
+        ("\"-9223372036854775808\"", Value::Int(i64::MIN)),
+    ] {
+        let decoded = with_fields(&format!(
+            r#""attributes":[{{"key":"n","value":{{"intValue":{sent}}}}}]"#
+        ));
+        assert_eq!(
+            decoded.spans[1].attributes,
+            [Attribute::new("n", value)],
+            "{sent}"
+        );
+    }
+}
+
+#[test]
 fn a_wrong_id_costs_only_its_span() {
     for (fields, why) in [
         (r#""traceId":"""#, "trace id must have 16 bytes"),

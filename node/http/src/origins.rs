@@ -49,7 +49,7 @@ impl Origins {
             ),
             (
                 "access-control-expose-headers",
-                "Date, Quorate-Read-Level, Quorate-Read-Report",
+                "Date, Quorate-Read-Level, Quorate-Read-Report, Quorate-Warning",
             ),
         ] {
             headers.insert(name, HeaderValue::from_static(value));

@@ -112,8 +112,24 @@ fn settle(mut request: Request) -> Result<Request, Response> {
     }
     if is_graph {
         set_path(&mut request, "/graph");
+    } else if let Some(escaped) = with_escaped_name(path) {
+        set_path(&mut request, &escaped);
     }
     Ok(request)
+}
+
+/// Grafana puts the names of tags and services into these paths without escaping their slashes.
+fn with_escaped_name(path: &str) -> Option<String> {
+    const AROUND_NAMES: [(&str, &str); 3] = [
+        ("/tempo/api/v2/search/tag/", "/values"),
+        ("/tempo/api/search/tag/", "/values"),
+        ("/jaeger/api/services/", "/operations"),
+    ];
+    AROUND_NAMES.iter().find_map(|(before, after)| {
+        let name = path.strip_prefix(before)?.strip_suffix(after)?;
+        name.contains('/')
+            .then(|| format!("{before}{}{after}", name.replace('/', "%2F")))
+    })
 }
 
 fn with_query(path: &str, uri: &Uri) -> String {
@@ -125,10 +141,13 @@ fn redirect(status: StatusCode, path: &str, uri: &Uri) -> Response {
     (status, [(LOCATION, with_query(path, uri))]).into_response()
 }
 
+/// The request keeps its path if the new one is too long.
 fn set_path(request: &mut Request, path: &str) {
     let mut parts = request.uri().clone().into_parts();
     parts.path_and_query = PathAndQuery::try_from(with_query(path, request.uri())).ok();
-    if let Ok(uri) = Uri::from_parts(parts) {
+    if parts.path_and_query.is_some()
+        && let Ok(uri) = Uri::from_parts(parts)
+    {
         *request.uri_mut() = uri;
     }
 }

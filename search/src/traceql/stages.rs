@@ -9,7 +9,7 @@ use crate::error::{Position, QueryError, excerpt, within};
 use crate::limits::MAX_COMPUTED_ATTRIBUTES;
 use crate::program::{Aggregate, Condition, Expression, Form, Label, Program, Relation, Stage};
 
-const STAGE: &str = "a span set in braces, by(…), select(…), coalesce() or a comparison such as count() > 1";
+const STAGE: &str = "a span set in braces such as { status = error }, by(…), select(…), coalesce() or a comparison such as count() > 1";
 
 pub(super) fn check(query: &str, parsed: &Parsed<'_>) -> Result<Program, QueryError> {
     if let Some((name, offset)) = parsed.metrics_function {

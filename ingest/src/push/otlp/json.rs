@@ -18,6 +18,8 @@ enum Type {
     Id,
     Base64,
     Varint,
+    /// The `intValue` of an `AnyValue`.
+    IntValue,
     Zigzag,
     Fixed,
     Fixed32,
@@ -107,7 +109,7 @@ fn field(message: Type, name: &str) -> Option<(u32, Type)> {
         (KeyValue, "value") => (2, AnyValue),
         (AnyValue, "stringValue") => (1, Text),
         (AnyValue, "boolValue") => (2, Varint),
-        (AnyValue, "intValue") => (3, Varint),
+        (AnyValue, "intValue") => (3, IntValue),
         (AnyValue, "doubleValue") => (4, Double),
         (AnyValue, "arrayValue") => (5, List(&AnyValue)),
         (AnyValue, "kvlistValue") => (6, List(&KeyValue)),
@@ -235,6 +237,12 @@ impl Writer {
                 DecodeError::too_large("max_decompressed_bytes", self.out.len(), self.max_bytes).into(),
             );
         }
+        let (number, kind) = match kind {
+            // JavaScript's SDK sends every whole number as `intValue`, however large. This makes it a `doubleValue`.
+            IntValue if is_huge(value) => (4, Double),
+            IntValue => (number, Varint),
+            _ => (number, kind),
+        };
         let key = match kind {
             Varint | Zigzag => varint_key(number),
             Fixed | Double => fixed64_key(number),
@@ -296,6 +304,14 @@ fn is_signal(name: &str) -> bool {
         &*camel_case(name),
         "resourceMetrics" | "resourceSpans" | "resourceLogs"
     )
+}
+
+/// Whether a number is too large to be read as an `i64`.
+fn is_huge(value: Json<'_>) -> bool {
+    value.integer().is_none()
+        && value
+            .number()
+            .is_some_and(|number| number.is_finite() && number.abs() >= 9e18)
 }
 
 /// The 64 bits of a number, a boolean or an enum.

@@ -44,6 +44,6 @@ pub(super) const READ_OPTIONS: &[Parameter] = &[
     optional(
         "partial_response",
         Boolean,
-        "Leave out the shards that can't be read and name them in `warnings`, instead of failing.",
+        "Leave out the shards that can't be read and name them in `warnings`, instead of failing. Reads of traces refuse it.",
     ),
 ];

@@ -30,7 +30,7 @@ const TEMPO_LIST: &[Parameter] = &[
     optional(
         "q",
         Text,
-        "TraceQL that narrows the spans down. If it is invalid, it is ignored with a warning.",
+        "TraceQL that narrows the spans down. Unfinished comparisons, or else all of an invalid query, are ignored with a warning.",
     ),
     optional(
         "limit",
@@ -91,7 +91,7 @@ const FOUND: Schema = Named(
 /// The response of Tempo's searches, with its list under `$name`.
 macro_rules! tempo_list {
     ($name:literal, $item:expr) => {
-        Json(const { Object(&[($name, Array(&$item)), ("metrics", Map(&Integer)), WARNINGS]) })
+        Json(const { Object(&[($name, Array(&$item)), ("metrics", Map(&Integer))]) })
     };
 }
 
@@ -101,7 +101,7 @@ pub(super) fn tempo() -> Section {
         route(&[Get], "/tempo/api/search", tempo::search)
             .guard(READ, "tempo_search")
             .describe("Search for traces with TraceQL", 200, tempo_list!("traces", FOUND))
-            .details("It returns the newest traces that match.")
+            .details("It returns the newest traces that match. An incomplete search that has found none fails with 503.")
             .parameters(&[
                 optional("q", Text, "A TraceQL query. It excludes `tags`, `minDuration` and `maxDuration`."),
                 optional("tags", Text, "The attributes of one span, in logfmt: `service.name=shop name=\"GET /\"`."),
@@ -122,7 +122,7 @@ pub(super) fn tempo() -> Section {
         route(&[Get], "/tempo/api/traces/{trace_id}", tempo::trace)
             .guard(READ, "tempo_trace")
             .describe("Get a trace from Tempo's first API", 200, TEMPO_TRACE)
-            .details("In JSON, the spans are in the field `batches`. With protobuf, a warning is in the header `Quorate-Warning`.")
+            .details("In JSON, the spans are in the field `batches`.")
             .parameters(&[TRACE_ID]).parameters(READ_OPTIONS).errors(&[404, 422]),
         route(&[Get], "/tempo/api/v2/search/tags", tempo_tags::tags_v2)
             .guard(READ, "tempo_tags")
@@ -155,7 +155,8 @@ pub(super) fn tempo() -> Section {
     ];
     Section {
         title: "Traces: Tempo's API",
-        introduction: "[Trace APIs](trace-apis.md) shows how to connect Grafana, and lists the differences from Tempo.",
+        introduction: "[Trace APIs](trace-apis.md) shows how to connect Grafana, and lists the differences from Tempo. \
+                       The header `Quorate-Warning` says why a successful response is incomplete.",
         error_format: ErrorFormat::Text,
         routes,
     }
@@ -259,6 +260,9 @@ pub(super) fn jaeger() -> Section {
             .guard(READ, "jaeger_metrics")
             .describe("Refuse a metrics query of Jaeger's UI", 501, Json(Any))
             .parameters(&[required("metric", Text, "Any name, such as `calls`.")]),
+        route(&[Post], "/jaeger/api/transform", jaeger::transform)
+            .guard(READ, "jaeger_transform")
+            .describe("Refuse to convert a file for Jaeger's UI", 501, Json(Any)),
     ];
     Section {
         title: "Traces: Jaeger's API",

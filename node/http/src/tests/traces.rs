@@ -1,5 +1,6 @@
 //! Tempo's and Jaeger's APIs, and the deletion of traces.
 
+mod clients;
 mod fake_traces;
 
 use quorate_ingest::spans::{SpanLimits, decode_json, decode_protobuf};
@@ -179,11 +180,10 @@ fn tempo_lists_tags_and_their_values() {
     let limited = get("search/tag/name/values?limit=1&q=%7B");
     assert_eq!(limited["tagValues"], json!(["GET /"]));
     assert_eq!(
-        limited["warnings"],
-        json!([
-            "results truncated due to limit",
-            "the parameter q was ignored: 1:2: unfinished"
-        ])
+        server
+            .get("/tempo/api/search/tag/name/values?limit=1&q=%7B")
+            .header("quorate-warning"),
+        "results truncated due to limit; the parameter q was ignored: 1:2: unfinished"
     );
 }
 
@@ -319,7 +319,10 @@ fn responses_have_their_documented_shape_and_say_when_they_are_incomplete() {
         let wrong =
             body_schema(route.description.response).map(|schema| violations(schema, &response, &path));
         assert_eq!(wrong.unwrap_or_default(), [""; 0]);
-        let text = response.to_string();
+        let text = match path.starts_with("/tempo") && !path.contains("v2/traces") {
+            true => server.get(&path).header("quorate-warning").to_owned(),
+            false => response.to_string(),
+        };
         let warnings = [
             "only 2 of its 9 spans",
             "may be incomplete",

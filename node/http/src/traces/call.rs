@@ -11,10 +11,11 @@ use quorate_api::{ApiError, BytesInFlight, Caller, Charge, ReadOptions};
 use quorate_backend::Apis;
 use quorate_proto::ErrorCode;
 use quorate_records_api::{Listed, MAX_LISTED, Selection, Trace};
-use quorate_search::{Search, SearchResult};
+use quorate_search::{MAX_RESULT_BYTES, Search, SearchResult};
 use quorate_span::{Field, Kind, Span, Text, TraceId, Window};
 
 use super::response::{Protocol, Success};
+use crate::admission::PAGE_HEADER;
 use crate::app::{App, SPAN_RESPONSE_BYTES};
 use crate::body;
 use crate::params::{Params, invalid};
@@ -31,6 +32,7 @@ pub(super) struct Call {
     pub(super) caller: Caller,
     pub(super) params: Params,
     pub(super) read: ReadOptions,
+    is_of_web_ui: bool,
     budget: BytesInFlight,
 }
 
@@ -51,12 +53,14 @@ pub(super) async fn answer<R: Future<Output = Result<Success, ApiError>>>(
     run: impl FnOnce(Call) -> R,
 ) -> Response {
     let gzip = body::takes_gzip(request.headers());
+    let is_of_web_ui = request.headers().contains_key(PAGE_HEADER);
     let outcome = async {
         let (QueryCall { apis, caller, params }, timeout) = read_call(app, request).await?;
         let deadline = caller.deadline;
         let call = Call {
             read: params.read_options()?,
             budget: app.span_responses.clone(),
+            is_of_web_ui,
             apis,
             caller,
             params,
@@ -74,6 +78,11 @@ pub(super) async fn answer<R: Future<Output = Result<Success, ApiError>>>(
 }
 
 impl Call {
+    /// The warnings that may be in a body of Tempo's API. Grafana refuses a field that Tempo lacks, so only the web UI gets them.
+    pub(super) fn tempo_body_warnings<'a>(&self, warnings: &'a [String]) -> &'a [String] {
+        if self.is_of_web_ui { warnings } else { &[] }
+    }
+
     /// One trace, which is empty if it is unknown, and the charge for its memory.
     pub(super) async fn trace(&self, id: TraceId) -> Result<(Trace, Charge), ApiError> {
         let trace = self.apis.traces.trace(&self.caller, id, self.read).await?;
@@ -203,9 +212,19 @@ pub(super) fn trace_warning(trace: &Trace) -> Option<String> {
 
 /// Says so if a search has not covered its time range.
 pub(super) fn search_warning(result: &SearchResult) -> Option<String> {
-    let time = jiff::Timestamp::from_nanosecond(result.searched_back_to_ns?.into()).unwrap_or_default();
+    let time_ns = result.searched_back_to_ns?;
+    let time = jiff::Timestamp::from_nanosecond(time_ns.into()).unwrap_or_default();
+    // A result doesn't say which limit has ended it, but an empty one can't have reached that of its size.
+    let why = match result.traces.is_empty() {
+        true => "ran out of time".to_owned(),
+        false => format!("reached its timeout or {} MiB of results", MAX_RESULT_BYTES >> 20),
+    };
+    let gap = match time_ns {
+        u64::MAX => " before it covered any of its time range".to_owned(),
+        _ => format!(", and spans that start before {time} were not searched"),
+    };
     Some(format!(
-        "the search ran out of time, and spans that start before {time} were not searched; narrow the query or the time range"
+        "the search {why}{gap}; narrow the query or the time range"
     ))
 }
 

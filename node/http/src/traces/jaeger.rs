@@ -21,6 +21,7 @@ use super::parameters::{
 };
 use super::response::{Protocol, Success, comma};
 use crate::app::App;
+use crate::body;
 use crate::params::{Params, invalid};
 
 /// Jaeger's default for the number of traces.
@@ -222,5 +223,14 @@ fn milliseconds(params: &Params, name: &str) -> Result<Option<i64>, ApiError> {
 pub(crate) async fn metrics() -> Response {
     let message = "Jaeger's metrics queries are not supported; query traces_spanmetrics_calls_total and \
                    traces_spanmetrics_latency with PromQL instead";
+    Protocol::Jaeger.error(StatusCode::NOT_IMPLEMENTED, message)
+}
+
+/// Jaeger's UI sends a file of OTLP here when a user opens it.
+pub(crate) async fn transform(request: Request) -> Response {
+    let (head, upload) = request.into_parts();
+    body::refuse(&head.headers, upload).await;
+    let message =
+        "converting a file of OTLP is not supported; send it to /v1/traces, and open the trace by its id";
     Protocol::Jaeger.error(StatusCode::NOT_IMPLEMENTED, message)
 }

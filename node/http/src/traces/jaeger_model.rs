@@ -62,10 +62,13 @@ fn span(span: &Span, process: usize, warnings: Json) -> Json {
     let parent = span
         .parent_id
         .map(|parent| reference("CHILD_OF", span.trace_id, parent));
-    let links = span
-        .links
-        .iter()
-        .map(|link| reference("FOLLOWS_FROM", link.trace_id, link.span_id));
+    let links = span.links.iter().map(|link| {
+        let kind = match find(&link.attributes, "opentracing.ref_type").and_then(Value::as_text) {
+            Some("child_of") => "CHILD_OF",
+            _ => "FOLLOWS_FROM",
+        };
+        reference(kind, link.trace_id, link.span_id)
+    });
     json!({
         "traceID": span.trace_id.to_string(),
         "spanID": span.span_id.to_string(),

@@ -8,6 +8,8 @@ pub(crate) mod jaeger_v3;
 mod otlp;
 mod parameters;
 mod response;
+mod result_attributes;
 mod tag_query;
 pub(crate) mod tempo;
 pub(crate) mod tempo_tags;
+mod unfinished_query;

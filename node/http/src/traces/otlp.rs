@@ -5,8 +5,8 @@ use std::iter;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_ingest::spans::encode_json;
-use quorate_span::{Attribute, Kind, Span, Status, Value};
-use serde_json::{Value as Json, json};
+use quorate_span::{Kind, Span, Status};
+use serde_json::Value as Json;
 
 /// Spans are encoded in batches of about this much memory, because their JSON takes several times as much.
 const BATCH_BYTES: usize = 256 << 10;
@@ -64,27 +64,6 @@ fn ids_to_base64(object: &mut Json) {
         {
             *id = STANDARD.encode(&number.to_be_bytes()[16 - bytes..]).into();
         }
-    }
-}
-
-/// A list of `KeyValue`.
-pub(super) fn key_values(attributes: &[Attribute]) -> Json {
-    let one = |attribute: &Attribute| json!({"key": &*attribute.key, "value": any_value(&attribute.value)});
-    attributes.iter().map(one).collect()
-}
-
-fn any_value(value: &Value) -> Json {
-    match value {
-        Value::Empty => json!({}),
-        Value::Text(text) => json!({"stringValue": &**text}),
-        Value::Bool(value) => json!({"boolValue": value}),
-        Value::Int(value) => json!({"intValue": value.to_string()}),
-        Value::Float(value) => json!({"doubleValue": double(*value)}),
-        Value::Bytes(bytes) => json!({"bytesValue": STANDARD.encode(bytes)}),
-        Value::Array(values) => {
-            json!({"arrayValue": {"values": values.iter().map(any_value).collect::<Json>()}})
-        }
-        Value::Map(attributes) => json!({"kvlistValue": {"values": key_values(attributes)}}),
     }
 }
 

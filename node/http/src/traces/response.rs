@@ -51,7 +51,7 @@ impl Protocol {
 pub(super) struct Success {
     media: &'static str,
     pieces: Box<dyn Iterator<Item = Vec<u8>> + Send>,
-    warning: Option<String>,
+    warnings: Vec<String>,
 }
 
 impl Success {
@@ -79,20 +79,24 @@ impl Success {
         Success {
             media: "application/json",
             pieces: Box::new(pieces),
-            warning: None,
+            warnings: Vec::new(),
         }
     }
 
-    /// A protobuf message, with a warning for which it has no field.
-    pub(super) fn protobuf(message: Vec<u8>, warning: Option<String>) -> Success {
+    pub(super) fn protobuf(message: Vec<u8>) -> Success {
         // Each piece is compressed in one go, on the thread of the connection.
         let starts = (0..message.len()).step_by(PIECE_BYTES);
         let pieces = starts.map(move |start| message[start..message.len().min(start + PIECE_BYTES)].to_vec());
         Success {
             media: PROTOBUF,
             pieces: Box::new(pieces),
-            warning,
+            warnings: Vec::new(),
         }
+    }
+
+    /// Sends `warnings` in a header.
+    pub(super) fn warning_of(self, warnings: Vec<String>) -> Success {
+        Success { warnings, ..self }
     }
 
     /// Holds `charge` until the body is sent or the client is gone.
@@ -111,15 +115,29 @@ impl Success {
         let mut response = Response::new(body);
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(self.media));
-        headers.insert(VARY, HeaderValue::from_static("Accept, Accept-Encoding"));
+        headers.insert(
+            VARY,
+            HeaderValue::from_static("Accept, Accept-Encoding, Quorate-Page"),
+        );
         if compressed {
             headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         }
-        if let Some(Ok(warning)) = self.warning.map(HeaderValue::try_from) {
+        if !self.warnings.is_empty()
+            && let Ok(warning) = HeaderValue::try_from(printable(&self.warnings.join("; ")))
+        {
             headers.insert(WARNING_HEADER, warning);
         }
         response
     }
+}
+
+/// A warning may quote a query, and a header can hold only printable ASCII.
+fn printable(text: &str) -> String {
+    let escaped = |sign: char| match sign {
+        ' '..='~' => sign.to_string(),
+        _ => sign.escape_default().to_string(),
+    };
+    text.chars().map(escaped).collect()
 }
 
 /// The parts of `open`, then `items` with commas between them, then `close`.

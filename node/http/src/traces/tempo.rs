@@ -1,5 +1,8 @@
 //! Tempo's API: traces by id, and searches.
 
+use std::collections::HashMap;
+use std::sync::Arc;
+
 use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
@@ -7,15 +10,17 @@ use http::header::ACCEPT;
 use prost::Message as _;
 use quorate_api::ApiError;
 use quorate_ingest::spans::encode_protobuf;
+use quorate_proto::ErrorCode;
 use quorate_runtime::off_worker;
 use quorate_search::{Found, Query, Search, SpanSet};
-use quorate_span::Span;
+use quorate_span::{Attribute, SERVICE_NAME, Span, Stream, UNKNOWN_SERVICE, find};
 use serde_json::{Map, Value, json};
 
 use super::call::{Call, answer, not_found, search_warning, trace_warning};
-use super::otlp::{in_protobuf_json, key_values, resource_spans};
+use super::otlp::{in_protobuf_json, resource_spans};
 use super::parameters::{SECONDS, durations, refuse, trace_id, trace_limit, window};
 use super::response::{PROTOBUF, Protocol, Success, enclosed, warnings_field};
+use super::result_attributes::ResultAttributes;
 use super::tag_query;
 use crate::app::App;
 use crate::params::{Params, invalid};
@@ -70,6 +75,23 @@ fn wants_protobuf(request: &Request) -> bool {
         .any(|offer| offer.contains(PROTOBUF))
 }
 
+/// Grafana shows no spans of a resource without attributes.
+fn name_unknown_services(spans: &mut [Span]) {
+    let mut named = HashMap::new();
+    for span in spans {
+        if find(&span.stream.resource, SERVICE_NAME).is_none() {
+            let stream = named.entry(Arc::as_ptr(&span.stream)).or_insert_with(|| {
+                let mut stream = Stream::clone(&span.stream);
+                stream
+                    .resource
+                    .push(Attribute::new(SERVICE_NAME, UNKNOWN_SERVICE));
+                Arc::new(stream)
+            });
+            span.stream = stream.clone();
+        }
+    }
+}
+
 fn protobuf(spans: &[Span]) -> Vec<u8> {
     off_worker(spans.len() > MANY_SPANS, || encode_protobuf(spans))
 }
@@ -83,18 +105,19 @@ pub(crate) async fn trace(State(app): State<App>, Path(id): Path<String>, reques
     let is_protobuf = wants_protobuf(&request);
     answer(&app, request, Protocol::Tempo, async move |call: Call| {
         let id = trace_id("trace_id", &id)?;
-        let (trace, charge) = call.trace(id).await?;
+        let (mut trace, charge) = call.trace(id).await?;
         if trace.spans.is_empty() {
             return Err(not_found(id));
         }
-        let warning = trace_warning(&trace);
+        name_unknown_services(&mut trace.spans);
+        let warnings = Vec::from_iter(trace_warning(&trace));
         let success = if is_protobuf {
-            Success::protobuf(protobuf(&trace.spans), warning)
+            Success::protobuf(protobuf(&trace.spans))
         } else {
-            let close = format!("]{}}}", warnings_field(warning.as_slice()));
+            let close = format!("]{}}}", warnings_field(call.tempo_body_warnings(&warnings)));
             json("{\"batches\":[", trace.spans, close)
         };
-        Ok(success.holding(charge))
+        Ok(success.warning_of(warnings).holding(charge))
     })
     .await
 }
@@ -108,7 +131,8 @@ pub(crate) async fn trace_v2(State(app): State<App>, Path(id): Path<String>, req
             &["q"],
             "filtering the spans of a trace is not supported",
         )?;
-        let (trace, charge) = call.trace(trace_id("trace_id", &id)?).await?;
+        let (mut trace, charge) = call.trace(trace_id("trace_id", &id)?).await?;
+        name_unknown_services(&mut trace.spans);
         let warning = trace_warning(&trace);
         let success = if is_protobuf {
             let response = TraceByIdResponse {
@@ -116,7 +140,7 @@ pub(crate) async fn trace_v2(State(app): State<App>, Path(id): Path<String>, req
                 is_partial: warning.is_some(),
                 message: warning.unwrap_or_default(),
             };
-            Success::protobuf(response.encode_to_vec(), None)
+            Success::protobuf(response.encode_to_vec())
         } else {
             let status =
                 warning.map(|message| format!(",\"status\":\"PARTIAL\",\"message\":{}", json!(message)));
@@ -137,13 +161,26 @@ pub(crate) async fn search(State(app): State<App>, request: Request) -> Response
         };
         let result = call.search(read_search(&call.params)?).await;
         let result = result.map_err(|error| about(error, source))?;
+        let mut metrics = json!({"inspectedTraces": count(result.inspected_traces)});
+        let warnings = Vec::from_iter(search_warning(&result));
+        if let Some(warning) = warnings.first() {
+            // Grafana shows no warning, so an empty result would say that no trace matches.
+            if result.traces.is_empty() {
+                return Err(ApiError::new(ErrorCode::Timeout, warning.clone()));
+            }
+            metrics["completedJobs"] = 0.into();
+            metrics["totalJobs"] = 1.into();
+        }
         let close = format!(
-            "],\"metrics\":{{\"inspectedTraces\":{}}}{}}}",
-            count(result.inspected_traces),
-            warnings_field(search_warning(&result).as_slice())
+            "],\"metrics\":{metrics}{}}}",
+            warnings_field(call.tempo_body_warnings(&warnings))
         );
-        let traces = result.traces.into_iter().map(|found| found_json(&found));
-        Ok(Success::json(enclosed("{\"traces\":[".to_owned(), traces, close)))
+        let attributes = ResultAttributes::new(&result.traces);
+        let traces = result
+            .traces
+            .into_iter()
+            .map(move |found| found_json(&found, &attributes));
+        Ok(Success::json(enclosed("{\"traces\":[".to_owned(), traces, close)).warning_of(warnings))
     })
     .await
 }
@@ -183,7 +220,7 @@ fn count(number: u64) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
-fn found_json(found: &Found) -> Value {
+fn found_json(found: &Found, attributes: &ResultAttributes) -> Value {
     let summary = &found.summary;
     let (service, name) = summary
         .root
@@ -193,7 +230,11 @@ fn found_json(found: &Found) -> Value {
         let stats = json!({"spanCount": count(service.spans), "errorCount": count(service.errors)});
         (service.name.to_string(), stats)
     });
-    let sets: Vec<Value> = found.span_sets.iter().map(span_set_json).collect();
+    let sets: Vec<Value> = found
+        .span_sets
+        .iter()
+        .map(|set| span_set_json(set, attributes))
+        .collect();
     let mut trace = json!({
         "traceID": summary.trace_id.to_string(),
         "rootServiceName": service,
@@ -210,17 +251,17 @@ fn found_json(found: &Found) -> Value {
     trace
 }
 
-fn span_set_json(set: &SpanSet) -> Value {
+fn span_set_json(set: &SpanSet, attributes: &ResultAttributes) -> Value {
     let spans = set.spans.iter().map(|span| {
         json!({
             "spanID": span.span_id.to_string(),
             "name": &*span.name,
             "startTimeUnixNano": span.start_ns.to_string(),
             "durationNanos": span.duration_ns.to_string(),
-            "attributes": key_values(&span.attributes),
+            "attributes": attributes.json(&span.attributes),
         })
     });
     json!({
-        "spans": spans.collect::<Value>(), "matched": count(set.matched), "attributes": key_values(&set.attributes),
+        "spans": spans.collect::<Value>(), "matched": count(set.matched), "attributes": attributes.json(&set.attributes),
     })
 }

@@ -15,6 +15,7 @@ use serde_json::json;
 use super::call::{Call, answer, list_warning};
 use super::parameters::{SECONDS, window};
 use super::response::{Protocol, Success};
+use super::unfinished_query::without_open_comparisons;
 use crate::app::App;
 use crate::params::invalid;
 
@@ -43,18 +44,31 @@ impl<'a> Listing<'a> {
         })
     }
 
-    /// Editors send the query that is being typed. So an invalid one narrows nothing down, as in Tempo.
+    /// Editors send the query that is being typed. As in Tempo, its complete conditions still apply. If it is invalid
+    /// even without the others, it narrows nothing down.
     async fn list<T>(&mut self, ask: impl Fn(Selection) -> Reply<'a, Listed<T>>) -> Result<Vec<T>, ApiError> {
-        let listed = match ask(self.spans.clone()).await {
-            Err(error) if error.code == ErrorCode::BadData && self.spans.query.take().is_some() => {
-                self.warnings
-                    .insert(format!("the parameter q was ignored: {}", error.message));
-                ask(self.spans.clone()).await?
+        let mut listed = ask(self.spans.clone()).await;
+        if let Some(query) = self.spans.query.clone()
+            && let Some(why) = refusal(&listed)
+        {
+            self.spans.query = without_open_comparisons(&query);
+            listed = ask(self.spans.clone()).await;
+            if refusal(&listed).is_some() && self.spans.query.take().is_some() {
+                listed = ask(self.spans.clone()).await;
             }
-            listed => listed?,
-        };
+            self.warnings.insert(match self.spans.query {
+                Some(_) => "the unfinished comparisons in the parameter q were ignored".to_owned(),
+                None => format!("the parameter q was ignored: {why}"),
+            });
+        }
+        let listed = listed?;
         self.warnings.extend(list_warning(&listed));
         Ok(listed.entries)
+    }
+
+    fn success(self, body: serde_json::Value) -> Success {
+        let warnings = Vec::from_iter(self.warnings);
+        Success::object(body, self.call.tempo_body_warnings(&warnings).to_vec()).warning_of(warnings)
     }
 
     fn limited<T>(&mut self, entries: impl IntoIterator<Item = T>) -> Vec<T> {
@@ -114,15 +128,18 @@ impl<'a> Listing<'a> {
     }
 }
 
+/// The message of an error that blames the request.
+fn refusal<T>(result: &Result<T, ApiError>) -> Option<String> {
+    let error = result.as_ref().err()?;
+    (error.code == ErrorCode::BadData).then(|| error.message.clone())
+}
+
 pub(crate) async fn tags(State(app): State<App>, request: Request) -> Response {
     answer(&app, request, Protocol::Tempo, async |call: Call| {
         let mut listing = Listing::new(&call)?;
         let scopes = listing.tags(false).await?;
         let names = listing.limited(BTreeSet::from_iter(scopes.into_iter().flat_map(|(_, tags)| tags)));
-        Ok(Success::object(
-            json!({"tagNames": names, "metrics": {}}),
-            listing.warnings,
-        ))
+        Ok(listing.success(json!({"tagNames": names, "metrics": {}})))
     })
     .await
 }
@@ -133,10 +150,7 @@ pub(crate) async fn tags_v2(State(app): State<App>, request: Request) -> Respons
         let scopes = listing.tags(true).await?.into_iter();
         let scopes =
             Vec::from_iter(scopes.map(|(name, tags)| json!({"name": name, "tags": listing.limited(tags)})));
-        Ok(Success::object(
-            json!({"scopes": scopes, "metrics": {}}),
-            listing.warnings,
-        ))
+        Ok(listing.success(json!({"scopes": scopes, "metrics": {}})))
     })
     .await
 }
@@ -152,8 +166,24 @@ fn field(tag: &str) -> Result<Vec<Field>, ApiError> {
         // The values of roots are not stored apart, so those of all spans are suggested.
         "rootServiceName" | "trace:rootService" => Ok(vec![Field::Service]),
         "rootName" | "trace:rootName" => Ok(vec![Field::Name]),
-        _ => parse_field(tag).map_err(|error| invalid("tag", &error.to_string())),
+        _ => parse_field(tag)
+            .or_else(|error| unquoted_attribute(tag).ok_or_else(|| invalid("tag", &error.to_string()))),
     }
+}
+
+/// Grafana joins a scope and a key without the quotes that TraceQL needs, as in `span.my key`.
+fn unquoted_attribute(tag: &str) -> Option<Vec<Field>> {
+    let (name, key) = tag.split_once('.').filter(|(_, key)| !key.is_empty())?;
+    let scopes = match name {
+        "" => vec![Scope::Span, Scope::Resource],
+        _ => vec![Scope::ALL.into_iter().find(|scope| scope.name() == name)?],
+    };
+    Some(
+        scopes
+            .into_iter()
+            .map(|scope| Field::Attribute(scope, key.into()))
+            .collect(),
+    )
 }
 
 /// In this version, the name of a tag has no scope.
@@ -171,10 +201,7 @@ pub(crate) async fn values(State(app): State<App>, Path(tag): Path<String>, requ
         let values = listing.limited(BTreeSet::from_iter(
             values.iter().map(|value| typed(&fields, value).1),
         ));
-        Ok(Success::object(
-            json!({"tagValues": values, "metrics": {}}),
-            listing.warnings,
-        ))
+        Ok(listing.success(json!({"tagValues": values, "metrics": {}})))
     })
     .await
 }
@@ -188,10 +215,7 @@ pub(crate) async fn values_v2(State(app): State<App>, Path(tag): Path<String>, r
             let (kind, text) = typed(&fields, value);
             json!({"type": kind, "value": text})
         }));
-        Ok(Success::object(
-            json!({"tagValues": values, "metrics": {}}),
-            listing.warnings,
-        ))
+        Ok(listing.success(json!({"tagValues": values, "metrics": {}})))
     })
     .await
 }

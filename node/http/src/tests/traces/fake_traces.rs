@@ -7,7 +7,7 @@ use quorate_api::{ApiError, Caller, Change, ReadLevel, ReadOptions};
 use quorate_ingest::spans::{DecodedSpans, SpanLimits};
 use quorate_proto::ErrorCode;
 use quorate_records_api::{Deletion, Listed, NoTraces, Reply, Selection, Trace, TraceApi};
-use quorate_search::{Found, MatchedSpan, Query, Search, SearchResult, SpanSet, summarize};
+use quorate_search::{Found, MatchedSpan, Plan, Query, Search, SearchResult, SpanSet, summarize};
 use quorate_span::{
     Attribute, Event, Field, Kind, Link, SERVICE_NAME, Scope, Span, SpanId, Status, Stream, Text, TraceId,
     Value, ValueRef, Window,
@@ -17,6 +17,8 @@ use quorate_span::{
 pub(super) const ID: TraceId = TraceId(0xab);
 /// A trace that is sent in several pieces.
 pub(super) const LARGE: TraceId = TraceId(0xfff);
+/// A trace without a service, and with a link to a second parent.
+pub(super) const BARE: TraceId = TraceId(0xba);
 /// A trace that fills a response.
 const HUGE: TraceId = TraceId(0xffff);
 pub(super) const START_NS: u64 = 1_700_000_000_000_000_000;
@@ -26,6 +28,8 @@ pub(super) enum Asked {
     /// With the tenant and the read level.
     Trace(String, Option<ReadLevel>),
     Search(Search),
+    /// With the query.
+    Values(Vec<Field>, Option<String>),
     /// With the audit record.
     Delete(String),
 }
@@ -132,6 +136,17 @@ impl TraceApi for FakeTraces {
         };
         let spans = match id {
             ID => spans(),
+            BARE => vec![Span {
+                trace_id: BARE,
+                span_id: SpanId(1),
+                links: vec![Link {
+                    trace_id: BARE,
+                    span_id: SpanId(8),
+                    attributes: vec![Attribute::new("opentracing.ref_type", "child_of")],
+                    ..Link::default()
+                }],
+                ..Span::default()
+            }],
             LARGE => copies(1_500, 200),
             HUGE => copies(64, 1 << 20),
             _ => Vec::new(),
@@ -163,11 +178,29 @@ impl TraceApi for FakeTraces {
                 attributes: Vec::new(),
             }],
         };
-        let result = SearchResult {
+        let mut result = SearchResult {
             traces: Vec::from_iter((search.limit > 1).then_some(found)),
             inspected_traces: 7,
             searched_back_to_ns: self.is_incomplete.then_some(1_000_000_000),
         };
+        match &search.query {
+            Query::TraceQl(text) if text == "late" => {
+                (result.traces, result.searched_back_to_ns) = (Vec::new(), Some(search.window.end_ns));
+            }
+            Query::TraceQl(text) if text == "mixed" => {
+                let mut other = result.traces[0].clone();
+                other.span_sets[0].spans[0].attributes = vec![
+                    Attribute::new("code", true),
+                    Attribute::new("array", Value::Array(vec![Value::Int(1)].into())),
+                    Attribute::new("map", Value::Map(vec![Attribute::new("a", 1)].into())),
+                    Attribute::new("bytes", Value::Bytes(vec![0xab_u8].into())),
+                    Attribute::new("empty", Value::Empty),
+                    Attribute::new("float", Value::Float(0.5)),
+                ];
+                result.traces.push(other);
+            }
+            _ => {}
+        }
         self.asked.lock().push(Asked::Search(search));
         Box::pin(async { Ok(result) })
     }
@@ -186,9 +219,14 @@ impl TraceApi for FakeTraces {
         of: Selection,
         _: ReadOptions,
     ) -> Reply<'_, Listed<Value>> {
-        if of.query.as_deref() == Some("{") {
+        if of
+            .query
+            .clone()
+            .is_some_and(|query| Plan::new(&Query::TraceQl(query)).is_err())
+        {
             return unfinished();
         }
+        self.asked.lock().push(Asked::Values(fields.clone(), of.query));
         let mut values = Vec::new();
         for span in spans() {
             for field in &fields {
