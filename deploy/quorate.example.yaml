@@ -194,6 +194,7 @@ write:
   # How a node chooses the peer to forward a write to when it doesn't know the shard's leader.
   balance: round_robin
   # Maximum memory for write requests that are being received and decoded. Beyond it, senders get 503.
+  # Requests with spans have a separate budget of the same size.
   max_bytes_in_flight: 256MiB
   # Maximum size of a request body before decompression.
   max_request_bytes: 32MiB
@@ -307,8 +308,8 @@ kafka:
   # The bootstrap brokers, as host:port. Give a list, or separate the values by commas.
   brokers: ""
   # The topics to consume, as `TOPIC=FORMAT` or `TOPIC=FORMAT@TENANT`. The formats are remote_write,
-  # otlp, otlp_json, influx, graphite, opentsdb, collectd, text and json_lines. Give a list, or
-  # separate the values by commas.
+  # otlp, otlp_json, influx, graphite, opentsdb, collectd, text and json_lines for samples, and
+  # otlp_spans and otlp_spans_json for spans. Give a list, or separate the values by commas.
   topics: ""
   # Where to start in a partition that has no stored offset: earliest or latest.
   start: earliest
@@ -409,6 +410,19 @@ limits:
   max_label_name_bytes: 1024
   # Maximum length of a label value, in bytes.
   max_label_value_bytes: 4096
+  # How long spans are kept after they have arrived.
+  span_retention: 1w
+  # Maximum number of spans per second that one node accepts from a tenant. Beyond it, senders get 503 with the
+  # time to wait. A burst may be ten times as large. 0 means no limit.
+  max_spans_per_second: 0
+  # Maximum number of attributes of a span, a resource, an event or a link, and of the events and links of a span.
+  # Further ones are dropped and counted in the span.
+  max_span_attributes: 128
+  # Maximum length of a name or value in a span, in bytes. A longer one is truncated and marked.
+  max_span_attribute_bytes: 2048
+  # Maximum number of operations and edges of the service graph for which a span group computes a tenant's metrics.
+  # Further ones are counted as `other`. With 0, no metrics are computed from spans.
+  max_span_operations: 2000
 
 # How samples are moved from the log and from memory to storage, and compacted there.
 flush:
@@ -459,6 +473,23 @@ backup:
   keep_daily: 14
   # The last backup of each week is kept, for this many weeks that have one.
   keep_weekly: 8
+
+# How spans are stored and read. Give all nodes the same values.
+traces:
+  # The number of Raft groups that store spans, from 1 to 64. It is used once, by the node that
+  # receives the first span of the cluster.
+  groups: 3
+  # The disk space that spans may take on a node. Beyond it, the oldest spans are deleted before their
+  # retention ends. 0 means a quarter of the disk; set it if the nodes have disks of different sizes.
+  max_disk_bytes: 0
+  # The most reads of spans that this node runs at once. A tenant gets half of them, and a
+  # search needs one for each group.
+  max_concurrent_reads: 6
+  # The time between two samples of the metrics that are computed from spans.
+  metrics_interval: 15s
+  # This node stores its own writes and queries as traces if they take at least this long, or if they
+  # have a sampled `traceparent`. The traces belong to the tenant of the request. With 0, it stores none.
+  own_min_duration: 0s
 
 # Rules, alerts and notifications.
 alerting:

@@ -29,11 +29,13 @@ tags:
   name: Pushgateway
 - description: "[Protocols](protocols.md) describes each format and how its series are named. A body may be compressed with `gzip`, `deflate` or `zstd`."
   name: Other write protocols
+- description: "[Protocols](protocols.md#spans) says which spans are rejected or truncated. A body may be compressed with `gzip`, `deflate` or `zstd`."
+  name: Span ingestion
 - description: >-
     Clients call these routes before they write, or beside their writes. None of
     them stores anything.
   name: Probes of InfluxDB and Datadog clients
-- description: "[Trace APIs](trace-apis.md) shows how to connect Grafana, and lists the differences from Tempo."
+- description: "[Trace APIs](trace-apis.md) shows how to connect Grafana, and lists the differences from Tempo. The header `Quorate-Warning` says why a successful response is incomplete."
   name: "Traces: Tempo's API"
 - description: "`errors` holds the reason for a failure, and also says why a successful response is incomplete. [Trace APIs](trace-apis.md) lists the differences from Jaeger."
   name: "Traces: Jaeger's API"
@@ -1383,8 +1385,8 @@ paths:
   /api/v1/admin/traces/delete:
     post:
       description: >-
-        It takes either `trace_id` or `query`. No backup is made first, and spans that
-        arrive later are stored.
+        It takes either `trace_id` or `query`. If the cluster has a store, it makes a
+        backup first. Spans that arrive later are stored.
       operationId: post_api_v1_admin_traces_delete
       parameters:
       - $ref: "#/components/parameters/tenant"
@@ -1396,6 +1398,9 @@ paths:
                 end:
                   description: "With `query`, the latest start of a span. Default: no bound."
                   type: string
+                no_backup:
+                  description: With `true`, no backup is made first.
+                  type: boolean
                 query:
                   description: >-
                     Delete the spans that match one span set of TraceQL, such as `{ span.user.id =
@@ -3418,7 +3423,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing.
+                    failing. Reads of traces refuse it.
                   type: boolean
                 read:
                   description: "The read level: how fresh the data must be. The configuration sets the default."
@@ -3793,6 +3798,85 @@ paths:
       tags:
       - Other write protocols
       x-role: write@TENANT
+  /api/v1/otlp/v1/traces:
+    post:
+      operationId: post_api_v1_otlp_v1_traces
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportTraceServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportTraceServiceResponse`, with rejected spans in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry spans
+      tags:
+      - Span ingestion
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_otlp_v1_traces
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportTraceServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportTraceServiceResponse`, with rejected spans in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry spans
+      tags:
+      - Span ingestion
+      x-role: write@TENANT
   /api/v1/parse_query:
     get:
       operationId: get_api_v1_parse_query
@@ -4055,7 +4139,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing.
+                    failing. Reads of traces refuse it.
                   type: boolean
                 push_down:
                   description: "`false` evaluates everything on the node that receives the query."
@@ -4220,7 +4304,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing.
+                    failing. Reads of traces refuse it.
                   type: boolean
                 query:
                   description: A PromQL expression.
@@ -4424,7 +4508,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing.
+                    failing. Reads of traces refuse it.
                   type: boolean
                 push_down:
                   description: "`false` evaluates everything on the node that receives the query."
@@ -4874,7 +4958,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing.
+                    failing. Reads of traces refuse it.
                   type: boolean
                 read:
                   description: "The read level: how fresh the data must be. The configuration sets the default."
@@ -8062,6 +8146,33 @@ paths:
       tags:
       - "Traces: Jaeger's API"
       x-role: read@TENANT
+  /jaeger/api/transform:
+    post:
+      operationId: post_jaeger_api_transform
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "501":
+          content:
+            application/json:
+              schema: {}
+          description: Refuse to convert a file for Jaeger's UI
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to convert a file for Jaeger's UI
+      tags:
+      - "Traces: Jaeger's API"
+      x-role: read@TENANT
   /jaeger/api/v3/operations:
     get:
       operationId: get_jaeger_api_v3_operations
@@ -8807,6 +8918,85 @@ paths:
       tags:
       - Other write protocols
       x-role: write@TENANT
+  /opentelemetry/v1/traces:
+    post:
+      operationId: post_opentelemetry_v1_traces
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportTraceServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportTraceServiceResponse`, with rejected spans in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry spans
+      tags:
+      - Span ingestion
+      x-role: write@TENANT
+    put:
+      operationId: put_opentelemetry_v1_traces
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportTraceServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportTraceServiceResponse`, with rejected spans in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry spans
+      tags:
+      - Span ingestion
+      x-role: write@TENANT
   /ping:
     get:
       operationId: get_ping
@@ -9296,7 +9486,9 @@ paths:
       x-role: read@TENANT
   /tempo/api/search:
     get:
-      description: It returns the newest traces that match.
+      description: >-
+        It returns the newest traces that match. An incomplete search that has found
+        none fails with 503.
       operationId: get_tempo_api_search
       parameters:
       - description: A TraceQL query. It excludes `tags`, `minDuration` and `maxDuration`.
@@ -9366,10 +9558,6 @@ paths:
                     items:
                       $ref: "#/components/schemas/TempoTrace"
                     type: array
-                  warnings:
-                    items:
-                      type: string
-                    type: array
                 required:
                 - traces
                 - metrics
@@ -9404,8 +9592,8 @@ paths:
         schema:
           type: string
       - description: >-
-          TraceQL that narrows the spans down. If it is invalid, it is ignored with a
-          warning.
+          TraceQL that narrows the spans down. Unfinished comparisons, or else all of an
+          invalid query, are ignored with a warning.
         in: query
         name: q
         required: false
@@ -9448,10 +9636,6 @@ paths:
                     items:
                       type: string
                     type: array
-                  warnings:
-                    items:
-                      type: string
-                    type: array
                 required:
                 - tagValues
                 - metrics
@@ -9491,8 +9675,8 @@ paths:
           - intrinsic
           type: string
       - description: >-
-          TraceQL that narrows the spans down. If it is invalid, it is ignored with a
-          warning.
+          TraceQL that narrows the spans down. Unfinished comparisons, or else all of an
+          invalid query, are ignored with a warning.
         in: query
         name: q
         required: false
@@ -9532,10 +9716,6 @@ paths:
                       type: integer
                     type: object
                   tagNames:
-                    items:
-                      type: string
-                    type: array
-                  warnings:
                     items:
                       type: string
                     type: array
@@ -9586,9 +9766,7 @@ paths:
       x-role: any
   "/tempo/api/traces/{trace_id}":
     get:
-      description: >-
-        In JSON, the spans are in the field `batches`. With protobuf, a warning is in
-        the header `Quorate-Warning`.
+      description: In JSON, the spans are in the field `batches`.
       operationId: get_tempo_api_traces_trace_id
       parameters:
       - description: Up to 32 hexadecimal digits.
@@ -9639,8 +9817,8 @@ paths:
         schema:
           type: string
       - description: >-
-          TraceQL that narrows the spans down. If it is invalid, it is ignored with a
-          warning.
+          TraceQL that narrows the spans down. Unfinished comparisons, or else all of an
+          invalid query, are ignored with a warning.
         in: query
         name: q
         required: false
@@ -9691,10 +9869,6 @@ paths:
                       - value
                       type: object
                     type: array
-                  warnings:
-                    items:
-                      type: string
-                    type: array
                 required:
                 - tagValues
                 - metrics
@@ -9734,8 +9908,8 @@ paths:
           - intrinsic
           type: string
       - description: >-
-          TraceQL that narrows the spans down. If it is invalid, it is ignored with a
-          warning.
+          TraceQL that narrows the spans down. Unfinished comparisons, or else all of an
+          invalid query, are ignored with a warning.
         in: query
         name: q
         required: false
@@ -9787,10 +9961,6 @@ paths:
                       - name
                       - tags
                       type: object
-                    type: array
-                  warnings:
-                    items:
-                      type: string
                     type: array
                 required:
                 - scopes
@@ -10010,6 +10180,85 @@ paths:
       summary: Store OpenTelemetry metrics
       tags:
       - Other write protocols
+      x-role: write@TENANT
+  /v1/traces:
+    post:
+      operationId: post_v1_traces
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportTraceServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportTraceServiceResponse`, with rejected spans in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry spans
+      tags:
+      - Span ingestion
+      x-role: write@TENANT
+    put:
+      operationId: put_v1_traces
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportTraceServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportTraceServiceResponse`, with rejected spans in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry spans
+      tags:
+      - Span ingestion
       x-role: write@TENANT
   /write:
     post:
@@ -10279,7 +10528,7 @@ components:
     partial_response:
       description: >-
         Leave out the shards that can't be read and name them in `warnings`, instead of
-        failing.
+        failing. Reads of traces refuse it.
       in: query
       name: partial_response
       required: false

@@ -26,7 +26,7 @@ the tenant `default`, with the labels `job=\"quorate\"` and `instance`.
 
 A metric with labels appears after its first use, and the metrics of Kafka, sockets and OpenID Connect appear only if
 that feature is configured. The label `group` is the id of a Raft group: 0 is the meta group, 65536 is the rules group,
-and the others are shards. A histogram has the series `_bucket`, `_sum` and `_count`.
+those from 131072 on hold spans, and the others are shards. A histogram has the series `_bucket`, `_sum` and `_count`.
 ";
 
 const AGENT_INTRODUCTION: &str = "\
@@ -52,6 +52,17 @@ const SECTIONS: &[(&str, &[&str])] = &[
     (
         "Connections and access",
         &["http_", "grpc_", "certificate", "insecure", "oidc_", "refused_"],
+    ),
+    (
+        "Traces",
+        &[
+            "span_",
+            "accepted_spans",
+            "rejected_spans",
+            "truncated_spans",
+            "stored_spans",
+            "own_spans_",
+        ],
     ),
     (
         "Writes",
@@ -186,6 +197,11 @@ fn node_with_all_features(dir: &Path) -> Node {
     let request = agent().post(format!("http://{}/write", node.http));
     request.header("x-scope-orgid", "limited").send(lines).unwrap();
     assert_eq!(get(&node.http, "/api/v1/query", &[("query", "a")]).0, 200);
+    let request = agent().post(format!("http://{}/v1/traces", node.http));
+    let sent = request
+        .content_type("application/json")
+        .send(crate::traces::body(1..2, 0));
+    assert_eq!(sent.unwrap().status(), 200);
     // The node drops a line of this length, and may close the connection before all of it is sent.
     let _sent = TcpStream::connect(graphite)
         .unwrap()

@@ -65,6 +65,8 @@ impl Reader {
             answer.status,
             answer.text()
         );
+        let warning = answer.headers.iter().find(|(name, _)| name == "quorate-warning");
+        ensure!(warning.is_none(), "{path}: {warning:?}");
         let json: Value = serde_json::from_slice(&answer.body)?;
         let warnings = &json["warnings"];
         ensure!(items(warnings).is_empty(), "{path}: {warnings}");

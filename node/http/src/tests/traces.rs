@@ -499,19 +499,19 @@ fn a_deletion_names_ids_or_a_query_and_is_recorded() {
     for wrong in [
         "",
         "trace_id=",
-        "trace_id=a&query=x",
+        "trace_id=a&query={}",
         "trace_id=a&end=1",
-        "query=x&end=",
-        "query=x&query=y",
+        "query={}&end=",
+        "query={}&query={true}",
     ] {
         assert_eq!(delete(wrong), 400, "{wrong}");
     }
-    assert_eq!([delete("query=x&start=2&end=1"), delete(&ids(1_001))], [400; 2]);
+    assert_eq!([delete("query={}&start=2&end=1"), delete(&ids(1_001))], [400; 2]);
     assert_eq!(
         [
             delete(&ids(1_000)),
-            delete("query=x&start=1.5&end=2"),
-            delete("query=y")
+            delete("query={}&start=1.5&end=2"),
+            delete("query={true}")
         ],
         [204; 3]
     );
@@ -520,8 +520,8 @@ fn a_deletion_names_ids_or_a_query_and_is_recorded() {
             "delete traces of tenant default: {}and 990 more",
             format!("{ID} ").repeat(10)
         ),
-        "delete spans of tenant default from 1500 to 2000 ms: x".to_owned(),
-        "delete spans of tenant default: y".to_owned(),
+        "delete spans of tenant default from 1500 to 2000 ms: {}".to_owned(),
+        "delete spans of tenant default: {true}".to_owned(),
     ];
     assert_eq!(*traces.asked.lock(), expected.map(Asked::Delete));
 }

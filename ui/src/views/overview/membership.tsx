@@ -102,7 +102,12 @@ function damageNotices({ scrubs }: Status): Notice[] {
 const warningNotices = ({ warnings }: Status): Notice[] =>
   warnings.map((detail) => ({ state: 'warn', what: 'The nodes’ setup needs a change.', detail }));
 
-const nameOf = (group: number) => (group === 0 ? 'meta' : group === RULES_GROUP ? 'rules' : `shard ${group}`);
+const nameOf = (group: number) =>
+  group === 0
+    ? 'meta'
+    : group === RULES_GROUP
+      ? 'rules'
+      : `${group < RULES_GROUP ? 'shard' : 'spans'} ${group}`;
 
 const COLUMNS: Column<Move>[] = [
   { title: 'Group', cell: ({ group }) => nameOf(group) },
