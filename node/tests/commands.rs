@@ -53,6 +53,8 @@ const ONLY_PARSED: &[(&str, &str)] = &[
         "quorate import --prometheus-tsdb",
         "needs the data of a Prometheus",
     ),
+    ("quorate traces show", "needs a trace; traces.rs runs it"),
+    ("quorate traces delete", "deletes spans; traces.rs runs it"),
     ("quorate raft-log verify", "needs a node that doesn't run"),
     ("quorate storage verify", "needs a node that doesn't run"),
 ];

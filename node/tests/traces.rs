@@ -169,7 +169,7 @@ fn spans_are_stored_once_found_on_every_node_counted_and_deleted() {
     assert!(nodes.run("audit").contains("0014"));
     nodes.stop(1);
     let log = quorate()
-        .args(["raft-log", "verify", "--data-dir"])
+        .args(["raft-log", "verify"])
         .arg(nodes.data_dir(1))
         .output()
         .unwrap();
@@ -227,7 +227,6 @@ fn span_groups_move_by_snapshots_and_are_erased() {
 fn the_oldest_spans_go_when_their_disk_space_or_their_retention_ends() {
     const LIMIT_BYTES: u64 = 16 << 20;
     let flags = [
-        "--flush-interval=1s",
         "--traces-groups=1",
         "--traces-max-disk-bytes=16MiB",
         "--memory-budget-bytes=1GiB",

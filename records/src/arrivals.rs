@@ -30,7 +30,7 @@ impl Trace {
     fn trim_earlier(&mut self, max_spans: usize) {
         if self.earlier.len() > max_spans {
             self.earlier
-                .sort_by_key(|(index, span)| (Reverse(*index), span.span_id, span.start_ns));
+                .sort_by_key(|(index, span)| (Reverse(*index), span.span_id, span.kind, span.start_ns));
             self.earlier.truncate(max_spans);
         }
     }
@@ -58,7 +58,8 @@ impl Store {
     ///
     /// It gives those spans, and the trace's spans of earlier entries that arrived at most `lookback_ms` before its first
     /// entry in the range, up to [`Options::max_lookback_spans`](crate::Options::max_lookback_spans) of the latest. They
-    /// are in the order of their ids. An id that came twice appears once, with its first entry.
+    /// are in the order of their ids. A span that came twice appears once, with its first entry. Spans of different
+    /// kinds are distinct, because Zipkin's clients and servers share an id.
     ///
     /// The whole range is in memory. With `only`, it is small whatever the spans carry: they and their resources have just
     /// the attributes with these keys, and no scope, events, links, trace state or status message.
@@ -107,8 +108,8 @@ impl Store {
                 trace.spans.append(&mut trace.earlier);
                 trace
                     .spans
-                    .sort_by_cached_key(|(index, span)| (span.span_id, *index, span.start_ns));
-                trace.spans.dedup_by_key(|(_, span)| span.span_id);
+                    .sort_by_cached_key(|(index, span)| (span.span_id, span.kind, *index, span.start_ns));
+                trace.spans.dedup_by_key(|(_, span)| (span.span_id, span.kind));
                 visit(&tenant, &trace.spans);
             }
         }

@@ -21,6 +21,19 @@ impl Store {
         hides.then_some(index)
     }
 
+    /// Whether a flush would let compaction drop a generation, or erase deleted spans.
+    pub fn awaits_flush(&self) -> bool {
+        let view = self.view();
+        let (applied, durable) = (&view.masks, &view.manifest.masks);
+        let flushed = view.manifest.progress.next_index();
+        applied.deletions.iter().any(|deletion| deletion.index >= flushed)
+            || view
+                .manifest
+                .generations
+                .iter()
+                .any(|listed| listed.is_cut(applied) && !listed.is_cut(durable))
+    }
+
     /// An index that gets the disk bytes under a limit, by cutting the oldest generations whole. `None` if the cuts so far
     /// suffice. The files go when the cut is flushed and compaction has run.
     pub fn cut_for_bytes(&self, max_disk_bytes: u64) -> Option<u64> {

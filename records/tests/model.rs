@@ -234,8 +234,8 @@ impl Model {
                 .filter(is_wanted)
                 .map(|old| (old.index, old.span.clone()))
                 .collect();
-            spans.sort_by_key(|(index, span)| (span.span_id, *index, span.start_ns));
-            spans.dedup_by_key(|(_, span)| span.span_id);
+            spans.sort_by_key(|(index, span)| (span.span_id, span.kind, *index, span.start_ns));
+            spans.dedup_by_key(|(_, span)| (span.span_id, span.kind));
             expected.push((tenant.to_owned(), spans));
         }
         expected.sort_by_key(|(tenant, spans)| (tenant.clone(), spans[0].1.trace_id));

@@ -73,17 +73,19 @@ pub(super) fn status(status: &MembershipStatus) -> String {
             duration::format_ms(settings.scrub_interval_ms)
         ),
     ];
-    if let Some(rules) = status.groups.iter().find(|group| group.group == RULES_GROUP) {
-        let leader = match rules.leader_node {
+    // The table of groups has only the meta group and the shards.
+    for group in status.groups.iter().filter(|group| group.group >= RULES_GROUP) {
+        let name = match group.group {
+            RULES_GROUP => "The rules group".to_owned(),
+            id => format!("Span group {id}"),
+        };
+        let leader = match group.leader_node {
             Some(node) => format!(", and node {node} leads it"),
             // Only a node with a replica hears of elections.
-            None if !rules.voters.contains(&status.node) => String::new(),
+            None if !group.voters.contains(&status.node) => String::new(),
             None => format!(", and node {} knows no leader of it", status.node),
         };
-        lines.push(format!(
-            "The rules group is on {}{leader}.",
-            name_nodes(&rules.voters)
-        ));
+        lines.push(format!("{name} is on {}{leader}.", name_nodes(&group.voters)));
     }
     if !status.under_replicated.is_empty() {
         let groups = counted(status.under_replicated.len() as u64, "group");
@@ -286,12 +288,20 @@ mod tests {
                 }),
                 ..Member::default()
             }],
-            groups: vec![GroupPlacement {
-                group: RULES_GROUP,
-                leader_node: Some(2),
-                voters: vec![1, 2],
-                ..GroupPlacement::default()
-            }],
+            groups: vec![
+                GroupPlacement {
+                    group: RULES_GROUP,
+                    leader_node: Some(2),
+                    voters: vec![1, 2],
+                    ..GroupPlacement::default()
+                },
+                GroupPlacement {
+                    group: FIRST_SPAN_GROUP,
+                    voters: vec![3],
+                    ..GroupPlacement::default()
+                },
+            ],
+            node: 3,
             moves: vec![moving; MAX_STATUS_MOVES + 1],
             blocked: vec![blocked(1), blocked(2)],
             ..MembershipStatus::default()
@@ -301,6 +311,7 @@ mod tests {
             "down for 1m2s",
             "copying, 33 %",
             "The rules group is on nodes 1, 2, and node 2 leads it.",
+            "Span group 131072 is on node 3, and node 3 knows no leader of it.",
             "Node 3 is down: healing is off",
             "2 groups can't move off node 3: add a node",
             "21 moves, with 42kB left to copy. The table has the first 20.",

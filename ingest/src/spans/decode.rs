@@ -295,6 +295,13 @@ fn span(
     let (attributes, dropped_attributes) = fields.attributes(9, reader)?;
     let (events, dropped_events) = fields.items(11, reader, event)?;
     let (links, dropped_links) = fields.items(13, reader, link)?;
+    let end_ns = fields.numbers[8];
+    // A span without a start would stretch its trace back to 1970.
+    let start_ns = if fields.numbers[7] == 0 {
+        end_ns
+    } else {
+        fields.numbers[7]
+    };
     Ok(Span {
         stream: source.stream.clone(),
         trace_id,
@@ -304,9 +311,9 @@ fn span(
         flags: fields.numbers[16] as u32,
         name: reader.text(fields.bytes(5))?,
         kind: Kind::from_number(fields.numbers[6]).unwrap_or_default(),
-        start_ns: fields.numbers[7],
+        start_ns,
         // A clock can be set back during a span. Rejecting the span would orphan its children.
-        duration_ns: fields.numbers[8].saturating_sub(fields.numbers[7]),
+        duration_ns: end_ns.saturating_sub(start_ns),
         status: Status::from_number(status.numbers[3]).unwrap_or_default(),
         status_message: reader.text(status.bytes(2))?,
         attributes,

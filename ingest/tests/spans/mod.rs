@@ -55,6 +55,12 @@ fn every_field_is_read_and_written_as_opentelemetry_does_it() {
 }
 
 #[test]
+fn an_export_of_tempo_is_not_acknowledged() {
+    let refused = quorate_ingest::spans::decode_json(br#"{"batches":[]}"#, &SpanLimits::DEFAULT, 1 << 20);
+    assert!(refused.unwrap_err().to_string().contains("resourceSpans"));
+}
+
+#[test]
 fn an_integer_beyond_64_bits_becomes_a_float() {
     for (sent, value) in [
         ("1e+21", Value::Float(1e21)),
@@ -107,6 +113,8 @@ fn what_is_odd_is_repaired() {
     assert_eq!(read(r#""parentSpanId":"0000000000000000""#).parent_id, None);
     let backwards = read(r#""startTimeUnixNano":9,"endTimeUnixNano":"8""#);
     assert_eq!((backwards.start_ns, backwards.duration_ns), (9, 0));
+    let without_start = read(r#""endTimeUnixNano":"8""#);
+    assert_eq!((without_start.start_ns, without_start.duration_ns), (8, 0));
     let unknown = read(r#""kind":6,"status":{"code":-1},"other":[1]"#);
     assert_eq!((unknown.kind, unknown.status), (Kind::Unspecified, Status::Unset));
     let named = read(r#""kind":"SPAN_KIND_CONSUMER","status":{"code":"STATUS_CODE_OK"}"#);

@@ -82,7 +82,7 @@ prop_compose! {
         let ([trace_state, name, status_message], [flags, dropped_attributes, dropped_events, dropped_links]) = (texts, counts);
         Span {
             stream: Arc::default(), trace_id: TraceId(ids.0), span_id: SpanId(ids.1), parent_id: ids.2.map(SpanId),
-            start_ns: times.0.min(times.1), duration_ns: times.0.abs_diff(times.1),
+            start_ns: times.0.min(times.1).max(1), duration_ns: times.0.max(1).abs_diff(times.1.max(1)),
             trace_state, flags, name, kind, status, status_message,
             attributes, dropped_attributes, events, dropped_events, links, dropped_links,
         }

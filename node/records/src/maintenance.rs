@@ -21,8 +21,6 @@ const ROUND: Duration = Duration::from_secs(1);
 const RETENTION_INTERVAL: Duration = Duration::from_secs(10);
 /// While memory is short, heads of this size are flushed.
 const LEAST_HEAD_BYTES: u64 = 1 << 20;
-/// Compaction erases deleted spans only after a flush.
-const FLUSH_AFTER_DELETION: Duration = Duration::from_secs(10);
 /// A failed compaction would fail again at once.
 const COMPACTION_BACKOFF: Duration = Duration::from_secs(60);
 /// By default, spans may take this part of the disk.
@@ -55,14 +53,10 @@ async fn flush(node: &Node, placement: Placement) {
                 false => node.flush_bytes(placement),
             };
             let last = flushed_at.entry(replica.replica()).or_insert_with(Instant::now);
-            let interval = match store.pending_deletions() {
-                0 => interval,
-                _ => interval.min(FLUSH_AFTER_DELETION),
-            };
             if last.elapsed() >= interval || log_bytes(&replica) >= node.parts.config.flush.log_bytes.0 {
                 replica.flush().await;
                 *last = Instant::now();
-            } else if store.stats().head_bytes >= most_bytes {
+            } else if store.stats().head_bytes >= most_bytes || store.awaits_flush() {
                 // The log is kept, or a follower that is away for a moment would need a snapshot.
                 let store = store.clone();
                 let flushed =

@@ -16,6 +16,7 @@ pub(crate) struct TraceMetrics {
     pub(crate) disk_bytes: Gauge,
     pub(crate) disk_limit_cuts: Counter,
     pub(crate) compaction_failures: Counter,
+    pub(crate) read_failures: Counter,
     pub(crate) span_metric_failures: Counter,
 }
 
@@ -61,6 +62,11 @@ impl TraceMetrics {
                 "quorate_span_compaction_failures",
                 "Compactions of spans that have failed",
                 &metrics.compaction_failures,
+            ),
+            (
+                "quorate_span_read_failures",
+                "Reads of spans that met a damaged or unreadable file on this node",
+                &metrics.read_failures,
             ),
             (
                 "quorate_span_metric_failures",

@@ -202,11 +202,18 @@ impl Reads {
         let canceled = CancellationToken::new();
         let _cancels_when_dropped = canceled.clone().drop_guard();
         let stop = Arc::new(move || canceled.is_cancelled() || Instant::now() >= stop_at);
-        blocking(move || {
+        let answered = blocking(move || {
             let _slot = slot;
             answer(&store.reader(&read.tenant, stop), &read.question)
         })
-        .await?
+        .await?;
+        if answered
+            .as_ref()
+            .is_err_and(|error| error.code == ErrorCode::Internal)
+        {
+            self.node.metrics.read_failures.inc();
+        }
+        answered
     }
 }
 

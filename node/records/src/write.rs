@@ -140,11 +140,16 @@ impl Writer {
     /// Has the leader of a group commit a change. It may be committed more than once.
     async fn change(&self, group: GroupId, change: GroupChange, deadline: Instant) -> Result<(), ApiError> {
         let leaders = &self.node.parts.leaders;
-        let try_at = async |leader| match leader {
-            Leader::Here(replica) => self.commit(&replica, change.clone()).await,
-            Leader::Remote(node) => self.forward((group, node), change.clone(), deadline).await,
+        let try_at = |leader| {
+            let change = change.clone();
+            async move {
+                match leader {
+                    Leader::Here(replica) => self.commit(&replica, change).await,
+                    Leader::Remote(node) => self.forward((group, node), change, deadline).await,
+                }
+            }
         };
-        let committed = leaders.at_leader(group, deadline, LOST_TRIES, |leader| try_at(leader));
+        let committed = leaders.at_leader(group, deadline, LOST_TRIES, try_at);
         let late = |_| {
             let name = self.node.parts.replicas.describe(group);
             ApiError::new(

@@ -220,6 +220,10 @@ impl Writer {
                     true => "only spans are taken here".into(),
                     false => "only metrics are taken here".into(),
                 }),
+                None if depth == 0 && self.has_spans && name == "batches" => Err(
+                    "this is an export of Tempo; OTLP calls the list resourceSpans, and has hexadecimal ids"
+                        .into(),
+                ),
                 None => Ok(()),
             };
             written.map_err(|error| match error {

@@ -162,7 +162,10 @@ impl Counter {
                 server,
                 connection,
             };
-            let caller = span.parent_id.and_then(|parent| callers.get(&parent));
+            // In Zipkin's model, a server shares the id of its client.
+            let caller = callers
+                .get(&span.span_id)
+                .or_else(|| callers.get(&span.parent_id?));
             match (span.kind, caller) {
                 // An edge counts when the later of its two spans arrives.
                 (Kind::Server | Kind::Consumer, Some((caller_index, caller)))
@@ -295,6 +298,15 @@ mod tests {
             assert_eq!(edges(5, &spans[..2]), ["shop>cart 1/1"]);
             assert_eq!(edges(8, &spans), [""; 0]);
         }
+    }
+
+    #[test]
+    fn a_server_may_share_the_id_of_its_client() {
+        let spans = [
+            (1, span("shop", Kind::Client, 2, Some(1))),
+            (1, span("cart", Kind::Server, 2, Some(1))),
+        ];
+        assert_eq!(edges(0, &spans), ["shop>cart 0/1"]);
     }
 
     #[test]

@@ -63,9 +63,9 @@ fn every_limit_keeps_its_own_value() {
         assert_eq!(value(&cluster), founded(limit), "{}", limit.name);
         set(&mut cluster, None, limit.name, Some(limit.most)).unwrap();
         assert_eq!(value(&cluster), limit.most, "{}", limit.name);
-        // A limit without a field is newer than level 6, and older nodes would refuse it.
+        // A limit without a field is newer than the last release, at level 5, whose nodes would refuse it.
         assert!(
-            cluster.limits.value(limit).is_some() || limit.level > 6,
+            cluster.limits.value(limit).is_some() || limit.level > 5,
             "{}",
             limit.name
         );
