@@ -102,6 +102,17 @@ impl Reader {
         max_spans: usize,
         max_bytes: usize,
     ) -> Result<(Vec<Span>, u64), StoreError> {
+        self.trace_with(id, max_spans, max_bytes, None)
+    }
+
+    /// Like [`Reader::trace`]. With `only`, it reads as little as [`Store::visit_arrivals`](crate::Store::visit_arrivals) does.
+    pub fn trace_with(
+        &self,
+        id: TraceId,
+        max_spans: usize,
+        max_bytes: usize,
+        only: Option<&[&str]>,
+    ) -> Result<(Vec<Span>, u64), StoreError> {
         let mut first = FirstSpans::new(max_spans, max_bytes);
         let mut failed = FirstSpans::new(
             max_spans.saturating_add(MAX_FURTHER_FAILED_SPANS),
@@ -110,7 +121,7 @@ impl Reader {
         let mut stored = 0;
         self.scanner.each_source_of_trace(&self.tenant, id, |source| {
             StoreError::unless(&*self.stop)?;
-            stored += self.offer_spans(&source, id, &mut first, &mut failed)?;
+            stored += self.offer_spans(&source, id, only, &mut first, &mut failed)?;
             Ok(())
         })?;
         let further = first
@@ -127,6 +138,7 @@ impl Reader {
         &self,
         source: &Source,
         id: TraceId,
+        only: Option<&[&str]>,
         first: &mut FirstSpans,
         failed: &mut FirstSpans,
     ) -> Result<u64> {
@@ -145,7 +157,7 @@ impl Reader {
         let mut decoder = None;
         let mut decode = |row| match &mut decoder {
             Some(decoder) => SpanDecoder::span(decoder, row),
-            None => decoder.insert(SpanDecoder::of(&table)?).span(row),
+            None => decoder.insert(SpanDecoder::new(&table, only)?).span(row),
         };
         for row in selected(&selection) {
             let key = (starts[row], ids[row], kinds.of_row(row).first().copied());

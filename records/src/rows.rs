@@ -43,16 +43,29 @@ pub(crate) struct Rows<'a> {
 
 impl<'a> Rows<'a> {
     pub(crate) fn of(table: &'a Table) -> Result<Rows<'a>> {
-        let attributes =
-            (0..table.attributes()).map(|number| Ok((table.key(number), table.attribute(number)?)));
-        let attributes: Vec<(&str, &Dictionary)> = attributes.collect::<Result<_>>()?;
+        Rows::new(table, None)
+    }
+
+    /// With `only`, the attributes with other keys are not read.
+    fn new(table: &'a Table, only: Option<&[&str]>) -> Result<Rows<'a>> {
+        let (mut attributes, mut places) = (Vec::new(), vec![None; table.attributes()]);
+        for (number, place) in places.iter_mut().enumerate() {
+            let key = table.key(number);
+            if only.is_none_or(|keys| keys.contains(&key)) {
+                *place = Some(attributes.len() as u32);
+                attributes.push((key, table.attribute(number)?));
+            }
+        }
         let mut codes: Vec<_> = attributes.iter().map(|(_, column)| column.codes.iter()).collect();
         let mut cells = Vec::with_capacity(codes.iter().map(|codes| codes.len()).sum());
         let (shapes, mut cell_starts) = (table.shapes()?, Vec::with_capacity(table.rows + 1));
         for shape in &table.property(Tag::Shape)?.codes {
             cell_starts.push(cells.len());
-            for attribute in &shapes[*shape as usize] {
-                cells.push((*attribute, *table.intact(codes[*attribute as usize].next())?));
+            for place in shapes[*shape as usize]
+                .iter()
+                .filter_map(|attribute| places[*attribute as usize])
+            {
+                cells.push((place, *table.intact(codes[place as usize].next())?));
             }
         }
         cell_starts.push(cells.len());
@@ -161,8 +174,7 @@ pub(crate) struct SpanDecoder<'a> {
     names: Decoded<Text>,
     statuses: Decoded<(Status, Text)>,
     details: Decoded<Details>,
-    /// `None` for a column that is left out.
-    attributes: Vec<Option<(Text, Decoded<Value>)>>,
+    attributes: Vec<(Text, Decoded<Value>)>,
     only: Option<&'a [&'a str]>,
 }
 
@@ -174,7 +186,7 @@ impl<'a> SpanDecoder<'a> {
     /// With `only`, spans and resources have just the attributes with these keys. Spans then have no scope, events, links,
     /// trace state or status message.
     pub(crate) fn new(table: &'a Table, only: Option<&'a [&'a str]>) -> Result<SpanDecoder<'a>> {
-        let rows = Rows::of(table)?;
+        let rows = Rows::new(table, only)?;
         Ok(SpanDecoder {
             streams: Decoded(Vec::new()),
             names: Decoded(Vec::new()),
@@ -183,10 +195,7 @@ impl<'a> SpanDecoder<'a> {
             attributes: rows
                 .attributes
                 .iter()
-                .map(|(key, _)| {
-                    only.is_none_or(|keys| keys.contains(key))
-                        .then(|| ((*key).into(), Decoded(Vec::new())))
-                })
+                .map(|(key, _)| ((*key).into(), Decoded(Vec::new())))
                 .collect(),
             only,
             rows,
@@ -218,11 +227,9 @@ impl<'a> SpanDecoder<'a> {
             ))
         })?;
         let details = self.details.of_row(column(Tag::Details), row, values::details)?;
-        let mut attributes = Vec::with_capacity(if only.is_some() { 0 } else { rows.cells(row).len() });
+        let mut attributes = Vec::with_capacity(rows.cells(row).len());
         for (attribute, code) in rows.cells(row) {
-            let Some((key, decoded)) = &mut self.attributes[*attribute as usize] else {
-                continue;
-            };
+            let (key, decoded) = &mut self.attributes[*attribute as usize];
             let decode = |item: &[u8]| whole(item, |reader| values::value(reader, 0));
             let value = decoded.get(rows.attributes[*attribute as usize].1, *code, decode)?;
             attributes.push(Attribute::new(key.clone(), value));

@@ -6,14 +6,13 @@
 use std::sync::OnceLock;
 
 use quorate_backup_store::StoreError;
+use quorate_runtime::lower_priority;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio_util::task::AbortOnDropHandle;
 
 const WORKERS: usize = 2;
 /// This also bounds the threads that a hanging file system can hold.
 const MAX_BLOCKING_THREADS: usize = 16;
-/// With it, a thread gets a tenth of a core that others want too.
-const NICENESS: i32 = 10;
 
 /// The runtime is started at its first use and never dropped, so a shutdown doesn't wait for a store that hangs.
 pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
@@ -33,12 +32,6 @@ pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
         ))
     };
     runtime.as_ref().map(Runtime::handle).map_err(failed)
-}
-
-fn lower_priority() {
-    if let Err(error) = rustix::process::setpriority_process(Some(rustix::thread::gettid()), NICENESS) {
-        tracing::debug!(%error, "a thread for backups keeps the usual priority");
-    }
 }
 
 /// Runs `work` on these threads. Dropping the future stops it.

@@ -37,7 +37,9 @@ pub(crate) fn answer(reader: &Reader, question: &Question) -> Result<Response, A
                 })
         }
         Question::Search(search) => {
-            quorate_search::run(search, &plan(&search.query)?, &Searched(reader)).map(Response::Search)
+            let plan = plan(&search.query)?;
+            quorate_search::run(search, &plan, &Searched(reader, plan.attribute_keys(search)))
+                .map(Response::Search)
         }
         Question::Keys(spans) => reader
             .keys(&filter_of(spans)?, spans.window, MAX_LISTED)
@@ -70,7 +72,8 @@ fn listed<T>((entries, is_incomplete): (Vec<T>, bool)) -> Listed<T> {
     }
 }
 
-struct Searched<'a>(&'a Reader);
+/// A reader, and the keys of the only attributes that it has to read.
+struct Searched<'a>(&'a Reader, Option<Vec<&'a str>>);
 
 impl Source for Searched<'_> {
     type Error = StoreError;
@@ -84,7 +87,10 @@ impl Source for Searched<'_> {
     }
 
     fn trace(&self, id: TraceId) -> Result<Vec<Span>, StoreError> {
-        Ok(self.0.trace(id, MAX_SEARCHED_SPANS, MAX_TRACE_BYTES)?.0)
+        Ok(self
+            .0
+            .trace_with(id, MAX_SEARCHED_SPANS, MAX_TRACE_BYTES, self.1.as_deref())?
+            .0)
     }
 
     fn is_timeout(&self, error: &StoreError) -> bool {

@@ -14,6 +14,7 @@ use quorate_cluster::meta::SPAN_GROUPS;
 use quorate_cluster::{REJOIN, View};
 use quorate_raft_log::{GroupId, LogKey, run_blocking};
 use quorate_records::{Options, Store};
+use quorate_runtime::at_low_priority;
 use tokio_util::sync::CancellationToken;
 
 use crate::machine::Machine;
@@ -112,7 +113,7 @@ impl ReplicaState for OpenReplica {
         let store = self.0.store.clone();
         self.0.log_bytes.store(0, Ordering::Relaxed);
         flush_blocking(move || {
-            store.flush().map_err(io::Error::other)?;
+            at_low_priority(|| store.flush()).map_err(io::Error::other)?;
             // Earlier flushes may have kept the log.
             Ok(store.durable().0.map(|position| position.index))
         })

@@ -10,7 +10,7 @@ use quorate_cluster::groups::{Replica, flush_blocking};
 use quorate_raft_log::ReplicaId;
 use quorate_records::{Command, Store};
 use quorate_replica::purge_after_flush;
-use quorate_runtime::next_round;
+use quorate_runtime::{at_low_priority, next_round};
 use tokio_util::sync::CancellationToken;
 
 use crate::kind::log_bytes;
@@ -59,8 +59,11 @@ async fn flush(node: &Node, placement: Placement) {
             } else if store.stats().head_bytes >= most_bytes || store.awaits_flush() {
                 // The log is kept, or a follower that is away for a moment would need a snapshot.
                 let store = store.clone();
-                let flushed =
-                    flush_blocking(move || store.flush().map(|_| None).map_err(std::io::Error::other));
+                let flushed = flush_blocking(move || {
+                    at_low_priority(|| store.flush())
+                        .map(|_| None)
+                        .map_err(std::io::Error::other)
+                });
                 purge_after_flush(replica.group(), flushed.await).await;
             }
             let stats = store.stats();
@@ -86,11 +89,7 @@ async fn compact(node: &Node, placement: Placement) {
             }
             store.set_max_generation_bytes(generation_bytes.min(MAX_GENERATION_BYTES));
             let stop = move || stopping.is_cancelled() || replica.is_closed();
-            let compacted = blocking(move || {
-                store
-                    .compact(&stop)
-                    .or_else(|error| if stop() { Ok(false) } else { Err(error) })
-            });
+            let compacted = blocking(move || at_low_priority(|| store.compact(&stop)));
             if let Ok(Err(error)) = compacted.await {
                 tracing::error!(group, %error, "a compaction of spans has failed; it is tried again in a minute");
                 node.metrics.compaction_failures.inc();

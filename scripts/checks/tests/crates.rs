@@ -244,6 +244,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "backup",
         &[
+            "runtime",
             "api",
             "backup-store",
             "cluster",

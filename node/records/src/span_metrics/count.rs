@@ -1,7 +1,8 @@
 //! Counts the spans that arrived in one range of a log: by operation, and by edge of the service graph.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
+use hashbrown::HashMap;
 use quorate_span::{Kind, SERVICE_NAME, Span, SpanId, Status, Text, TraceId, Value, find};
 
 /// The upper bounds of Tempo's buckets for the latency of operations, in seconds. Edges use them too, because its own for

@@ -21,7 +21,7 @@ use quorate_fault::{crash_point, mutant};
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_records::{Command, Mark, Store};
-use quorate_runtime::{next_round, off_worker};
+use quorate_runtime::{at_low_priority, next_round, off_worker};
 
 use self::active::Active;
 use self::count::{Counter, Counts, KEYS, Subject};
@@ -112,7 +112,8 @@ impl Round<'_> {
             ),
         };
         let store = self.store.clone();
-        let counted = blocking(move || count(&store, after_index, through_index)).await??;
+        let counted =
+            blocking(move || at_low_priority(|| count(&store, after_index, through_index))).await??;
         if mark.pending.is_none() {
             // Marks are entries too, so an idle group would never stop writing them.
             if counted.is_empty() {
