@@ -75,6 +75,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("FILE", "quorate.yaml"),
     ("{name}=N", "max_series=7"),
     ("max_samples_per_second=N", "max_samples_per_second=7"),
+    ("max_spans_per_second=N", "max_spans_per_second=7"),
     ("max_series=N", "max_series=7"),
     ("max_series_per_shard=N", "max_series_per_shard=2000000"),
     ("{name}={given}", "retention=90d"),
