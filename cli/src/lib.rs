@@ -27,6 +27,7 @@ mod listing;
 mod login;
 mod membership;
 pub mod print;
+mod prompt;
 pub mod query;
 mod recover;
 pub mod rules;

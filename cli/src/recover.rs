@@ -1,7 +1,6 @@
 //! `quorate cluster recover`: revives a cluster from its survivors.
 
 use std::collections::BTreeMap;
-use std::io::{self, IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -11,9 +10,9 @@ use quorate_client::{Client, PlanRecoveryRequest, RecoveredGroup, RecoveryPlan, 
 
 use crate::backup::store::parse_choice;
 use crate::connect::{ConnectArgs, needs_newer_node};
-use crate::print;
 use crate::table::table;
 use crate::time::show_time;
+use crate::{print, prompt};
 
 const POLL: Duration = Duration::from_millis(500);
 /// How long the command waits for the restarted nodes. They may have to download shards.
@@ -147,18 +146,12 @@ fn lack(group: &RecoveredGroup) -> String {
 }
 
 fn confirm() -> anyhow::Result<()> {
-    let is_terminal = io::stdin().is_terminal() && io::stderr().is_terminal();
     ensure!(
-        is_terminal,
+        prompt::can_ask(),
         "nothing was changed; to go on without being asked, add --yes"
     );
-    write!(io::stderr(), "Recover? It can't be undone. [y/N] ").context("can't ask")?;
-    let mut answer = String::new();
-    io::stdin()
-        .read_line(&mut answer)
-        .context("can't read the answer")?;
     ensure!(
-        matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes"),
+        prompt::agrees("Recover? It can't be undone.")?,
         "nothing was changed"
     );
     Ok(())

@@ -1,17 +1,16 @@
 //! The warning and confirmation before a retention is shortened.
 
-use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use quorate_api::RETENTION;
 use quorate_client::{Client, LabelOptions, LimitValue};
 use quorate_config::duration;
 use quorate_proto::DEFAULT_TENANT;
 use quorate_series::show_time_ms;
 
-use crate::print;
 use crate::time::now_ms;
+use crate::{print, prompt};
 
 /// From this format level on, a shorter retention can be undone.
 const UNDO_LEVEL: u32 = 6;
@@ -70,16 +69,10 @@ pub(super) async fn confirm(
             "It can't be undone, because an upgrade isn't finished; see `quorate cluster finalize`.",
         ),
     }
-    if yes || !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+    if yes || !prompt::can_ask() {
         return Ok(());
     }
-    write!(io::stderr(), "Shorten it? [y/N] ").context("can't ask")?;
-    let mut answer = String::new();
-    io::stdin()
-        .read_line(&mut answer)
-        .context("can't read the answer")?;
-    let agrees = matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes");
-    ensure!(agrees, "no limit was changed");
+    ensure!(prompt::agrees("Shorten it?")?, "no limit was changed");
     Ok(())
 }
 

@@ -1,11 +1,10 @@
 //! The `KEY=VALUE` arguments of `quorate cluster set`.
 
-use std::io::{self, IsTerminal as _, Write as _};
-
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{bail, ensure};
 use quorate_client::{SetNodeRequest, SetSettingsRequest};
 use quorate_config::{ByteSize, duration};
 
+use crate::prompt;
 use crate::table::counted;
 
 /// A key with its new value. The cluster checks the ranges.
@@ -107,16 +106,8 @@ pub(super) fn confirm_lowering(from: u32, to: u32) -> anyhow::Result<bool> {
         "lowering the replication factor from {from} to {to} deletes replicas, and a shard then tolerates {}",
         counted(u64::from(to.saturating_sub(1) / 2), "failed node")
     );
-    ensure!(
-        io::stdin().is_terminal() && io::stderr().is_terminal(),
-        "{effect}; confirm it with --yes"
-    );
-    write!(io::stderr(), "warning: {effect}.\nLower it? [y/N] ").context("can't ask")?;
-    let mut answer = String::new();
-    io::stdin()
-        .read_line(&mut answer)
-        .context("can't read the answer")?;
-    Ok(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
+    ensure!(prompt::can_ask(), "{effect}; confirm it with --yes");
+    prompt::agrees(format_args!("warning: {effect}.\nLower it?"))
 }
 
 #[cfg(test)]

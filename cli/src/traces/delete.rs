@@ -1,8 +1,6 @@
 //! `quorate traces delete`.
 
-use std::io::{self, IsTerminal as _, Write as _};
-
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use clap::Args;
 use quorate_client::DeleteSpansRequest;
 use quorate_span::TraceId;
@@ -10,7 +8,7 @@ use quorate_span::TraceId;
 use super::time_range::{RangeArgs, show_time_ns};
 use crate::connect::ConnectArgs;
 use crate::time::now_ms;
-use crate::{print, table};
+use crate::{print, prompt, table};
 
 /// Delete traces or spans.
 #[derive(Debug, Args)]
@@ -86,16 +84,13 @@ fn in_words(request: &DeleteSpansRequest) -> String {
 
 fn confirm(what: &str) -> anyhow::Result<()> {
     ensure!(
-        io::stdin().is_terminal() && io::stderr().is_terminal(),
+        prompt::can_ask(),
         "nothing was deleted; to delete {what}, add --yes"
     );
-    write!(io::stderr(), "Delete {what}? [y/N] ").context("can't ask")?;
-    let mut answer = String::new();
-    io::stdin()
-        .read_line(&mut answer)
-        .context("can't read the answer")?;
-    let agrees = matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes");
-    ensure!(agrees, "nothing was deleted");
+    ensure!(
+        prompt::agrees(format_args!("Delete {what}?"))?,
+        "nothing was deleted"
+    );
     Ok(())
 }
 
