@@ -25,6 +25,12 @@ pub enum Command {
     Labels(crate::labels::LabelsArgs),
     /// Analyze the cardinality, churn and size of stored series.
     Tsdb(crate::tsdb::TsdbArgs),
+    /// Say why the values of an expression are usual or unusual.
+    Explain(crate::analysis::explain::ExplainArgs),
+    /// Rank the series that changed with an alert, with an expression, or at a time.
+    Diagnose(crate::analysis::diagnose::DiagnoseArgs),
+    /// List unused metrics, costly labels, hot shards and useless alerts, with what to do about each.
+    Advise(crate::analysis::advise::AdviseArgs),
     /// Search for traces, show one as a waterfall, or delete them.
     #[command(subcommand, alias = "trace")]
     Traces(crate::traces::TracesCommand),
@@ -92,6 +98,9 @@ impl Command {
                 Command::Series(args) => crate::series::run(args).await,
                 Command::Labels(args) => crate::labels::run(args).await,
                 Command::Tsdb(args) => crate::tsdb::run(args).await,
+                Command::Explain(args) => crate::analysis::explain::run(args).await,
+                Command::Diagnose(args) => crate::analysis::diagnose::run(args).await,
+                Command::Advise(args) => crate::analysis::advise::run(args).await,
                 Command::Traces(command) => crate::traces::run(command).await,
                 Command::Write(args) => crate::write::run(args).await,
                 Command::Import(args) => crate::import::run(args).await,

@@ -5,6 +5,7 @@
 pub mod access;
 pub mod agent;
 pub mod alerts;
+pub mod analysis;
 pub mod audit;
 pub mod backup;
 pub mod cert;

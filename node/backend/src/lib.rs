@@ -8,6 +8,7 @@ mod spans;
 use std::sync::Arc;
 use std::time::Instant;
 
+use quorate_analysis_api::AnalysisApi;
 use quorate_api::{
     AccessApi, AdminApi, ApiError, BackupApi, Caller, CleaningApi, ClusterApi, Grant, MembershipApi,
     PushgatewayApi, QueryApi, RecoveryApi, ScrapeApi, WriteApi,
@@ -44,6 +45,8 @@ pub struct Apis {
     pub scrape: Arc<dyn ScrapeApi>,
     /// Stores and finds spans.
     pub traces: Arc<dyn TraceApi>,
+    /// Explains, diagnoses and advises.
+    pub analysis: Arc<dyn AnalysisApi>,
     /// Returns the reasons why the node is not ready; none if it is ready.
     pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
 }

@@ -5,6 +5,7 @@
 mod admin;
 mod admission;
 mod alerts;
+mod analysis;
 mod app;
 mod ast;
 mod backend;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use quorate_analysis::Analyzer;
 use quorate_backup::Backups;
 use quorate_backup::recovery::Recovery;
 use quorate_clean::Cleaner;
@@ -29,6 +30,7 @@ pub(super) struct Features {
     pub backups: Arc<Backups>,
     pub recovery: Arc<Recovery>,
     pub traces: Arc<Traces>,
+    pub analyzer: Arc<Analyzer>,
 }
 
 impl Features {
@@ -60,6 +62,7 @@ impl Features {
         own_spans::start(&context);
         let scraping = quorate_scrape_service::start(&context);
         let ruler = start_ruler(&context, groups, paths, &scraping, cells.http_scheme);
+        let diagnoser = Arc::new(quorate_analysis::Diagnoser::new(&context));
         let cleaner = quorate_clean_service::start(&context);
         // Only pushed samples are cleaned.
         let cleaned = context.with_write(cleaner.clone());
@@ -75,7 +78,13 @@ impl Features {
             logs_at_start: groups.logs_at_start.clone(),
             restart: crate::server::restart,
         };
+        let analyzer = Arc::new(Analyzer {
+            explainer: quorate_analysis::Explainer::new(&context),
+            diagnoser,
+            adviser: super::advice::start(&context),
+        });
         Features {
+            analyzer,
             backups: quorate_backup::start(&context, groups.for_backups()),
             recovery: Arc::new(recovery),
             scraping,

@@ -1,5 +1,6 @@
 //! Assembles a node: everything between the frontends and the disk. [`start`] lists the parts from the bottom up.
 
+mod advice;
 mod features;
 mod groups;
 mod local_setup;

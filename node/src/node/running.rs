@@ -144,6 +144,7 @@ impl Core for Node {
             pushgateway: self.features.pushgateway.clone(),
             query: Arc::new(self.paths.queries.clone()),
             admin: self.paths.admin.clone(),
+            analysis: self.features.analyzer.clone(),
             pending: self.pending.clone(),
             cluster: Arc::new(Administration {
                 audit: audit.clone(),

@@ -88,6 +88,7 @@ impl Fake {
             cleaning: self.clone(),
             scrape: Arc::new(NoScraping),
             traces: self.traces.clone(),
+            analysis: Arc::new(quorate_analysis_api::NoAnalysis),
             ruler: self.clone(),
             pending: Arc::new(move || fake.pending.lock().clone()),
         }

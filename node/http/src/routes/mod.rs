@@ -3,8 +3,11 @@
 //!
 //! To add a route, add a row to the file of its section. The row compiles only with a role and a description.
 
+mod advise;
 mod alertmanager;
 mod description;
+mod diagnose;
+mod explain;
 mod membership;
 mod node;
 mod parameters;
@@ -18,6 +21,7 @@ mod schema;
 mod traces;
 mod write;
 
+use description::ErrorFormat;
 use route::Section;
 
 /// All routes, in the order of the reference.
@@ -26,6 +30,7 @@ pub(crate) fn sections() -> Vec<Section> {
         query::queries(),
         query::metadata(),
         query::raw_samples(),
+        analysis(),
         write::remote_write(),
         write::pushgateway(),
         push::samples(),
@@ -45,4 +50,14 @@ pub(crate) fn sections() -> Vec<Section> {
         node::status(),
         node::operation(),
     ]
+}
+
+fn analysis() -> Section {
+    let routes = [explain::routes(), diagnose::routes(), advise::routes()];
+    Section {
+        title: "Analysis",
+        introduction: "These routes are Quorate's own. They read the series of one tenant, as a query does.",
+        error_format: ErrorFormat::Prometheus,
+        routes: routes.into_iter().flatten().collect(),
+    }
 }

@@ -1,0 +1,10 @@
+//! PLACEHOLDER
+
+/// PLACEHOLDER
+#[derive(Debug, clap::Args)]
+pub struct DiagnoseArgs {}
+
+/// PLACEHOLDER
+pub async fn run(_: DiagnoseArgs) -> anyhow::Result<()> {
+    Ok(())
+}

@@ -1,0 +1,10 @@
+//! PLACEHOLDER
+
+/// PLACEHOLDER
+#[derive(Debug, clap::Args)]
+pub struct ExplainArgs {}
+
+/// PLACEHOLDER
+pub async fn run(_: ExplainArgs) -> anyhow::Result<()> {
+    Ok(())
+}

@@ -1,0 +1,5 @@
+//! The commands of the analyzer.
+
+pub mod advise;
+pub mod diagnose;
+pub mod explain;

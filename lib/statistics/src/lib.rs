@@ -1,0 +1,1 @@
+//! Baselines, forecasts, clustering and correlation, as pure functions of columns of numbers.

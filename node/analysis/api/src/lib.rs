@@ -1,0 +1,48 @@
+//! The interface between frontends and the analyzer. Results are the JSON of the HTTP API, which the commands read too.
+
+pub mod advise;
+pub mod diagnose;
+pub mod explain;
+
+use futures_util::future::{BoxFuture, ready};
+use quorate_api::{ApiError, Caller};
+use quorate_proto::ErrorCode;
+
+use advise::{AdviseParams, Report};
+use diagnose::{DiagnoseParams, Diagnosis};
+use explain::{ExplainParams, Explanations};
+
+/// Answers questions about a tenant's series that a query can't.
+pub trait AnalysisApi: Send + Sync {
+    /// Says why the values of an expression are usual or unusual.
+    fn explain(&self, caller: Caller, params: ExplainParams)
+    -> BoxFuture<'_, Result<Explanations, ApiError>>;
+    /// Ranks the series that changed with an alert or an expression.
+    fn diagnose(&self, caller: Caller, params: DiagnoseParams) -> BoxFuture<'_, Result<Diagnosis, ApiError>>;
+    /// Lists what could be dropped, slowed down or moved.
+    fn advise(&self, caller: Caller, params: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>>;
+}
+
+/// Refuses every request, for the tests of frontends.
+pub struct NoAnalysis;
+
+fn refuse<T: Send + 'static>() -> BoxFuture<'static, Result<T, ApiError>> {
+    Box::pin(ready(Err(ApiError::new(
+        ErrorCode::NotFound,
+        "this node has no analyzer",
+    ))))
+}
+
+impl AnalysisApi for NoAnalysis {
+    fn explain(&self, _: Caller, _: ExplainParams) -> BoxFuture<'_, Result<Explanations, ApiError>> {
+        refuse()
+    }
+
+    fn diagnose(&self, _: Caller, _: DiagnoseParams) -> BoxFuture<'_, Result<Diagnosis, ApiError>> {
+        refuse()
+    }
+
+    fn advise(&self, _: Caller, _: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>> {
+        refuse()
+    }
+}

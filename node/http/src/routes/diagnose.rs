@@ -1,0 +1,7 @@
+//! PLACEHOLDER
+
+use super::route::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    Vec::new()
+}
