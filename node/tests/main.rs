@@ -16,6 +16,7 @@ mod histograms;
 mod hostile;
 mod import_text;
 mod joining;
+mod large_traces;
 mod lifecycle;
 mod limits;
 mod log_reader;

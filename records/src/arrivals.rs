@@ -128,7 +128,7 @@ fn decoder<'a>(
     scanner.mask(source).keep_visible(table, selection)?;
     selection
         .contains(&true)
-        .then(|| SpanDecoder::new(table, only))
+        .then(|| SpanDecoder::new(table, only, selection))
         .transpose()
 }
 

@@ -1,10 +1,11 @@
 //! Checksums, headers and compression, which all formats share.
 
+use std::cell::RefCell;
 use std::fmt::Display;
 
 use bytes::Bytes;
 use quorate_series::varint::{Reader, put_u64};
-use zstd_safe::CCtx;
+use zstd_safe::{CCtx, DCtx};
 
 use crate::error::{Result, StoreError};
 
@@ -86,6 +87,11 @@ impl Packer {
     }
 }
 
+thread_local! {
+    /// Making a context takes longer than unpacking a small column.
+    static CONTEXT: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
+}
+
 /// The reverse of [`Packer::pack`].
 pub(crate) fn unpack(block: Vec<u8>) -> Option<Bytes> {
     let content = unseal(&block)?;
@@ -97,7 +103,8 @@ pub(crate) fn unpack(block: Vec<u8>) -> Option<Bytes> {
                 .varint_usize()
                 .filter(|length| *length <= MAX_UNPACKED_BYTES)?;
             let mut plain = vec![0; length];
-            let unpacked = zstd_safe::decompress(&mut plain[..], rest(&mut reader));
+            let unpacked =
+                CONTEXT.with_borrow_mut(|context| context.decompress(&mut plain[..], rest(&mut reader)));
             (unpacked == Ok(length)).then(|| plain.into())
         }
         _ => None,

@@ -7,10 +7,11 @@ use quorate_packing::ints::IntsEncoder;
 use quorate_series::varint::{put_i64, put_u64, zigzag};
 use quorate_span::{Span, Stream};
 
-use crate::columns::{Encoded, Tag};
+use crate::columns::{Arrival, Encoded, PROPERTIES, Tag};
 use crate::dictionary::{DictionaryBuilder, Interner};
+use crate::error::Result;
 use crate::rows::{Numbers, Rows};
-use crate::table::{NO_PARENT, OTHER_PARENT};
+use crate::table::{NO_PARENT, OTHER_PARENT, Table};
 use crate::values;
 
 /// About what the numbers of a row take.
@@ -19,6 +20,45 @@ const ROW_BYTES: usize = 24;
 const COLUMN_BYTES: usize = 256;
 /// In a run of at most so many rows, parents are found without a hash table.
 const SHORT_RUN: usize = 32;
+
+/// A table whose rows are copied, and the codes that its items have in the builder. So an item is hashed once, not for each row.
+pub(crate) struct CopySource<'a> {
+    rows: Rows<'a>,
+    /// Where the items of each property, and then of each attribute, begin in `codes`.
+    firsts: Vec<usize>,
+    codes: Vec<Option<u32>>,
+    /// The builder's column for each attribute.
+    columns: Vec<Option<u32>>,
+    /// That of the last row, with its code.
+    arrival: (Arrival, Option<u32>),
+}
+
+impl<'a> CopySource<'a> {
+    pub(crate) fn of(table: &'a Table) -> Result<CopySource<'a>> {
+        let (rows, mut items) = (Rows::of(table)?, 0);
+        let attributes = rows.attributes.iter().map(|(_, column)| column);
+        let firsts = rows.properties.iter().chain(attributes).map(|column| {
+            items += column.distinct();
+            items - column.distinct()
+        });
+        Ok(CopySource {
+            firsts: firsts.collect(),
+            codes: vec![None; items],
+            columns: vec![None; rows.attributes.len()],
+            arrival: Default::default(),
+            rows,
+        })
+    }
+
+    /// Prepares for another builder.
+    pub(crate) fn forget(&mut self) {
+        // Every row has an arrival, so without its code nothing was copied.
+        if self.arrival.1.take().is_some() {
+            self.codes.fill(None);
+            self.columns.fill(None);
+        }
+    }
+}
 
 #[derive(Default)]
 pub(crate) struct TableBuilder {
@@ -65,7 +105,8 @@ impl TableBuilder {
         for attribute in &span.attributes {
             item.clear();
             values::put_last_value(&mut item, &attribute.value);
-            self.push_attribute(&attribute.key, &item);
+            let column = self.column_of(&attribute.key);
+            self.push_attribute(column, |to| to.push(&item));
         }
         self.item = item;
         self.end_row(Numbers {
@@ -77,16 +118,34 @@ impl TableBuilder {
         });
     }
 
-    pub(crate) fn push_row(&mut self, rows: &Rows<'_>, row: usize) {
-        for (to, from) in self.properties.iter_mut().zip(&rows.properties) {
-            self.bytes += to.push(from.of_row(row));
+    /// Copies a row. After rows of `source` went to another builder, it has to [forget](CopySource::forget) their codes.
+    pub(crate) fn push_row(&mut self, source: &mut CopySource<'_>, row: usize) {
+        let CopySource {
+            rows,
+            firsts,
+            codes,
+            columns,
+            arrival,
+        } = source;
+        for ((to, from), first) in self.properties.iter_mut().zip(&rows.properties).zip(&*firsts) {
+            let code = from.codes[row];
+            self.bytes += to.push_copy(&mut codes[first + code as usize], || from.get(code));
         }
-        self.push_property(Tag::Arrival, |item| {
-            put_u64(item, rows.arrivals[row].index);
-            put_i64(item, rows.arrivals[row].time_ms);
+        if arrival.0 != rows.arrivals[row] {
+            *arrival = (rows.arrivals[row], None);
+        }
+        self.bytes += self.properties[Tag::Arrival as usize].push_copy(&mut arrival.1, || {
+            self.item.clear();
+            put_u64(&mut self.item, arrival.0.index);
+            put_i64(&mut self.item, arrival.0.time_ms);
+            &self.item
         });
-        rows.attributes_of(row)
-            .for_each(|(key, item)| self.push_attribute(key, item));
+        for &(attribute, code) in rows.cells(row) {
+            let (key, from) = rows.attributes[attribute as usize];
+            let column = *columns[attribute as usize].get_or_insert_with(|| self.column_of(key));
+            let known = &mut codes[firsts[PROPERTIES.len() + attribute as usize] + code as usize];
+            self.push_attribute(column, |to| to.push_copy(known, || from.get(code)));
+        }
         self.end_row(rows.numbers(row));
     }
 
@@ -96,16 +155,21 @@ impl TableBuilder {
         self.bytes += self.properties[tag as usize].push(&self.item);
     }
 
-    fn push_attribute(&mut self, key: &str, item: &[u8]) {
+    fn column_of(&mut self, key: &str) -> u32 {
         let attribute = self.keys.intern(key.as_bytes());
         if attribute as usize == self.attributes.len() {
             self.attributes.push((DictionaryBuilder::default(), usize::MAX));
             self.bytes += COLUMN_BYTES + key.len();
         }
+        attribute
+    }
+
+    #[inline]
+    fn push_attribute(&mut self, attribute: u32, push: impl FnOnce(&mut DictionaryBuilder) -> usize) {
         let (column, last_row) = &mut self.attributes[attribute as usize];
         // Filters see only the first value of a key.
         if std::mem::replace(last_row, self.numbers.len()) != self.numbers.len() {
-            self.bytes += column.push(item);
+            self.bytes += push(column);
             self.shape.push(attribute);
         }
     }

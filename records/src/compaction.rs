@@ -8,13 +8,12 @@ use std::sync::Arc;
 
 use quorate_span::Text;
 
-use crate::builder::TableBuilder;
+use crate::builder::{CopySource, TableBuilder};
 use crate::error::{Result, StoreError};
 use crate::generation::{MAX_ARRIVAL_MS, OpenGeneration, Slab, join_intervals};
 use crate::index::Inherited;
 use crate::manifest::{Listed, Manifest};
 use crate::masks::Masks;
-use crate::rows::Rows;
 use crate::select::Selection;
 use crate::store::Store;
 use crate::table::Table;
@@ -282,14 +281,14 @@ impl Step<'_> {
             self.visible(&input.open, member.slab, input.purged_before)
         });
         let tables: Vec<(Table, Selection)> = tables.collect::<Result<_>>()?;
-        let rows: Vec<Rows<'_>> = tables
+        let mut sources: Vec<CopySource<'_>> = tables
             .iter()
-            .map(|(table, _)| Rows::of(table))
+            .map(|(table, _)| CopySource::of(table))
             .collect::<Result<_>>()?;
         let mut builder = TableBuilder::default();
         sorted_rows(&tables)?
             .into_iter()
-            .for_each(|(table, row)| builder.push_row(&rows[table], row));
+            .for_each(|(table, row)| builder.push_row(&mut sources[table], row));
         if builder.rows() == 0 {
             return Ok(None);
         }

@@ -69,6 +69,22 @@ impl DictionaryBuilder {
         if is_new { 2 + item.len() } else { 1 }
     }
 
+    /// The same for an item of another column. `known` is its code in this one, once it has one.
+    #[inline]
+    pub(crate) fn push_copy<'a>(
+        &mut self,
+        known: &mut Option<u32>,
+        item: impl FnOnce() -> &'a [u8],
+    ) -> usize {
+        if let Some(code) = *known {
+            self.symbols.push(code + 1);
+            return 1;
+        }
+        let bytes = self.push(item());
+        *known = self.last;
+        bytes
+    }
+
     /// The codes and the items.
     pub(crate) fn finish(&self, encoder: &mut IntsEncoder) -> [Vec<u8>; 2] {
         let distinct = self.items.ends.len();

@@ -2,7 +2,7 @@
 //! see spans through these functions, so they agree with each other.
 
 use quorate_series::varint::Reader;
-use quorate_span::{Field, Kind, Scope, Status, ValueRef};
+use quorate_span::{Attribute, Field, Kind, Scope, Status, Stream, ValueRef};
 
 use crate::block::{rest, text, whole};
 use crate::columns::Tag;
@@ -191,6 +191,23 @@ fn attributes(
         elements(reader, &mut |value| visit(field, value))?;
     }
     small(reader).map(drop)
+}
+
+/// A stream that has nothing but the attributes of its resource with these keys.
+pub(crate) fn resource_with(stream: &[u8], keys: &[&str]) -> Option<Stream> {
+    let (reader, mut resource) = (&mut Reader::new(stream), Vec::with_capacity(1));
+    reader.bytes()?;
+    for _ in 0..reader.varint()? {
+        let key = reader.bytes()?;
+        match keys.iter().find(|wanted| wanted.as_bytes() == key) {
+            Some(key) => resource.push(Attribute::new(*key, values::value(reader, 0)?)),
+            None => value(reader, 0).map(drop)?,
+        }
+    }
+    Some(Stream {
+        resource,
+        ..Stream::default()
+    })
 }
 
 /// Visits each value of each field in an item of one of the properties. `None` if the item is malformed.

@@ -6,14 +6,13 @@ use std::sync::Arc;
 use quorate_fault::mutant;
 use quorate_span::Text;
 
-use crate::builder::TableBuilder;
+use crate::builder::{CopySource, TableBuilder};
 use crate::error::{Result, StoreError};
 use crate::fingerprints::{Segment, encode_segment};
 use crate::generation::{Generation, Interval, MAX_ARRIVAL_MS, join_intervals};
 use crate::manifest::Listed;
 use crate::masks::Masks;
 use crate::part::Part;
-use crate::rows::Rows;
 use crate::store::Store;
 use crate::writer::{GenerationWriter, sorted_rows};
 
@@ -131,15 +130,16 @@ impl Store {
                 .keep_visible(&table, &mut selection)?;
             tables.push((table, selection));
         }
-        let rows: Vec<Rows<'_>> = tables
+        let mut sources: Vec<CopySource<'_>> = tables
             .iter()
-            .map(|(table, _)| Rows::of(table))
+            .map(|(table, _)| CopySource::of(table))
             .collect::<Result<_>>()?;
         let mut builder = TableBuilder::default();
         for (table, row) in sorted_rows(&tables)? {
-            builder.push_row(&rows[table], row);
+            builder.push_row(&mut sources[table], row);
             if builder.rows() >= self.options.slab_spans || builder.bytes >= self.options.slab_bytes {
                 writer.add(tenant, std::mem::take(&mut builder), true)?;
+                sources.iter_mut().for_each(CopySource::forget);
             }
         }
         if builder.rows() > 0 {

@@ -184,7 +184,7 @@ impl Reader {
     }
 
     fn has_ended<T>(&self, found: &mut Found<T>) -> bool {
-        found.is_partial = found.is_partial || (self.stop)();
+        found.is_partial = found.is_partial || self.must_stop(0);
         found.is_partial
     }
 

@@ -90,7 +90,7 @@ impl Part {
         let (fingerprint, tenant) = (reader.array()?, text(&mut reader)?);
         let list = unpack(rest(&mut reader))?;
         let table = Table::in_memory(&list, Some(arrival)).ok()?;
-        let rows = Rows::of(&table).ok()?;
+        let rows = Rows::new(&table, None, 0..0).ok()?;
         for (tag, column) in PROPERTIES.iter().zip(&rows.properties) {
             column
                 .items()

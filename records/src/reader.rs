@@ -21,7 +21,8 @@ const MAX_FURTHER_FAILED_BYTES: usize = 16 << 20;
 pub struct Reader {
     pub(crate) scanner: Scanner,
     pub(crate) tenant: String,
-    pub(crate) stop: Arc<dyn Fn() -> bool + Send + Sync>,
+    stop: Arc<dyn Fn() -> bool + Send + Sync>,
+    reserve: Box<dyn Fn(u64) -> bool + Send + Sync>,
 }
 
 /// The start, id and kind of a span. Spans that agree in these are copies.
@@ -87,7 +88,23 @@ impl Reader {
             scanner,
             tenant,
             stop,
+            reserve: Box::new(|_| true),
         }
+    }
+
+    /// The same reader, which tells `reserve` after each part or slab about how many bytes it holds. If that returns
+    /// false, the read ends as if it were stopped.
+    #[must_use]
+    pub fn reserving(self, reserve: impl Fn(u64) -> bool + Send + Sync + 'static) -> Reader {
+        Reader {
+            reserve: Box::new(reserve),
+            ..self
+        }
+    }
+
+    /// Whether a read that holds `bytes`, besides its slabs, has to end.
+    pub(crate) fn must_stop(&self, bytes: usize) -> bool {
+        (self.stop)() || !(self.reserve)((bytes + self.scanner.cached_bytes()) as u64)
     }
 
     /// The spans of a trace by start and id, and how many were omitted. Of spans with the same id, kind and start, only
@@ -120,9 +137,8 @@ impl Reader {
         );
         let mut stored = 0;
         self.scanner.each_source_of_trace(&self.tenant, id, |source| {
-            StoreError::unless(&*self.stop)?;
             stored += self.offer_spans(&source, id, only, &mut first, &mut failed)?;
-            Ok(())
+            StoreError::unless(&|| self.must_stop(first.bytes + failed.bytes))
         })?;
         let further = first
             .end
@@ -157,7 +173,9 @@ impl Reader {
         let mut decoder = None;
         let mut decode = |row| match &mut decoder {
             Some(decoder) => SpanDecoder::span(decoder, row),
-            None => decoder.insert(SpanDecoder::new(&table, only)?).span(row),
+            None => decoder
+                .insert(SpanDecoder::new(&table, only, &selection)?)
+                .span(row),
         };
         for row in selected(&selection) {
             let key = (starts[row], ids[row], kinds.of_row(row).first().copied());
@@ -182,7 +200,7 @@ impl Reader {
             returned: HashSet::new(),
         });
         std::iter::from_fn(move || {
-            let next = candidates.as_mut()?.next(&*self.stop);
+            let next = candidates.as_mut()?.next(&|bytes| self.must_stop(bytes));
             if next.is_err() {
                 candidates = None;
             }
@@ -198,7 +216,7 @@ struct Candidates<'a> {
 }
 
 impl Candidates<'_> {
-    fn next(&mut self, stop: &dyn Fn() -> bool) -> Result<Option<(u64, TraceId)>> {
+    fn next(&mut self, stop: &dyn Fn(usize) -> bool) -> Result<Option<(u64, TraceId)>> {
         loop {
             let unread_ns = self.walk.latest_ns();
             if let Some(&(start_ns, id)) = self.found.peek()
@@ -213,7 +231,8 @@ impl Candidates<'_> {
             if unread_ns.is_none() {
                 return Ok(None);
             }
-            StoreError::unless(stop)?;
+            let bytes = (self.found.len() + self.returned.len()) * size_of::<(u64, TraceId)>();
+            StoreError::unless(&|| stop(bytes))?;
             if let Some((table, selection)) = self.walk.step()? {
                 let starts = table.starts()?;
                 for run in table.runs()? {

@@ -1,5 +1,6 @@
 //! Whole rows of a table, as bytes and as spans.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_span::{Attribute, Kind, Span, SpanId, Status, Stream, Text, TraceId, Value};
@@ -9,8 +10,13 @@ use crate::block::whole;
 use crate::columns::{Arrival, PROPERTIES, Tag};
 use crate::dictionary::Dictionary;
 use crate::error::Result;
+use crate::fields::resource_with;
+use crate::select::selected;
 use crate::table::Table;
 use crate::values::{self, Details};
+
+/// Memory for so many attributes of each row is reserved at once.
+const USUAL_ATTRIBUTES: usize = 12;
 
 /// The numbers of a row.
 #[derive(Clone, Copy)]
@@ -23,9 +29,11 @@ pub(crate) struct Numbers {
     pub(crate) duration_ns: u64,
 }
 
-/// A table of which all columns are decoded.
+/// A table of which all columns are decoded, and put together for a range of its rows.
 pub(crate) struct Rows<'a> {
     pub(crate) table: &'a Table,
+    /// `trace_ids` and `cell_starts` begin with this row.
+    first_row: usize,
     trace_ids: Vec<u128>,
     span_ids: &'a [u64],
     parent_ids: &'a [u64],
@@ -43,11 +51,11 @@ pub(crate) struct Rows<'a> {
 
 impl<'a> Rows<'a> {
     pub(crate) fn of(table: &'a Table) -> Result<Rows<'a>> {
-        Rows::new(table, None)
+        Rows::new(table, None, 0..table.rows)
     }
 
     /// With `only`, the attributes with other keys are not read.
-    fn new(table: &'a Table, only: Option<&[&str]>) -> Result<Rows<'a>> {
+    pub(crate) fn new(table: &'a Table, only: Option<&[&str]>, range: Range<usize>) -> Result<Rows<'a>> {
         let (mut attributes, mut places) = (Vec::new(), vec![None; table.attributes()]);
         for (number, place) in places.iter_mut().enumerate() {
             let key = table.key(number);
@@ -56,27 +64,45 @@ impl<'a> Rows<'a> {
                 attributes.push((key, table.attribute(number)?));
             }
         }
-        let mut codes: Vec<_> = attributes.iter().map(|(_, column)| column.codes.iter()).collect();
-        let mut cells = Vec::with_capacity(codes.iter().map(|codes| codes.len()).sum());
-        let (shapes, mut cell_starts) = (table.shapes()?, Vec::with_capacity(table.rows + 1));
-        for shape in &table.property(Tag::Shape)?.codes {
-            cell_starts.push(cells.len());
-            for place in shapes[*shape as usize]
+        let (shapes, shape_codes) = (table.shapes()?, &table.property(Tag::Shape)?.codes);
+        let places_of = |shape: usize| {
+            shapes[shape]
                 .iter()
                 .filter_map(|attribute| places[*attribute as usize])
-            {
-                cells.push((place, *table.intact(codes[place as usize].next())?));
+        };
+        // How many values each attribute has in these rows.
+        let count_values = |rows: &[u32]| {
+            let (mut uses, mut counts) = (vec![0; shapes.len()], vec![0usize; attributes.len()]);
+            rows.iter().for_each(|shape| uses[*shape as usize] += 1);
+            for (shape, uses) in uses.into_iter().enumerate().filter(|(_, uses)| *uses > 0) {
+                places_of(shape).for_each(|place| counts[place as usize] += uses);
+            }
+            counts
+        };
+        let lengths = attributes.iter().map(|(_, column)| column.codes.len());
+        table.intact(lengths.eq(count_values(shape_codes)).then_some(()))?;
+        let mut next = count_values(&shape_codes[..range.start]);
+        let mut cells = Vec::with_capacity(range.len() * attributes.len().min(USUAL_ATTRIBUTES));
+        let mut cell_starts = Vec::with_capacity(range.len() + 1);
+        for shape in &shape_codes[range.clone()] {
+            cell_starts.push(cells.len());
+            for place in places_of(*shape as usize) {
+                let next = &mut next[place as usize];
+                cells.push((place, attributes[place as usize].1.codes[*next]));
+                *next += 1;
             }
         }
         cell_starts.push(cells.len());
-        table.intact(codes.iter().all(|left| left.len() == 0).then_some(()))?;
-        let mut trace_ids = Vec::with_capacity(table.rows);
-        table
-            .runs()?
-            .iter()
-            .for_each(|run| trace_ids.resize(run.rows.end, run.trace_id));
+        let mut trace_ids = Vec::with_capacity(range.len());
+        for run in table.runs()? {
+            trace_ids.resize(
+                run.rows.end.clamp(range.start, range.end) - range.start,
+                run.trace_id,
+            );
+        }
         Ok(Rows {
             table,
+            first_row: range.start,
             trace_ids,
             span_ids: table.span_ids()?,
             parent_ids: table.parent_ids()?,
@@ -95,7 +121,7 @@ impl<'a> Rows<'a> {
 
     pub(crate) fn numbers(&self, row: usize) -> Numbers {
         Numbers {
-            trace_id: self.trace_ids[row],
+            trace_id: self.trace_ids[row - self.first_row],
             span_id: self.span_ids[row],
             parent_id: self.parent_ids[row],
             start_ns: self.starts[row],
@@ -103,12 +129,14 @@ impl<'a> Rows<'a> {
         }
     }
 
-    fn cells(&self, row: usize) -> &[(u32, u32)] {
-        &self.cells[self.cell_starts[row]..self.cell_starts[row + 1]]
+    /// The attribute and the code of each value of a row.
+    pub(crate) fn cells(&self, row: usize) -> &[(u32, u32)] {
+        let at = row - self.first_row;
+        &self.cells[self.cell_starts[at]..self.cell_starts[at + 1]]
     }
 
     /// The keys and items of a row's attributes.
-    pub(crate) fn attributes_of(&self, row: usize) -> impl Iterator<Item = (&'a str, &'a [u8])> {
+    fn attributes_of(&self, row: usize) -> impl Iterator<Item = (&'a str, &'a [u8])> {
         self.cells(row).iter().map(|(attribute, code)| {
             let (key, column) = self.attributes[*attribute as usize];
             (key, column.get(*code))
@@ -180,13 +208,18 @@ pub(crate) struct SpanDecoder<'a> {
 
 impl<'a> SpanDecoder<'a> {
     pub(crate) fn of(table: &'a Table) -> Result<SpanDecoder<'a>> {
-        SpanDecoder::new(table, None)
+        SpanDecoder::new(table, None, &vec![true; table.rows])
     }
 
-    /// With `only`, spans and resources have just the attributes with these keys. Spans then have no scope, events, links,
+    /// It decodes only selected rows. With `only`, spans and resources have just the attributes with these keys. Spans then have no scope, events, links,
     /// trace state or status message.
-    pub(crate) fn new(table: &'a Table, only: Option<&'a [&'a str]>) -> Result<SpanDecoder<'a>> {
-        let rows = Rows::new(table, only)?;
+    pub(crate) fn new(
+        table: &'a Table,
+        only: Option<&'a [&'a str]>,
+        selection: &[bool],
+    ) -> Result<SpanDecoder<'a>> {
+        let end = selection.iter().rposition(|is| *is).map_or(0, |last| last + 1);
+        let rows = Rows::new(table, only, selected(selection).next().unwrap_or(0)..end)?;
         Ok(SpanDecoder {
             streams: Decoded(Vec::new()),
             names: Decoded(Vec::new()),
@@ -236,18 +269,8 @@ impl<'a> SpanDecoder<'a> {
         }
         Some(Span {
             stream: self.streams.of_row(column(Tag::Stream), row, |item| {
-                let mut stream = values::stream(item)?;
-                if let Some(keys) = only {
-                    stream
-                        .resource
-                        .retain(|attribute| keys.contains(&&*attribute.key));
-                    stream.resource.shrink_to_fit();
-                    stream = Stream {
-                        resource: stream.resource,
-                        ..Stream::default()
-                    };
-                }
-                Some(Arc::new(stream))
+                only.map_or_else(|| values::stream(item), |keys| resource_with(item, keys))
+                    .map(Arc::new)
             })?,
             trace_id: TraceId(numbers.trace_id),
             span_id: SpanId(numbers.span_id),

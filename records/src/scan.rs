@@ -22,6 +22,9 @@ const CACHED_GENERATIONS: usize = 24;
 /// A read keeps so many slabs, with the columns that it has decoded.
 const CACHED_SLABS: usize = 8;
 
+/// Codes and numbers are wider once they are decoded.
+const DECODED_PER_PLAIN_BYTE: usize = 3;
+
 /// The state of a replica at one position. It pins its files.
 #[derive(Clone, Default)]
 pub(crate) struct View {
@@ -99,7 +102,8 @@ impl<K: PartialEq, V> Cache<K, V> {
 pub(crate) struct Scanner {
     pub(crate) view: View,
     generations: Cache<usize, OpenGeneration>,
-    slabs: Cache<(usize, u64), Table>,
+    /// By generation, offset and size without compression.
+    slabs: Cache<(usize, u64, usize), Table>,
 }
 
 impl Scanner {
@@ -226,10 +230,22 @@ impl Scanner {
     pub(crate) fn table(&self, source: &Source) -> Result<Arc<Table>> {
         match source {
             Source::Part(part) => part.table().map(Arc::new),
-            Source::Slab(number, slab) => self.slabs.get((*number, slab.offset), CACHED_SLABS, || {
-                self.generation(*number)?.table(slab)
-            }),
+            Source::Slab(number, slab) => {
+                self.slabs
+                    .get((*number, slab.offset, slab.plain_bytes), CACHED_SLABS, || {
+                        self.generation(*number)?.table(slab)
+                    })
+            }
         }
+    }
+
+    /// About the memory of the slabs that it keeps.
+    pub(crate) fn cached_bytes(&self) -> usize {
+        let slabs = self.slabs.0.borrow();
+        slabs
+            .iter()
+            .map(|((.., bytes), _)| bytes * DECODED_PER_PLAIN_BYTE)
+            .sum()
     }
 
     pub(crate) fn mask(&self, source: &Source) -> Mask<'_> {

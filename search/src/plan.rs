@@ -125,6 +125,7 @@ mod tests {
                 window: Window::ALL,
                 limit: 1,
                 spans_per_set: 1,
+                wants_only_ids: false,
             };
             let plan = Plan::new(&search.query).unwrap();
             let keys = plan

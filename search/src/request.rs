@@ -14,6 +14,8 @@ pub struct Search {
     pub limit: usize,
     /// The most spans to return of each span set.
     pub spans_per_set: usize,
+    /// Whether the caller reads nothing of a summary but the id. Then a trace is read only if the query needs it.
+    pub wants_only_ids: bool,
 }
 
 /// The condition on traces.

@@ -9,7 +9,7 @@ use crate::limits::{MAX_RESULT_BYTES, MAX_SPAN_SETS, MAX_TRACE_RESULT_BYTES};
 use crate::overview::summarize;
 use crate::plan::Plan;
 use crate::request::Search;
-use crate::summary::{Found, MatchedSpan, SearchResult, ServiceSummary, SpanSet};
+use crate::summary::{Found, MatchedSpan, SearchResult, ServiceSummary, SpanSet, TraceSummary};
 
 /// The spans that a search reads.
 pub trait Source {
@@ -23,8 +23,8 @@ pub trait Source {
         window: Window,
     ) -> Box<dyn Iterator<Item = Result<(u64, TraceId), Self::Error>> + 'a>;
 
-    /// The spans of a trace by start and id. The source bounds them, to at most 100,000.
-    fn trace(&self, id: TraceId) -> Result<Vec<Span>, Self::Error>;
+    /// The spans of a trace by start and id, and how many were omitted. The source bounds them, to about 100,000.
+    fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), Self::Error>;
 
     /// Whether the error only says that the time has run out.
     fn is_timeout(&self, error: &Self::Error) -> bool;
@@ -47,6 +47,18 @@ pub fn run<S: Source>(search: &Search, plan: &Plan, source: &S) -> Result<Search
             reached_ns = time_ns;
         }
         let spans = match candidate {
+            Ok((time_ns, trace_id)) if search.wants_only_ids && !plan.needs_evaluation(search) => {
+                let summary = TraceSummary {
+                    trace_id,
+                    ..TraceSummary::default()
+                };
+                result.traces.push(Found {
+                    time_ns,
+                    summary,
+                    span_sets: Vec::new(),
+                });
+                continue;
+            }
             Ok(_) if result_bytes >= MAX_RESULT_BYTES => None,
             candidate => match candidate.and_then(|(_, id)| source.trace(id)) {
                 Ok(spans) => Some(spans),
@@ -54,11 +66,12 @@ pub fn run<S: Source>(search: &Search, plan: &Plan, source: &S) -> Result<Search
                 Err(error) => return Err(error),
             },
         };
-        let Some(spans) = spans else {
+        let Some((spans, omitted)) = spans else {
             result.searched_back_to_ns = Some(reached_ns);
             break;
         };
         result.inspected_traces += 1;
+        result.truncated_traces += u64::from(omitted > 0);
         if let Some(found) = inspect(search, plan, reached_ns, &spans) {
             result_bytes += found_bytes(&found);
             result.traces.push(found);
@@ -74,6 +87,8 @@ pub fn run<S: Source>(search: &Search, plan: &Plan, source: &S) -> Result<Search
 pub fn merge(results: Vec<SearchResult>, limit: usize) -> SearchResult {
     let inspected = results.iter().map(|result| result.inspected_traces);
     let inspected_traces = inspected.fold(0, u64::saturating_add);
+    let truncated = results.iter().map(|result| result.truncated_traces);
+    let truncated_traces = truncated.fold(0, u64::saturating_add);
     let mut reached_ns = results
         .iter()
         .filter_map(|result| result.searched_back_to_ns)
@@ -98,6 +113,7 @@ pub fn merge(results: Vec<SearchResult>, limit: usize) -> SearchResult {
     SearchResult {
         traces,
         inspected_traces,
+        truncated_traces,
         searched_back_to_ns: reached_ns,
     }
 }

@@ -10,6 +10,8 @@ pub struct SearchResult {
     pub traces: Vec<Found>,
     /// How many traces were read.
     pub inspected_traces: u64,
+    /// How many of them were too large, so that only their first spans were evaluated.
+    pub truncated_traces: u64,
     /// Set if the search ran out of time. Spans that start before this time were not searched.
     pub searched_back_to_ns: Option<u64>,
 }

@@ -31,7 +31,7 @@ impl Source for Memory<'_> {
         Box::new(candidates.into_iter().map(Ok))
     }
 
-    fn trace(&self, id: TraceId) -> Result<Vec<Span>, Self::Error> {
+    fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), Self::Error> {
         let mut spans: Vec<Span> = self
             .0
             .iter()
@@ -39,7 +39,7 @@ impl Source for Memory<'_> {
             .cloned()
             .collect();
         spans.sort_by_key(|span| (span.start_ns, span.span_id));
-        Ok(spans)
+        Ok((spans, 0))
     }
 
     fn is_timeout(&self, error: &Self::Error) -> bool {
@@ -75,6 +75,7 @@ pub(crate) fn search(query: &str) -> Search {
         window: Window::ALL,
         limit: 1000,
         spans_per_set: 1000,
+        wants_only_ids: false,
     }
 }
 

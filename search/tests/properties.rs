@@ -27,7 +27,7 @@ impl Source for Unfiltered<'_> {
         self.0.candidates(&EVERY_SPAN, window)
     }
 
-    fn trace(&self, id: TraceId) -> Result<Vec<Span>, Self::Error> {
+    fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), Self::Error> {
         self.0.trace(id)
     }
 

@@ -102,6 +102,7 @@ fn search(query: &Json) -> Search {
         },
         limit: query["NumTraces"].as_u64().unwrap() as usize,
         spans_per_set: 3,
+        wants_only_ids: false,
     }
 }
 

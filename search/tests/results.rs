@@ -1,6 +1,6 @@
 //! Windows, limits, timeouts and merges.
 
-use quorate_search::{Search, SearchResult, Source, merge, run};
+use quorate_search::{Query, Search, SearchResult, SimpleQuery, Source, merge, run};
 use quorate_span::{Filter, Span, TraceId, Window};
 
 use crate::memory::{Memory, answer, plan, search, span, span_ids};
@@ -43,7 +43,7 @@ impl Source for Failing<'_> {
         )
     }
 
-    fn trace(&self, id: TraceId) -> Result<Vec<Span>, Self::Error> {
+    fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), Self::Error> {
         if id == self.unreadable {
             return Err(self.error);
         }
@@ -133,4 +133,49 @@ fn spans_beyond_the_limit_of_a_set_are_counted() {
         (span_ids(&result), result.traces[0].span_sets[0].matched),
         (vec![1, 2], 3)
     );
+}
+
+/// Omits spans of the traces with odd ids.
+struct Truncating<'a>(Memory<'a>);
+
+impl Source for Truncating<'_> {
+    type Error = &'static str;
+
+    fn candidates<'a>(
+        &'a self,
+        filter: &'a Filter,
+        window: Window,
+    ) -> Box<dyn Iterator<Item = Result<(u64, TraceId), Self::Error>> + 'a> {
+        self.0.candidates(filter, window)
+    }
+
+    fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), Self::Error> {
+        Ok((self.0.trace(id)?.0, (id.0 % 2) as u64 * 5))
+    }
+
+    fn is_timeout(&self, _: &Self::Error) -> bool {
+        false
+    }
+}
+
+#[test]
+fn truncated_traces_are_counted_also_if_they_do_not_match() {
+    let spans = traces(&[1, 2, 3]);
+    let result = answer(&search("{} | count() > 1"), &Truncating(Memory(&spans)));
+    assert_eq!((result.traces.len(), result.truncated_traces), (0, 2));
+    assert_eq!(merge(vec![result.clone(), result], 1).truncated_traces, 4);
+}
+
+#[test]
+fn a_simple_search_for_ids_reads_no_trace() {
+    let search = Search {
+        query: Query::Simple(SimpleQuery::default()),
+        limit: 2,
+        spans_per_set: 0,
+        wants_only_ids: true,
+        ..search("{}")
+    };
+    let result = answer(&search, &Memory(&traces(&[1, 2, 3])));
+    let ids = Vec::from_iter(result.traces.iter().map(|found| found.summary.trace_id.0));
+    assert_eq!((ids, result.inspected_traces), (vec![3, 2], 0));
 }

@@ -98,7 +98,11 @@ pub(super) async fn run(args: SearchArgs) -> anyhow::Result<()> {
     let request = args.request(now_ms())?;
     let client = args.connect.client().await?;
     let response = client.search_traces(&request, args.read.level()).await?;
-    let warnings = Vec::from_iter(warning(&response));
+    let truncation = (response.truncated_traces > 0).then(|| {
+        let traces = response.truncated_traces;
+        format!("only the first spans of {traces} of the traces were evaluated, so matches may be missing")
+    });
+    let warnings = Vec::from_iter(warning(&response).into_iter().chain(truncation));
     if args.json {
         let traces: Value = response.traces.iter().map(as_json).collect();
         let inspected = response.inspected_traces;

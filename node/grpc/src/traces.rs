@@ -57,6 +57,7 @@ impl Traces for TracesService {
         let response = v1::SearchTracesResponse {
             traces: result.traces.iter().map(found_message).collect(),
             inspected_traces: result.inspected_traces,
+            truncated_traces: result.truncated_traces,
             searched_back_to_ns: result.searched_back_to_ns,
         };
         if response.encoded_len() > MAX_RESPONSE_BYTES {
@@ -151,6 +152,7 @@ fn search(request: v1::SearchTracesRequest) -> Result<Search, ApiError> {
             request.limit as usize
         },
         spans_per_set: request.spans_per_set as usize,
+        wants_only_ids: false,
     })
 }
 

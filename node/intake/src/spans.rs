@@ -5,12 +5,14 @@
 use quorate_api::{ApiError, Caller, Charge};
 use quorate_ingest::spans::{DecodedSpans, SpanFormat, SpanLimits};
 use quorate_records_api::TraceApi;
-use quorate_runtime::{Encoding, LARGE_BODY_BYTES, off_worker};
+use quorate_runtime::{Encoding, off_worker_at_low_priority};
 
 /// The label `protocol` in metrics, for HTTP and gRPC.
 const PROTOCOL: &str = "otlp";
 /// Decoded spans may take this many times `write.max_decompressed_bytes`, since they are larger than their protobuf.
 const MEMORY_FACTOR: usize = 2;
+/// A larger body takes long enough to delay the samples that wait for the same worker or core.
+const LONG_BODY_BYTES: usize = 64 << 10;
 
 /// What a frontend knows of a request beside its body.
 pub struct Request<'a> {
@@ -69,8 +71,7 @@ pub fn decode(
     max_decompressed_bytes: usize,
 ) -> Result<DecodedSpans, ApiError> {
     let max_memory_bytes = max_decompressed_bytes.saturating_mul(MEMORY_FACTOR);
-    let is_large = body.len() >= LARGE_BODY_BYTES;
-    Ok(off_worker(is_large, || {
+    Ok(off_worker_at_low_priority(body.len() >= LONG_BODY_BYTES, || {
         format.decode(body, limits, max_memory_bytes)
     })?)
 }

@@ -25,7 +25,7 @@ mod source;
 pub use by_message::{evaluate_part, read_by_message};
 pub use freshness::Freshness;
 pub use local::LocalCursor;
-pub use memory::QueryMemory;
+pub use memory::{CancelOnDrop, Lease, QueryMemory};
 pub use queries::{Queries, QueryLimits};
 pub use reader::{Reader, ReaderOptions};
 pub use routing::ReplicaPolicy;

@@ -96,6 +96,11 @@ impl QueryMemory {
         &self.budget
     }
 
+    /// An empty lease for what a replica of another kind reads.
+    pub fn lease_for_part(self: &Arc<Self>, deadline: Instant) -> Arc<Lease> {
+        self.lease(Purpose::Part, deadline)
+    }
+
     /// An empty lease, which waits for memory until `deadline`.
     pub(crate) fn lease(self: &Arc<Self>, purpose: Purpose, deadline: Instant) -> Arc<Lease> {
         Arc::new(Lease {
@@ -160,7 +165,7 @@ impl QueryMemory {
 
 /// The memory of one query; given back when dropped.
 #[derive(Debug)]
-pub(crate) struct Lease {
+pub struct Lease {
     memory: Arc<QueryMemory>,
     id: u64,
     purpose: Purpose,
@@ -172,7 +177,7 @@ pub(crate) struct Lease {
 
 impl Lease {
     /// Makes the lease at least `bytes` large. Blocks while other queries have the memory.
-    pub(crate) fn grow_to(&self, bytes: u64) -> Result<(), ApiError> {
+    pub fn grow_to(&self, bytes: u64) -> Result<(), ApiError> {
         self.grow(bytes, QueryMemory::admits)
     }
 
@@ -227,7 +232,7 @@ impl Lease {
     }
 
     /// Cancels the lease's waiting when the returned guard is dropped.
-    pub(crate) fn cancel_on_drop(self: &Arc<Self>) -> CancelOnDrop {
+    pub fn cancel_on_drop(self: &Arc<Self>) -> CancelOnDrop {
         CancelOnDrop(self.clone())
     }
 
@@ -252,7 +257,7 @@ impl Drop for Lease {
 }
 
 /// Tells a query that waits for memory that its client is gone.
-pub(crate) struct CancelOnDrop(Arc<Lease>);
+pub struct CancelOnDrop(Arc<Lease>);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {

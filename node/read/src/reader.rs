@@ -118,7 +118,7 @@ impl Reader {
     }
 
     /// The memory of all queries.
-    pub(super) fn memory(&self) -> &Arc<QueryMemory> {
+    pub fn memory(&self) -> &Arc<QueryMemory> {
         &self.options.memory
     }
 

@@ -5,15 +5,10 @@ use quorate_cluster::table::Blob;
 use quorate_proto::ErrorCode;
 use quorate_records::{Reader, StoreError, encode_spans};
 use quorate_records_api::{Listed, MAX_LISTED, MAX_SPANS_OF_TRACE, Selection};
-use quorate_search::{Plan, Query, Source};
+use quorate_search::{MAX_SEARCHED_SPANS, MAX_TRACE_BYTES, Plan, Query, Source};
 use quorate_span::{Filter, Span, TraceId, Window};
 
 use crate::message::{Question, Response};
-
-/// A search evaluates so many spans of one trace.
-const MAX_SEARCHED_SPANS: usize = 100_000;
-/// The spans that are read of one trace take at most this much memory.
-const MAX_TRACE_BYTES: usize = 64 << 20;
 
 pub(crate) fn plan(query: &Query) -> Result<Plan, ApiError> {
     Plan::new(query).map_err(|error| ApiError::new(ErrorCode::BadData, error.to_string()))
@@ -31,10 +26,13 @@ pub(crate) fn answer(reader: &Reader, question: &Question) -> Result<Response, A
         Question::Trace(id) => {
             reader
                 .trace(*id, MAX_SPANS_OF_TRACE, MAX_TRACE_BYTES)
-                .map(|(spans, omitted)| {
-                    let spans = Blob(encode_spans(&spans.iter().collect::<Vec<_>>()).into());
-                    Response::Trace { spans, omitted }
+                .map(|(spans, omitted)| Response::Trace {
+                    spans: encode(&spans),
+                    omitted,
                 })
+        }
+        Question::SmallTraces(ids, max_bytes) => {
+            small_traces(reader, ids, *max_bytes).map(Response::SmallTraces)
         }
         Question::Search(search) => {
             let plan = plan(&search.query)?;
@@ -65,6 +63,31 @@ pub(crate) fn answer(reader: &Reader, question: &Question) -> Result<Response, A
     })
 }
 
+fn encode(spans: &[Span]) -> Blob {
+    Blob(encode_spans(&spans.iter().collect::<Vec<_>>()).into())
+}
+
+/// One reader reads them all, so that a slab with several of them is decoded once.
+fn small_traces(
+    reader: &Reader,
+    ids: &[TraceId],
+    mut left_bytes: usize,
+) -> Result<Vec<(TraceId, Blob)>, StoreError> {
+    let mut traces = Vec::new();
+    for id in ids {
+        let (spans, omitted) = reader.trace(*id, MAX_SPANS_OF_TRACE, left_bytes)?;
+        let bytes = spans
+            .iter()
+            .map(|span| span.memory_bytes() + span.stream.memory_bytes());
+        match left_bytes.checked_sub(bytes.sum()) {
+            Some(left) if omitted == 0 => left_bytes = left,
+            _ => break,
+        }
+        traces.push((*id, encode(&spans)));
+    }
+    Ok(traces)
+}
+
 fn listed<T>((entries, is_incomplete): (Vec<T>, bool)) -> Listed<T> {
     Listed {
         entries,
@@ -86,11 +109,9 @@ impl Source for Searched<'_> {
         Box::new(self.0.candidates(filter, window))
     }
 
-    fn trace(&self, id: TraceId) -> Result<Vec<Span>, StoreError> {
-        Ok(self
-            .0
-            .trace_with(id, MAX_SEARCHED_SPANS, MAX_TRACE_BYTES, self.1.as_deref())?
-            .0)
+    fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), StoreError> {
+        self.0
+            .trace_with(id, MAX_SEARCHED_SPANS, MAX_TRACE_BYTES, self.1.as_deref())
     }
 
     fn is_timeout(&self, error: &StoreError) -> bool {

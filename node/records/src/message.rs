@@ -39,6 +39,8 @@ pub(crate) enum Question {
     Keys(Selection),
     Values(Vec<Field>, Selection),
     Operations(String, Window),
+    /// Those of the first traces that are whole within so many bytes of memory.
+    SmallTraces(Vec<TraceId>, usize),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -53,6 +55,8 @@ pub(crate) enum Response {
     Keys(Listed<(Scope, Text)>),
     Values(Listed<Value>),
     Operations(Listed<(Text, Kind)>),
+    /// The spans of each.
+    SmallTraces(Vec<(TraceId, Blob)>),
 }
 
 /// The error for a response that belongs to another kind of request.

@@ -10,6 +10,7 @@ use quorate_cluster::{Audit, CurrentView, DocumentStore, Gate, Leaders, Peers, V
 use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{Committed, GroupId};
+use quorate_read::QueryMemory;
 use quorate_records::{Command, Store, encode_entry};
 
 use crate::kind::store_of;
@@ -32,6 +33,8 @@ pub struct Parts {
     pub gate: Arc<Gate>,
     /// The node's memory.
     pub memory: Arc<MemoryBudget>,
+    /// The part of it that reads share with queries.
+    pub query_memory: Arc<QueryMemory>,
     /// Holds the number of groups.
     pub documents: DocumentStore,
     /// Records deletions.

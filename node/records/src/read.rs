@@ -1,8 +1,8 @@
 //! Reads: one replica of each group answers, and the node that was asked merges the answers.
 
 use std::cmp::Ordering;
-use std::collections::HashMap;
-use std::sync::{Arc, Weak};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
@@ -12,7 +12,7 @@ use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_records_api::{Listed, MAX_LISTED};
-use quorate_span::{Value, ValueRef};
+use quorate_span::{TraceId, Value, ValueRef};
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
@@ -110,22 +110,35 @@ impl Reads {
         let Some(placement) = self.placement(is_linearizable, deadline).await? else {
             return Ok(Vec::new());
         };
-        let groups: Vec<GroupId> = match question {
-            Question::Trace(id) => vec![placement.group_of(&caller.tenant, id)],
-            _ => placement.groups().collect(),
+        let questions: Vec<(GroupId, Question)> = match question {
+            Question::Trace(id) => vec![(placement.group_of(&caller.tenant, id), question)],
+            Question::SmallTraces(ids, max_bytes) => {
+                let mut groups: BTreeMap<GroupId, Vec<TraceId>> = BTreeMap::new();
+                for id in ids {
+                    groups
+                        .entry(placement.group_of(&caller.tenant, id))
+                        .or_default()
+                        .push(id);
+                }
+                let share = max_bytes / groups.len().max(1);
+                let question = |(group, ids)| (group, Question::SmallTraces(ids, share));
+                groups.into_iter().map(question).collect()
+            }
+            _ => placement
+                .groups()
+                .map(|group| (group, question.clone()))
+                .collect(),
         };
-        let read = Read {
-            tenant: caller.tenant.to_string(),
-            question,
-            is_linearizable,
-            timeout_ms: 0,
-        };
-        try_join_all(
-            groups
-                .into_iter()
-                .map(|group| self.ask_group(group, &read, deadline)),
-        )
-        .await
+        let asked = questions.into_iter().map(|(group, question)| async move {
+            let read = Read {
+                tenant: caller.tenant.to_string(),
+                question,
+                is_linearizable,
+                timeout_ms: 0,
+            };
+            self.ask_group(group, &read, deadline).await
+        });
+        try_join_all(asked).await
     }
 
     /// Asks the local replica, and then the others. A replica that is damaged or cut off gives way to the next one.
@@ -202,9 +215,20 @@ impl Reads {
         let canceled = CancellationToken::new();
         let _cancels_when_dropped = canceled.clone().drop_guard();
         let stop = Arc::new(move || canceled.is_cancelled() || Instant::now() >= stop_at);
+        let (lease, refusal) = (
+            parts.query_memory.lease_for_part(stop_at),
+            Arc::new(OnceLock::new()),
+        );
+        let (_ends_wait_when_dropped, refused) = (lease.cancel_on_drop(), refusal.clone());
+        let reserve = move |bytes| lease.grow_to(bytes).map_err(|error| refused.set(error)).is_ok();
         let answered = blocking(move || {
             let _slot = slot;
-            answer(&store.reader(&read.tenant, stop), &read.question)
+            let answered = answer(
+                &store.reader(&read.tenant, stop).reserving(reserve),
+                &read.question,
+            );
+            // A search takes the refusal for the end of its time.
+            refusal.get().cloned().map_or(answered, Err)
         })
         .await?;
         if answered

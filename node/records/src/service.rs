@@ -1,5 +1,6 @@
 //! What frontends and other nodes call.
 
+use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -28,6 +29,9 @@ use crate::node::{Node, Parts};
 use crate::read::{Reads, merge_lists, order_values};
 use crate::write::Writer;
 use crate::{maintenance, span_metrics};
+
+/// The traces that are read together take at most this much memory.
+const SMALL_TRACES_BYTES: usize = 16 << 20;
 
 /// The traces of the cluster, as one node serves them.
 pub struct Traces {
@@ -91,6 +95,12 @@ impl Traces {
     }
 }
 
+fn decode_trace(spans: &[u8], omitted: u64) -> Result<Trace, ApiError> {
+    let spans = off_worker(spans.len() >= LARGE_BODY_BYTES, || decode_spans(spans));
+    let spans = spans.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+    Ok(Trace { spans, omitted })
+}
+
 impl GroupHandler for Traces {
     fn groups(&self) -> RangeInclusive<GroupId> {
         SPAN_GROUPS
@@ -141,14 +151,30 @@ impl TraceApi for Traces {
                 Some(Response::Trace {
                     spans: Blob(spans),
                     omitted,
-                }) => {
-                    let spans = off_worker(spans.len() >= LARGE_BODY_BYTES, || decode_spans(&spans));
-                    let spans =
-                        spans.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
-                    Ok(Trace { spans, omitted })
-                }
+                }) => decode_trace(&spans, omitted),
                 Some(_) => Err(mismatch()),
             }
+        })
+    }
+
+    fn small_traces<'a>(
+        &'a self,
+        caller: &'a Caller,
+        ids: &'a [TraceId],
+        read: ReadOptions,
+    ) -> Reply<'a, Vec<Option<Trace>>> {
+        Box::pin(async move {
+            let question = Question::SmallTraces(ids.to_vec(), SMALL_TRACES_BYTES);
+            let responses = self.reads.ask(caller, question, read).await?;
+            let answers: Vec<_> = answers!(responses, Response::SmallTraces);
+            let mut found: HashMap<TraceId, Blob> = answers.into_iter().flatten().collect();
+            let decode = |id| {
+                found
+                    .remove(id)
+                    .map(|Blob(spans)| decode_trace(&spans, 0))
+                    .transpose()
+            };
+            ids.iter().map(decode).collect()
         })
     }
 

@@ -18,7 +18,7 @@ use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_records::{Command, MAX_PENDING_DELETIONS, encode_part};
 use quorate_records_api::Deletion;
-use quorate_runtime::off_worker;
+use quorate_runtime::off_worker_at_low_priority;
 use quorate_span::{Field, Filter, Span, TraceId, Window};
 use quorate_write::RateLimits;
 
@@ -30,6 +30,8 @@ use crate::placement::Placement;
 
 /// A part is closed once its spans take this much memory. With one more span of the largest size, it fits into an entry.
 const PART_BYTES: usize = 1 << 20;
+/// Spans that take more memory are encoded for long enough to delay samples.
+const LONG_REQUEST_BYTES: usize = 192 << 10;
 /// The parts of one request that are on their way at a time.
 const PARTS_IN_FLIGHT: usize = 6;
 /// Writes are refused while a head is so many times as large as that which is flushed, because the disk doesn't keep up.
@@ -70,7 +72,7 @@ impl Writer {
         }
         self.admit(&caller.tenant, spans.len())?;
         let placement = self.placement(caller.deadline).await?;
-        let parts = off_worker(request.memory_bytes >= PART_BYTES, || {
+        let parts = off_worker_at_low_priority(request.memory_bytes >= LONG_REQUEST_BYTES, || {
             let parts = split(placement, &caller.tenant, spans).into_iter();
             let encoded = parts.map(|(group, spans)| (group, encode_part(&caller.tenant, &spans)));
             encoded.collect::<Vec<_>>()

@@ -8,7 +8,7 @@ mod unpack;
 mod worker;
 
 pub use clock::{Clock, SystemClock};
-pub use priority::{at_low_priority, lower_priority};
+pub use priority::{at_low_priority, lower_priority, off_worker_at_low_priority};
 pub use rounds::{next_round, until_multiple};
 pub use unpack::{Encoding, LARGE_BODY_BYTES, MemoryAccount, UnpackError};
 pub use worker::off_worker;

@@ -1,5 +1,7 @@
 //! Work that must not delay writes and queries.
 
+use crate::worker::off_worker;
+
 /// With it, a thread gets a tenth of a core that others want too.
 const NICENESS: i32 = 10;
 
@@ -27,6 +29,14 @@ pub fn at_low_priority<T: Send>(work: impl Fn() -> T + Sync) -> T {
             Err(_) => work(),
         }
     })
+}
+
+/// For async code: runs `work` [at low priority](at_low_priority) if it is `long`, while the worker's other tasks go on.
+pub fn off_worker_at_low_priority<T: Send>(long: bool, work: impl Fn() -> T + Sync) -> T {
+    match long {
+        true => off_worker(true, || at_low_priority(work)),
+        false => work(),
+    }
 }
 
 #[cfg(test)]

@@ -112,6 +112,7 @@ fn start_traces(
         peers: groups.peers.clone(),
         gate: groups.gate.clone(),
         memory: groups.memory.clone(),
+        query_memory: paths.reader.memory().clone(),
         documents: groups.documents(),
         audit: groups.audit(),
         write: paths.write.clone(),

@@ -59,6 +59,7 @@ impl TraceApi for OneTrace {
         let result = SearchResult {
             traces: vec![found],
             inspected_traces: 1,
+            truncated_traces: 0,
             searched_back_to_ns: Some(3),
         };
         Box::pin(async { Ok(result) })
@@ -144,7 +145,7 @@ async fn a_search_has_a_read_level_and_a_bounded_response() {
     );
     assert_eq!(
         traces.0.lock()[0],
-        "Search { query: TraceQl(\"{}\"), window: Window { start_ns: 1, end_ns: 9 }, limit: 1, spans_per_set: 100 } Some(Local)"
+        "Search { query: TraceQl(\"{}\"), window: Window { start_ns: 1, end_ns: 9 }, limit: 1, spans_per_set: 100, wants_only_ids: false } Some(Local)"
     );
     for (request, code) in [
         (search(32, 0), ErrorCode::QueryLimit),

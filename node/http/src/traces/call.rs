@@ -11,7 +11,7 @@ use quorate_api::{ApiError, BytesInFlight, Caller, Charge, ReadOptions};
 use quorate_backend::Apis;
 use quorate_proto::ErrorCode;
 use quorate_records_api::{Listed, MAX_LISTED, Selection, Trace};
-use quorate_search::{MAX_RESULT_BYTES, Search, SearchResult};
+use quorate_search::{MAX_RESULT_BYTES, MAX_SEARCHED_SPANS, MAX_TRACE_BYTES, Search, SearchResult};
 use quorate_span::{Field, Kind, Span, Text, TraceId, Window};
 
 use super::response::{Protocol, Success};
@@ -99,8 +99,20 @@ impl Call {
             charge: self.budget.charge(0)?,
         };
         let (wanted, mut total_bytes) = (ids.len(), 0);
-        let fetch = |id| async move { (id, self.apis.traces.trace(&self.caller, id, self.read).await) };
-        let mut replies = stream::iter(ids).map(fetch).buffered(CONCURRENT_FETCHES);
+        let small = self
+            .apis
+            .traces
+            .small_traces(&self.caller, &ids, self.read)
+            .await?;
+        let fetch = |(id, small): (TraceId, Option<Trace>)| async move {
+            match small {
+                Some(trace) => (id, Ok(trace)),
+                None => (id, self.apis.traces.trace(&self.caller, id, self.read).await),
+            }
+        };
+        let mut replies = stream::iter(ids.into_iter().zip(small))
+            .map(fetch)
+            .buffered(CONCURRENT_FETCHES);
         while let Some((id, trace)) = replies.next().await {
             let trace = trace?;
             if trace.spans.is_empty() {
@@ -132,12 +144,16 @@ impl Call {
         // A search may use all the time that it gets, so a quarter is kept for reading the traces.
         let mut caller = self.caller.clone();
         caller.deadline -= caller.deadline.saturating_duration_since(Instant::now()) / 4;
+        let search = Search {
+            wants_only_ids: true,
+            ..search
+        };
         let found = self.apis.traces.search(&caller, search, self.read).await?;
         let ids = found.traces.iter().map(|found| found.summary.trace_id);
         let mut fetched = self.traces(ids.collect()).await?;
         // They were deleted or have expired since the search.
         fetched.unknown.clear();
-        fetched.warnings.extend(search_warning(&found));
+        fetched.warnings.extend(search_warnings(&found));
         Ok(fetched)
     }
 
@@ -210,8 +226,21 @@ pub(super) fn trace_warning(trace: &Trace) -> Option<String> {
         .then(|| format!("trace {id} is too large: only {returned} of its {all} spans are returned"))
 }
 
+/// Says what a search has left out.
+pub(super) fn search_warnings(result: &SearchResult) -> Vec<String> {
+    let truncation = (result.truncated_traces > 0).then(|| {
+        format!(
+            "{} of the traces had more than {MAX_SEARCHED_SPANS} spans or {} MiB; only their first spans were \
+             evaluated, so matches may be missing",
+            result.truncated_traces,
+            MAX_TRACE_BYTES >> 20
+        )
+    });
+    gap_warning(result).into_iter().chain(truncation).collect()
+}
+
 /// Says so if a search has not covered its time range.
-pub(super) fn search_warning(result: &SearchResult) -> Option<String> {
+fn gap_warning(result: &SearchResult) -> Option<String> {
     let time_ns = result.searched_back_to_ns?;
     let time = jiff::Timestamp::from_nanosecond(time_ns.into()).unwrap_or_default();
     // A result doesn't say which limit has ended it, but an empty one can't have reached that of its size.

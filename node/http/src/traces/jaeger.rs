@@ -156,6 +156,7 @@ fn read_search(params: &Params) -> Result<Search, ApiError> {
         window: window(params, "start", "end", MICROSECONDS)?,
         limit: trace_limit(params, "limit", DEFAULT_TRACES)?,
         spans_per_set: 0,
+        wants_only_ids: false,
     })
 }
 

@@ -10,6 +10,7 @@ use quorate_records_api::Trace;
 use quorate_span::{
     Attribute, Event, Kind, SERVICE_NAME, Span, SpanId, Status, Stream, TraceId, Value, find,
 };
+use serde::{Serialize, Serializer};
 use serde_json::{Value as Json, json};
 
 use super::call::trace_warning;
@@ -54,10 +55,29 @@ fn process(stream: &Stream) -> Json {
     let others = stream.resource.iter().filter(|one| &*one.key != SERVICE_NAME);
     let mut others: Vec<_> = others.collect();
     others.sort_by_key(|one| &one.key);
-    json!({"serviceName": stream.service(), "tags": others.into_iter().map(tag).collect::<Json>()})
+    json!({"serviceName": stream.service(), "tags": Vec::from_iter(others.into_iter().map(Tag::of))})
 }
 
-fn span(span: &Span, process: usize, warnings: Json) -> Json {
+/// A response has thousands of tags, so spans are written without a tree of JSON values.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct JaegerSpan<'a> {
+    #[serde(rename = "traceID")]
+    trace_id: String,
+    #[serde(rename = "spanID")]
+    span_id: String,
+    operation_name: &'a str,
+    references: Json,
+    start_time: u64,
+    duration: u64,
+    tags: Vec<Tag<'a>>,
+    logs: Json,
+    #[serde(rename = "processID")]
+    process_id: String,
+    warnings: Json,
+}
+
+fn span(span: &Span, process: usize, warnings: Json) -> String {
     let reference = |kind: &str, trace: TraceId, span: SpanId| json!({"refType": kind, "traceID": trace.to_string(), "spanID": span.to_string()});
     let parent = span
         .parent_id
@@ -69,22 +89,26 @@ fn span(span: &Span, process: usize, warnings: Json) -> Json {
         };
         reference(kind, link.trace_id, link.span_id)
     });
-    json!({
-        "traceID": span.trace_id.to_string(),
-        "spanID": span.span_id.to_string(),
-        "operationName": &*span.name,
-        "references": parent.into_iter().chain(links).collect::<Json>(),
-        "startTime": span.start_ns / 1_000,
-        "duration": span.duration_ns / 1_000,
-        "tags": tags(span),
-        "logs": span.events.iter().map(log).collect::<Json>(),
-        "processID": format!("p{process}"),
-        "warnings": warnings,
-    })
+    let fields = fields(span);
+    let attributes = span.attributes.iter().chain(&span.stream.scope_attributes);
+    let attributes = attributes.filter(|one| find(&fields, &one.key).is_none());
+    let span = JaegerSpan {
+        trace_id: span.trace_id.to_string(),
+        span_id: span.span_id.to_string(),
+        operation_name: &span.name,
+        references: parent.into_iter().chain(links).collect(),
+        start_time: span.start_ns / 1_000,
+        duration: span.duration_ns / 1_000,
+        tags: attributes.chain(&fields).map(Tag::of).collect(),
+        logs: span.events.iter().map(log).collect(),
+        process_id: format!("p{process}"),
+        warnings,
+    };
+    serde_json::to_string(&span).expect("all keys are strings")
 }
 
-/// The attributes of a span and of its scope, and the fields that Jaeger's spans lack.
-fn tags(span: &Span) -> Json {
+/// The fields of a span that Jaeger's spans lack, as attributes.
+fn fields(span: &Span) -> Vec<Attribute> {
     let kind = if span.kind == Kind::Unspecified {
         ""
     } else {
@@ -106,26 +130,44 @@ fn tags(span: &Span) -> Json {
     let texts = texts.into_iter().filter(|(_, text)| !text.is_empty());
     let mut fields: Vec<_> = texts.map(|(key, text)| Attribute::new(key, text)).collect();
     fields.extend((span.status == Status::Error).then(|| Attribute::new("error", true)));
-    let attributes = span.attributes.iter().chain(&span.stream.scope_attributes);
-    let attributes = attributes.filter(|one| find(&fields, &one.key).is_none());
-    attributes.chain(&fields).map(tag).collect()
+    fields
 }
 
 fn log(event: &Event) -> Json {
     let is_named = !event.name.is_empty() && find(&event.attributes, "event").is_none();
     let name = is_named.then(|| Attribute::new("event", &*event.name));
-    let fields = name.iter().chain(&event.attributes).map(tag);
-    json!({"timestamp": event.time_ns / 1_000, "fields": fields.collect::<Json>()})
+    let fields = name.iter().chain(&event.attributes).map(Tag::of);
+    json!({"timestamp": event.time_ns / 1_000, "fields": Vec::from_iter(fields)})
 }
 
-fn tag(attribute: &Attribute) -> Json {
-    let (kind, value) = match &attribute.value {
-        Value::Bool(value) => ("bool", json!(value)),
-        Value::Int(value) if value.unsigned_abs() > MAX_SAFE_INTEGER => ("int64", json!(value.to_string())),
-        Value::Int(value) => ("int64", json!(value)),
-        Value::Float(value) => ("float64", double(*value)),
-        Value::Bytes(bytes) => ("binary", json!(STANDARD.encode(bytes))),
-        other => ("string", json!(other.to_string())),
-    };
-    json!({"key": &*attribute.key, "type": kind, "value": value})
+#[derive(Serialize)]
+struct Tag<'a> {
+    key: &'a str,
+    r#type: &'static str,
+    #[serde(serialize_with = "tag_value")]
+    value: &'a Value,
+}
+
+impl Tag<'_> {
+    fn of(Attribute { key, value }: &Attribute) -> Tag<'_> {
+        let r#type = match value {
+            Value::Bool(_) => "bool",
+            Value::Int(_) => "int64",
+            Value::Float(_) => "float64",
+            Value::Bytes(_) => "binary",
+            _ => "string",
+        };
+        Tag { key, r#type, value }
+    }
+}
+
+fn tag_value<S: Serializer>(value: &Value, out: S) -> Result<S::Ok, S::Error> {
+    match value {
+        Value::Text(text) => out.serialize_str(text),
+        Value::Bool(value) => out.serialize_bool(*value),
+        Value::Int(value) if value.unsigned_abs() <= MAX_SAFE_INTEGER => out.serialize_i64(*value),
+        Value::Float(value) => double(*value).serialize(out),
+        Value::Bytes(bytes) => out.serialize_str(&STANDARD.encode(bytes)),
+        other => out.collect_str(other),
+    }
 }

@@ -10,7 +10,7 @@ use quorate_search::{Query, Search, ServiceSummary, SimpleQuery, TraceSummary};
 use quorate_span::Kind;
 use serde_json::{Value, json};
 
-use super::call::{Call, Fetched, answer, not_found, search_warning, trace_warning};
+use super::call::{Call, Fetched, answer, not_found, search_warnings, trace_warning};
 use super::jaeger::DEFAULT_TRACES;
 use super::otlp::resource_spans;
 use super::parameters::{TimeFormat, durations, json_tags, refuse, required, trace_id, trace_limit, window};
@@ -93,7 +93,7 @@ pub(crate) async fn search(State(app): State<App>, request: Request) -> Response
 pub(crate) async fn summaries(State(app): State<App>, request: Request) -> Response {
     answer(&app, request, Protocol::JaegerV3, async |call: Call| {
         let result = call.search(read_search(&call.params)?).await?;
-        let close = format!("]{}}}", warnings_field(search_warning(&result).as_slice()));
+        let close = format!("]{}}}", warnings_field(&search_warnings(&result)));
         let summaries = result
             .traces
             .into_iter()
@@ -140,6 +140,7 @@ fn read_search(params: &Params) -> Result<Search, ApiError> {
         window: window(params, start, end, TimeFormat::Rfc3339)?,
         limit: trace_limit(params, depth, DEFAULT_TRACES)?,
         spans_per_set: 0,
+        wants_only_ids: false,
     })
 }
 

@@ -143,7 +143,7 @@ fn printable(text: &str) -> String {
 /// The parts of `open`, then `items` with commas between them, then `close`.
 pub(super) fn enclosed(
     open: String,
-    items: impl Iterator<Item = Value>,
+    items: impl Iterator<Item = impl std::fmt::Display>,
     close: String,
 ) -> impl Iterator<Item = String> {
     let items = items.enumerate().map(|(at, item)| format!("{}{item}", comma(at)));

@@ -16,7 +16,7 @@ use quorate_search::{Found, Query, Search, SpanSet};
 use quorate_span::{Attribute, SERVICE_NAME, Span, Stream, UNKNOWN_SERVICE, find};
 use serde_json::{Map, Value, json};
 
-use super::call::{Call, answer, not_found, search_warning, trace_warning};
+use super::call::{Call, answer, not_found, search_warnings, trace_warning};
 use super::otlp::{in_protobuf_json, resource_spans};
 use super::parameters::{SECONDS, durations, refuse, trace_id, trace_limit, window};
 use super::response::{PROTOBUF, Protocol, Success, enclosed, warnings_field};
@@ -162,7 +162,7 @@ pub(crate) async fn search(State(app): State<App>, request: Request) -> Response
         let result = call.search(read_search(&call.params)?).await;
         let result = result.map_err(|error| about(error, source))?;
         let mut metrics = json!({"inspectedTraces": count(result.inspected_traces)});
-        let warnings = Vec::from_iter(search_warning(&result));
+        let warnings = search_warnings(&result);
         if let Some(warning) = warnings.first() {
             // Grafana shows no warning, so an empty result would say that no trace matches.
             if result.traces.is_empty() {
@@ -212,6 +212,7 @@ fn read_search(params: &Params) -> Result<Search, ApiError> {
         window: window(params, "start", "end", SECONDS)?,
         limit: trace_limit(params, "limit", DEFAULT_TRACES)?,
         spans_per_set,
+        wants_only_ids: false,
     })
 }
 

@@ -71,6 +71,17 @@ pub trait TraceApi: Send + Sync {
     /// The trace with this id.
     fn trace<'a>(&'a self, caller: &'a Caller, id: TraceId, read: ReadOptions) -> Reply<'a, Trace>;
 
+    /// For each id its trace, as far as a few MiB hold them. That is quicker than [`TraceApi::trace`] for each, which
+    /// gets those that are `None` here.
+    fn small_traces<'a>(
+        &'a self,
+        _: &'a Caller,
+        ids: &'a [TraceId],
+        _: ReadOptions,
+    ) -> Reply<'a, Vec<Option<Trace>>> {
+        Box::pin(async { Ok(ids.iter().map(|_| None).collect()) })
+    }
+
     /// The newest traces that match. A limit above [`MAX_TRACES`] is refused.
     fn search<'a>(&'a self, caller: &'a Caller, search: Search, read: ReadOptions)
     -> Reply<'a, SearchResult>;

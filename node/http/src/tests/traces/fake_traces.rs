@@ -181,6 +181,7 @@ impl TraceApi for FakeTraces {
         let mut result = SearchResult {
             traces: Vec::from_iter((search.limit > 1).then_some(found)),
             inspected_traces: 7,
+            truncated_traces: 0,
             searched_back_to_ns: self.is_incomplete.then_some(1_000_000_000),
         };
         match &search.query {
