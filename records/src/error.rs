@@ -15,7 +15,7 @@ pub enum StoreError {
         source: io::Error,
     },
     /// Bytes are missing, or are not those that were written.
-    #[error("{place} is damaged: {problem}; get the spans from another replica or from a backup")]
+    #[error("{place} is damaged: {problem}")]
     Damaged {
         /// The file or message.
         place: String,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use quorate_fault::mutant;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::{Result, StoreError};
@@ -17,6 +18,8 @@ const MANIFEST: &str = "MANIFEST";
 /// While this file exists, all others are void.
 const ERASED: &str = "ERASED";
 const TEMPORARY: &str = ".tmp";
+/// What Linux and macOS report for a sector that can't be read.
+const EIO: i32 = 5;
 /// Files are verified and sent in pieces of this size.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
@@ -96,6 +99,40 @@ pub(crate) fn erase(path: &Path) -> Result<()> {
     sync_directory(path.parent().unwrap_or(path))
 }
 
+pub(crate) fn is_erased(dir: &Path) -> bool {
+    dir.join(ERASED).exists()
+}
+
+pub(crate) fn manifest_path(dir: &Path) -> PathBuf {
+    dir.join(MANIFEST)
+}
+
+/// `None` in a new directory.
+pub(crate) fn read_manifest(dir: &Path) -> Result<Option<Vec<u8>>> {
+    let path = manifest_path(dir);
+    match fs::read(&path) {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(error)
+            if error.kind() == ErrorKind::NotFound
+                && paths_in(dir)?.iter().all(|file| hash_in(file).is_none()) =>
+        {
+            Ok(None)
+        }
+        Err(error) => Err(unreadable(&path, error)),
+    }
+}
+
+/// Tells the failures of a read that mean damage from the others.
+fn unreadable(path: &Path, error: io::Error) -> StoreError {
+    let problem = match error.kind() {
+        ErrorKind::NotFound => "it is missing",
+        ErrorKind::UnexpectedEof => "it is too short",
+        _ if error.raw_os_error() == Some(EIO) => "the disk can't read it",
+        _ => return StoreError::io(path)(error),
+    };
+    StoreError::damaged(path.display(), problem)
+}
+
 #[derive(Default)]
 struct Uses {
     /// How many [`Pinned`] each file has. The same content can be written or installed twice.
@@ -110,11 +147,13 @@ pub(crate) struct Directory {
     pub(crate) path: PathBuf,
     uses: Mutex<Uses>,
     temporaries: AtomicU64,
+    /// The place and the problem of the first damage that a reader has met.
+    damage: Mutex<Option<(String, &'static str)>>,
 }
 
 impl Directory {
     pub(crate) fn open(path: &Path) -> Result<Arc<Directory>> {
-        if path.join(ERASED).exists() {
+        if is_erased(path) {
             erase(path)?;
         }
         create_directory(path)?;
@@ -124,6 +163,7 @@ impl Directory {
             path: path.to_owned(),
             uses: Mutex::default(),
             temporaries: AtomicU64::new(0),
+            damage: Mutex::default(),
         }))
     }
 
@@ -132,18 +172,25 @@ impl Directory {
     }
 
     pub(crate) fn manifest_path(&self) -> PathBuf {
-        self.path.join(MANIFEST)
+        manifest_path(&self.path)
     }
 
-    /// `None` in a new directory.
-    pub(crate) fn read_manifest(&self) -> Result<Option<Vec<u8>>> {
-        let path = self.manifest_path();
-        match fs::read(&path) {
-            Ok(bytes) => Ok(Some(bytes)),
-            Err(error) if error.kind() != ErrorKind::NotFound => Err(StoreError::io(&path)(error)),
-            Err(_) if paths_in(&self.path)?.iter().all(|file| hash_in(file).is_none()) => Ok(None),
-            Err(_) => Err(StoreError::damaged(path.display(), "it is missing")),
+    /// Remembers `error` if it is damage, and the first.
+    pub(crate) fn note(&self, error: &StoreError) {
+        if let StoreError::Damaged { place, problem } = error
+            && !mutant!("span_damage_forgotten")
+        {
+            self.damage.lock().get_or_insert_with(|| (place.clone(), problem));
         }
+    }
+
+    pub(crate) fn damage(&self) -> Option<StoreError> {
+        let noted = self.damage.lock().clone();
+        noted.map(|(place, problem)| StoreError::Damaged { place, problem })
+    }
+
+    pub(crate) fn forget_damage(&self) {
+        *self.damage.lock() = None;
     }
 
     /// Replaces the manifest, atomically and durably. The caller has pinned the files that it names.
@@ -256,11 +303,21 @@ pub(crate) struct Pinned {
 }
 
 impl Pinned {
+    /// The directory notes all damage that is met in the file.
     pub(crate) fn open(&self) -> Result<OpenFile> {
-        OpenFile::open(&self.path, self.id).map_err(|error| match self.directory.uses.lock().is_closed {
-            true => StoreError::io(&self.path)(io::Error::other("the replica was closed")),
-            false => error,
-        })
+        match OpenFile::open(&self.path, self.id) {
+            Ok(file) => Ok(OpenFile {
+                directory: Some(self.directory.clone()),
+                ..file
+            }),
+            Err(_) if self.directory.uses.lock().is_closed => Err(StoreError::io(&self.path)(
+                io::Error::other("the replica was closed"),
+            )),
+            Err(error) => {
+                self.directory.note(&error);
+                Err(error)
+            }
+        }
     }
 }
 
@@ -279,22 +336,31 @@ impl Drop for Pinned {
 
 pub(crate) struct OpenFile {
     file: File,
+    /// `None` if the file is no part of an open store.
+    directory: Option<Arc<Directory>>,
     pub(crate) path: PathBuf,
     pub(crate) id: FileId,
 }
 
 impl OpenFile {
     pub(crate) fn open(path: &Path, id: FileId) -> Result<OpenFile> {
-        let file = File::open(path).map_err(|error| match error.kind() {
-            ErrorKind::NotFound => StoreError::damaged(path.display(), "it is missing"),
-            _ => StoreError::io(path)(error),
-        })?;
-        let path = path.to_owned();
-        Ok(OpenFile { file, path, id })
+        Ok(OpenFile {
+            file: File::open(path).map_err(|error| unreadable(path, error))?,
+            directory: None,
+            path: path.to_owned(),
+            id,
+        })
     }
 
     pub(crate) fn damaged(&self, problem: &'static str) -> StoreError {
-        StoreError::damaged(self.path.display(), problem)
+        self.noted(StoreError::damaged(self.path.display(), problem))
+    }
+
+    fn noted(&self, error: StoreError) -> StoreError {
+        if let Some(directory) = &self.directory {
+            directory.note(&error);
+        }
+        error
     }
 
     pub(crate) fn read(&self, offset: u64, length: usize) -> Result<Vec<u8>> {
@@ -304,24 +370,21 @@ impl OpenFile {
         let mut bytes = vec![0; length];
         match self.file.read_exact_at(&mut bytes, offset) {
             Ok(()) => Ok(bytes),
-            Err(error) if error.kind() == ErrorKind::UnexpectedEof => Err(self.damaged("it is too short")),
-            Err(error) => Err(StoreError::io(&self.path)(error)),
+            Err(error) => Err(self.noted(unreadable(&self.path, error))),
         }
     }
 
     pub(crate) fn chunks(self) -> Chunks {
         Chunks {
             file: self,
-            offset: 0,
-            hasher: Box::default(),
+            place: Place::default(),
         }
     }
 
     /// Compares all of its bytes with its name.
-    pub(crate) fn verify(self, stop: &dyn Fn() -> bool) -> Result<()> {
+    pub(crate) fn verify(self) -> Result<()> {
         let mut chunks = self.chunks();
         while !chunks.is_done() {
-            StoreError::unless(stop)?;
             chunks.next()?;
         }
         Ok(())
@@ -331,25 +394,31 @@ impl OpenFile {
 /// Reads a file from its beginning. The last chunk is returned only if the whole file is intact.
 pub(crate) struct Chunks {
     pub(crate) file: OpenFile,
+    pub(crate) place: Place,
+}
+
+/// How much of a file was read, and the hash of that.
+#[derive(Default)]
+pub(crate) struct Place {
     pub(crate) offset: u64,
     hasher: Box<Xxh3>,
 }
 
 impl Chunks {
     pub(crate) fn is_done(&self) -> bool {
-        self.offset == self.file.id.bytes
+        self.place.offset == self.file.id.bytes
     }
 
     pub(crate) fn next(&mut self) -> Result<Vec<u8>> {
-        let left = self.file.id.bytes - self.offset;
+        let left = self.file.id.bytes - self.place.offset;
         let chunk = self
             .file
-            .read(self.offset, left.min(CHUNK_BYTES as u64) as usize)?;
-        self.hasher.update(&chunk);
-        if chunk.len() as u64 == left && self.hasher.digest128() != self.file.id.hash {
+            .read(self.place.offset, left.min(CHUNK_BYTES as u64) as usize)?;
+        self.place.hasher.update(&chunk);
+        if chunk.len() as u64 == left && self.place.hasher.digest128() != self.file.id.hash {
             return Err(self.file.damaged("its content doesn't have the hash in its name"));
         }
-        self.offset += chunk.len() as u64;
+        self.place.offset += chunk.len() as u64;
         Ok(chunk)
     }
 }

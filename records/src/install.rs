@@ -168,7 +168,7 @@ impl Install {
         decoded.progress.membership = Some(membership).filter(|membership| !membership.is_empty());
         let staged = |id: FileId| store.staged_path().join(name_of(id.hash));
         for id in decoded.files().filter(|id| !self.arrived.contains(id)) {
-            if let Err(error) = OpenFile::open(&staged(id), id).and_then(|file| file.verify(&|| false)) {
+            if let Err(error) = OpenFile::open(&staged(id), id).and_then(OpenFile::verify) {
                 // The next attempt then sends it.
                 remove(&staged(id))?;
                 return Err(of_snapshot(error));

@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::block::{header, seal};
 use crate::entry::Position;
 use crate::error::{Result, StoreError};
-use crate::files::{CHUNK_BYTES, Chunks, Pinned};
+use crate::files::{CHUNK_BYTES, Chunks, Directory, Pinned};
 use crate::manifest::put_file;
 use crate::store::Store;
 
@@ -38,6 +38,7 @@ pub struct Snapshot {
     pub position: Position,
     /// The membership at that entry; empty if there is none.
     pub membership: Bytes,
+    directory: Arc<Directory>,
     disk_bytes: u64,
     skipped_bytes: u64,
     kept: Vec<u8>,
@@ -59,6 +60,7 @@ impl Store {
         Ok(Snapshot {
             position: position.ok_or_else(|| StoreError::Snapshot("nothing has been flushed yet".into()))?,
             membership: manifest.progress.membership.clone().unwrap_or_default(),
+            directory: self.directory.clone(),
             disk_bytes: manifest.disk_bytes(),
             skipped_bytes: 0,
             kept: Vec::new(),
@@ -120,8 +122,12 @@ impl Snapshot {
         }
     }
 
-    /// The next chunk, of at most about 1 MiB. `None` at the end.
+    /// The next chunk, of at most about 1 MiB. `None` at the end. It fails while the store [is damaged](Store::damage).
     pub fn next_chunk(&mut self) -> Result<Option<Bytes>, StoreError> {
+        // SCB-1. Refusing the snapshot itself would stop the Raft group, which also takes one to purge its log.
+        if let Some(damage) = self.directory.damage() {
+            return Err(damage);
+        }
         let mut out = header(CHUNK);
         if !self.kept.is_empty() {
             out.push(KEEP);
@@ -133,7 +139,7 @@ impl Snapshot {
             };
             out.push(FILE);
             put_file(&mut out, file.id);
-            put_u64(&mut out, chunks.offset);
+            put_u64(&mut out, chunks.place.offset);
             out.extend(chunks.next()?);
             if chunks.is_done() {
                 self.reading = None;

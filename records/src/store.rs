@@ -82,6 +82,17 @@ pub struct Stats {
     pub generations: u64,
 }
 
+/// A summary of the visible spans. Replicas at one position have the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Checksum {
+    /// The last entry that was applied.
+    pub position: Option<Position>,
+    /// The sum of the hashes of the spans.
+    pub sum: u128,
+    /// Their number.
+    pub spans: u64,
+}
+
 pub(crate) struct State {
     pub(crate) progress: Progress,
     pub(crate) head: Head,
@@ -141,7 +152,7 @@ impl Store {
     /// Opens the store in a directory, which is created if it is missing.
     pub fn open(dir: &Path, options: Options) -> Result<Arc<Store>, StoreError> {
         let directory = Directory::open(dir)?;
-        let manifest = match directory.read_manifest()? {
+        let manifest = match files::read_manifest(dir)? {
             Some(bytes) => {
                 let decoded = Decoded::new(&bytes, directory.manifest_path().display())?;
                 directory.keep_only(decoded.files().map(|id| id.hash).collect())?;
@@ -304,27 +315,21 @@ impl Store {
         Reader::new(self.view(), tenant, stop)
     }
 
-    /// The applied position, and a checksum of the visible spans. Replicas at one position have the same.
-    pub fn checksum(&self) -> Result<(Option<Position>, u128), StoreError> {
-        let (scanner, mut sum, mut scratch) = (Scanner::new(self.view()), 0u128, Vec::new());
+    /// Reads all visible spans.
+    pub fn checksum(&self) -> Result<Checksum, StoreError> {
+        let (scanner, mut scratch) = (Scanner::new(self.view()), Vec::new());
+        let (position, mut sum, mut spans) = (scanner.view.position, 0u128, 0);
         let add = |source| {
             if let Some((table, selection)) = scanner.select(&source, &Filter::EVERY_SPAN, Window::ALL)? {
                 let rows = Rows::of(&table)?;
                 let hashes = selected(&selection).map(|row| rows.hash(row, source.tenant(), &mut scratch));
                 sum = hashes.fold(sum, u128::wrapping_add);
+                spans += selected(&selection).count() as u64;
             }
             Ok(())
         };
         scanner.each_source(|_| true, add)?;
-        Ok((scanner.view.position, sum))
-    }
-
-    /// Reads all files, and fails if one is damaged.
-    pub fn verify(&self, stop: &dyn Fn() -> bool) -> Result<(), StoreError> {
-        let bytes = self.directory.read_manifest()?.unwrap_or_default();
-        Decoded::new(&bytes, self.directory.manifest_path().display())?;
-        let manifest = self.state.lock().manifest.clone();
-        manifest.files().try_for_each(|file| file.open()?.verify(stop))
+        Ok(Checksum { position, sum, spans })
     }
 
     /// Changes the manifest, durably, and drops from memory what it now covers. It does nothing, and returns false, if

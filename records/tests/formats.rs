@@ -13,7 +13,7 @@ use quorate_span::{
 
 use crate::golden;
 use crate::random::Random;
-use crate::replica::{Replica, TENANT, at, chunks, part, reader, small, span};
+use crate::replica::{Replica, TENANT, at, chunks, part, reader, scrub, small, span};
 
 fn round_trip(spans: &[Span]) -> Vec<Span> {
     decode_spans(&encode_spans(&spans.iter().collect::<Vec<_>>())).unwrap()
@@ -196,7 +196,7 @@ fn damage_of_any_byte_on_disk_is_an_error_and_never_a_wrong_answer() {
                 for (answer, expected) in answers(&store).into_iter().zip(&expected) {
                     assert!(answer.map_or_else(|error| error.is_damage(), |answer| answer == *expected));
                 }
-                store.verify(&|| false)
+                scrub(&store)
             });
             assert!(verified.unwrap_err().is_damage());
         }

@@ -10,4 +10,6 @@ mod load;
 mod model;
 mod random;
 mod replica;
+mod replication;
+mod scrub;
 mod snapshots;

@@ -9,7 +9,7 @@ use quorate_records::{Command, Mark, Options, PartOutcome, Store, encode_entry};
 use quorate_span::{Field, Filter, Scope, Span, Status, TraceId, Value, ValueRef, Window};
 
 use crate::random::{Random, TRACES, trace_id};
-use crate::replica::{Replica, at, part, reader, small};
+use crate::replica::{Replica, at, part, reader, scrub, small};
 
 const TENANTS: [&str; 2] = ["a", "b"];
 const MAX_FINGERPRINTS: usize = 6;
@@ -314,8 +314,8 @@ fn run(seed: u64) {
         }
         // After a restart or an install, this compares the durable state with what its position once had.
         for store in [&replica.store, &replicas[0].store] {
-            let (position, checksum) = store.checksum().unwrap();
-            assert_eq!(*checksums.entry(position).or_insert(checksum), checksum);
+            let checksum = store.checksum().unwrap();
+            assert_eq!(*checksums.entry(checksum.position).or_insert(checksum), checksum);
         }
         let store = &*replica.store;
         model.replay(store);
@@ -330,7 +330,7 @@ fn run(seed: u64) {
     }
     for replica in replicas {
         replica.settle();
-        replica.store.verify(&|| false).unwrap();
+        scrub(&replica.store).unwrap();
         assert_eq!(replica.store.pending_deletions(), 0);
         assert_eq!(
             replica.files("QRGN").len() as u64,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_records::{
-    Command, Options, PartOutcome, Position, Reader, Snapshot, Store, encode_entry, encode_part,
+    Command, Options, PartOutcome, Position, Reader, Snapshot, Store, StoreError, encode_entry, encode_part,
 };
 use quorate_span::{Attribute, Filter, Span, SpanId, Stream, TraceId, Window};
 use tempfile::TempDir;
@@ -49,6 +49,12 @@ pub(crate) fn reader(store: &Store, tenant: &str) -> Reader {
 
 pub(crate) fn chunks(snapshot: &mut Snapshot) -> Vec<Bytes> {
     std::iter::from_fn(|| snapshot.next_chunk().unwrap()).collect()
+}
+
+/// The bytes that each step of a whole scrub has read.
+pub(crate) fn scrub(store: &Store) -> Result<Vec<u64>, StoreError> {
+    let mut scrub = store.begin_scrub();
+    std::iter::from_fn(|| store.scrub_step(&mut scrub).transpose()).collect()
 }
 
 pub(crate) struct Replica {

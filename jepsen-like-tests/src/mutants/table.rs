@@ -442,6 +442,16 @@ pub const TESTED: &[Tested] = &[
         "records/tests/behaviour.rs",
         "a_flush_makes_every_applied_entry_durable",
     ),
+    (
+        "span_flush_drops_last_entry",
+        "records/tests/replication.rs",
+        "three_replicas_keep_each_acknowledged_span_once",
+    ),
+    (
+        "span_damage_forgotten",
+        "records/tests/scrub.rs",
+        "a_store_that_has_met_damage_says_so_and_sends_no_snapshot",
+    ),
 ];
 
 #[cfg(test)]

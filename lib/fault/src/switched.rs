@@ -73,6 +73,7 @@ pub const MUTANTS: &[&str] = &[
     "slab_lost",
     "snapshot_drops_range",
     "snapshot_not_atomic",
+    "span_damage_forgotten",
     "span_deletion_not_durable",
     "span_flush_drops_last_entry",
     "span_index_misses_events",

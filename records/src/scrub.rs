@@ -1,0 +1,111 @@
+//! Compares the files of a replica with the hashes in their names: in small steps while it is open, or at once while it isn't.
+
+use std::path::{Path, PathBuf};
+
+use crate::error::{Result, StoreError};
+use crate::files::{self, FileId, OpenFile, Place, name_of};
+use crate::manifest::Decoded;
+use crate::store::Store;
+
+/// How far the scrub of a store is. It keeps no file from being removed, because it may rest for hours.
+pub struct Scrub {
+    /// The files that are left. The last one is being read.
+    files: Vec<FileId>,
+    place: Place,
+    was_damaged: bool,
+}
+
+impl Store {
+    /// The first damage that a reader has met since the store was opened, or since a scrub last found it intact.
+    pub fn damage(&self) -> Option<StoreError> {
+        self.directory.damage()
+    }
+
+    /// The manifest and the files that it names.
+    pub fn files(&self) -> Vec<PathBuf> {
+        let manifest = self.state.lock().manifest.clone();
+        let named = manifest.files().map(|file| file.path.clone());
+        named.chain([self.directory.manifest_path()]).collect()
+    }
+
+    /// Lists what is durable now, for [`Self::scrub_step`].
+    pub fn begin_scrub(&self) -> Scrub {
+        let manifest = self.state.lock().manifest.clone();
+        Scrub {
+            files: manifest.files().map(|file| file.id).collect(),
+            place: Place::default(),
+            was_damaged: self.damage().is_some(),
+        }
+    }
+
+    /// Reads at most a megabyte more, and returns how many bytes that were. `None` means that the scrub has ended, and that
+    /// the store is intact. Damage is returned and [noted](Self::damage).
+    pub fn scrub_step(&self, scrub: &mut Scrub) -> Result<Option<u64>, StoreError> {
+        let Some(&id) = scrub.files.last() else {
+            let checked = decode_manifest(&self.directory.path);
+            checked.inspect_err(|error| self.directory.note(error))?;
+            // Damage that a reader has met meanwhile may be in a file that the scrub had already passed.
+            if scrub.was_damaged {
+                self.directory.forget_damage();
+            }
+            return self.damage().map_or(Ok(None), Err);
+        };
+        let manifest = self.state.lock().manifest.clone();
+        let mut bytes = 0;
+        // A file that was replaced meanwhile is skipped, because its successor has just been written.
+        if let Some(file) = manifest.files().find(|file| file.id == id) {
+            let mut chunks = file.open()?.chunks();
+            chunks.place = std::mem::take(&mut scrub.place);
+            bytes = chunks.next()?.len() as u64;
+            if !chunks.is_done() {
+                scrub.place = chunks.place;
+                return Ok(Some(bytes));
+            }
+        }
+        scrub.place = Place::default();
+        scrub.files.pop();
+        Ok(Some(bytes))
+    }
+}
+
+/// The manifest on disk. `None` in a directory that has no files yet.
+fn read_manifest(dir: &Path) -> Result<Option<Decoded>> {
+    let decode = |bytes: Vec<u8>| Decoded::new(&bytes, files::manifest_path(dir).display());
+    files::read_manifest(dir)?.map(decode).transpose()
+}
+
+/// The manifest of an open store, which always has one.
+fn decode_manifest(dir: &Path) -> Result<Decoded> {
+    let missing = || StoreError::damaged(files::manifest_path(dir).display(), "it is missing");
+    read_manifest(dir)?.ok_or_else(missing)
+}
+
+/// What [`verify_directory`] has found.
+#[derive(Debug, Default)]
+pub struct Verified {
+    /// How many files the manifest names.
+    pub files: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// One for the manifest, or one for each file that is damaged or can't be read.
+    pub problems: Vec<StoreError>,
+}
+
+/// Reads all files of a store that isn't open, and changes nothing. A store whose erasure has begun has no files.
+pub fn verify_directory(dir: &Path) -> Verified {
+    let mut verified = Verified::default();
+    if files::is_erased(dir) {
+        return verified;
+    }
+    let manifest = read_manifest(dir).unwrap_or_else(|error| {
+        verified.problems.push(error);
+        None
+    });
+    for id in manifest.iter().flat_map(Decoded::files) {
+        verified.files += 1;
+        verified.bytes = verified.bytes.saturating_add(id.bytes);
+        let read = OpenFile::open(&dir.join(name_of(id.hash)), id).and_then(OpenFile::verify);
+        verified.problems.extend(read.err());
+    }
+    verified
+}

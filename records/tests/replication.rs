@@ -1,0 +1,234 @@
+//! A seeded simulation of a span group: three stores follow one log at their own pace, through flushes, compactions, cuts,
+//! crashes, interrupted snapshots and damage. Raft itself is left to `jepsen-like-tests/sim`, whose disk has no files.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use quorate_records::{Checksum, Command, Store, encode_entry};
+use quorate_span::{Span, TraceId};
+
+use crate::random::Random;
+use crate::replica::{Replica, TENANT, at, chunks, part, reader, scrub, small, span};
+
+const SEEDS: u64 = 24;
+const STEPS: usize = 250;
+const TRACES: u64 = 6;
+
+/// A store, and the part of the log that its node still has.
+struct Member {
+    replica: Replica,
+    /// The entries up to this index are purged.
+    purged: u64,
+}
+
+impl Member {
+    fn new() -> Member {
+        let replica = Replica::new(small());
+        Member { replica, purged: 0 }
+    }
+
+    fn applied(&self) -> u64 {
+        self.replica.store.applied().map_or(0, |position| position.index)
+    }
+}
+
+/// A committed entry, and the spans that are visible after it, each with the index that stored it.
+struct Entry {
+    bytes: Bytes,
+    visible: Vec<(u64, Span)>,
+}
+
+struct Group {
+    seed: u64,
+    random: Random,
+    members: Vec<Member>,
+    log: Vec<Entry>,
+    requests: Vec<Vec<Span>>,
+    /// What the first replica that was checked at an index had.
+    checksums: BTreeMap<u64, Checksum>,
+    /// The rarer events that have happened.
+    seen: BTreeSet<&'static str>,
+}
+
+impl Group {
+    /// Commits a new request, one that its sender repeats, or a cut. All of it happens within the hour of the fingerprints.
+    fn commit(&mut self) {
+        let (random, index) = (&mut self.random, self.log.len() as u64 + 1);
+        let mut visible = self.log.last().map_or(Vec::new(), |last| last.visible.clone());
+        let command = match random.below(10) {
+            0 => {
+                let through_index = random.below(index);
+                visible.retain(|(stored_at, _)| *stored_at > through_index);
+                Command::Cut {
+                    tenant: None,
+                    through_index,
+                }
+            }
+            1 | 2 if !self.requests.is_empty() => {
+                Command::Write(vec![part(TENANT, &random.pick(&self.requests))])
+            }
+            _ => {
+                let ids = index * 10..=index * 10 + random.below(5);
+                let spans = Vec::from_iter(ids.map(|id| span(u128::from(1 + random.below(TRACES)), id)));
+                visible.extend(spans.iter().map(|span| (index, span.clone())));
+                let command = Command::Write(vec![part(TENANT, &spans)]);
+                self.requests.push(spans);
+                command
+            }
+        };
+        let bytes = encode_entry(index.cast_signed() * 1_000, &command);
+        self.log.push(Entry { bytes, visible });
+    }
+
+    /// Sends `member` the log of `leader` up to `index`, or a snapshot if that log is purged.
+    fn replicate(&mut self, leader: usize, member: &mut Member, index: u64) {
+        let leader = &self.members[leader];
+        let store = &member.replica.store;
+        if member.applied() < leader.purged {
+            let mut snapshot = leader.replica.store.snapshot().unwrap();
+            snapshot.resume(&store.staged().1);
+            self.seen
+                .extend((snapshot.skipped_bytes() > 0).then_some("a resumed snapshot"));
+            let (chunks, mut install) = (chunks(&mut snapshot), store.begin_install().unwrap());
+            let arriving = chunks
+                .len()
+                .min(self.random.below(2 * chunks.len() as u64) as usize);
+            chunks[..arriving]
+                .iter()
+                .for_each(|chunk| install.write(chunk).unwrap());
+            if arriving < chunks.len() {
+                return;
+            }
+            install.finish(snapshot.position, snapshot.membership).unwrap();
+            member.purged = member.applied();
+            self.seen.insert("an installed snapshot");
+        }
+        self.apply(member, index);
+    }
+
+    fn apply(&self, member: &Member, through: u64) {
+        assert!(
+            member.applied() >= member.purged,
+            "seed {}: entries are lost",
+            self.seed
+        );
+        for index in member.applied() + 1..=through {
+            let entry = &self.log[index as usize - 1].bytes;
+            member.replica.store.apply(at(index), entry).unwrap();
+        }
+    }
+
+    /// Loses what isn't flushed, and applies the node's own log again.
+    fn crash(&self, member: Member) -> Member {
+        let (applied, replica) = (member.applied(), member.replica.reopen());
+        let member = Member { replica, ..member };
+        self.check(&member);
+        self.apply(&member, applied);
+        member
+    }
+
+    /// Flips a bit, and replaces the replica by an empty one, as a repair does.
+    fn rot(&mut self, member: Member) -> Member {
+        let store = &member.replica.store;
+        let path = self.random.pick(&store.files());
+        let mut bytes = std::fs::read(&path).unwrap();
+        let at = self.random.below(bytes.len() as u64) as usize;
+        bytes[at] ^= 1 << self.random.below(8);
+        std::fs::write(&path, bytes).unwrap();
+        assert!(scrub(store).unwrap_err().is_damage(), "seed {}", self.seed);
+        if let Ok(mut snapshot) = store.snapshot() {
+            assert!(snapshot.next_chunk().is_err(), "seed {}", self.seed);
+            self.seen.insert("a repair");
+        }
+        Member::new()
+    }
+
+    /// The replica has each span of its entries once. Reads drop copies, so the number in the checksum has to show those.
+    fn check(&self, member: &Member) -> Checksum {
+        let (store, index): (&Store, _) = (&member.replica.store, member.applied());
+        let visible = self.log[..index as usize]
+            .last()
+            .map_or(&[][..], |entry| &entry.visible);
+        let checksum = store.checksum().unwrap();
+        assert_eq!(
+            checksum.spans,
+            visible.len() as u64,
+            "seed {}, index {index}",
+            self.seed
+        );
+        for id in (1..=TRACES).map(|id| TraceId(id.into())) {
+            let (found, _) = reader(store, TENANT).trace(id, usize::MAX, usize::MAX).unwrap();
+            let expected = visible
+                .iter()
+                .map(|(_, span)| span)
+                .filter(|span| span.trace_id == id);
+            assert!(
+                found.iter().eq(expected),
+                "seed {}, index {index}: {found:?}",
+                self.seed
+            );
+        }
+        checksum
+    }
+
+    fn compare(&mut self, member: &Member) {
+        let checksum = self.check(member);
+        let first = self.checksums.entry(member.applied()).or_insert(checksum);
+        assert_eq!(*first, checksum, "seed {}", self.seed);
+    }
+
+    fn step(&mut self) {
+        let mut member = self.members.swap_remove(self.random.below(3) as usize);
+        match self.random.below(40) {
+            0..=13 => self.commit(),
+            14..=25 => {
+                let (leader, lag) = (self.random.below(2) as usize, self.random.below(3));
+                self.replicate(leader, &mut member, (self.log.len() as u64).saturating_sub(lag));
+            }
+            26..=31 => {
+                member.replica.flush();
+                let durable = member.replica.store.durable().0;
+                member.purged = durable.map_or(0, |position| position.index);
+            }
+            32..=35 => {
+                let has_compacted = member.replica.store.compact(&|| false).unwrap();
+                self.seen.extend(has_compacted.then_some("a compaction"));
+            }
+            36..=38 => member = self.crash(member),
+            _ => member = self.rot(member),
+        }
+        self.compare(&member);
+        self.members.push(member);
+    }
+}
+
+/// Checks TRC-1, TRC-2, TRC-3 and SCB-1.
+#[test]
+fn three_replicas_keep_each_acknowledged_span_once() {
+    let mut seen = BTreeSet::new();
+    for seed in 0..SEEDS {
+        let mut group = Group {
+            seed,
+            random: Random::new(seed),
+            members: vec![Member::new(), Member::new(), Member::new()],
+            log: Vec::new(),
+            requests: Vec::new(),
+            checksums: BTreeMap::new(),
+            seen,
+        };
+        (0..STEPS).for_each(|_| group.step());
+        for _ in 0..3 {
+            let (mut member, last) = (group.members.remove(0), group.log.len() as u64);
+            while member.applied() < last {
+                group.replicate(0, &mut member, last);
+            }
+            member.replica.settle();
+            let member = group.crash(member);
+            group.compare(&member);
+            scrub(&member.replica.store).unwrap();
+            group.members.push(member);
+        }
+        seen = group.seen;
+    }
+    assert_eq!(seen.len(), 4, "only these have happened: {seen:?}");
+}

@@ -1,0 +1,120 @@
+//! Scrubs, the damage that readers meet, and the check of a store that isn't open.
+
+use std::path::Path;
+
+use quorate_records::{Options, Store, verify_directory};
+use quorate_span::{Attribute, Span, TraceId};
+
+use crate::random::Random;
+use crate::replica::{Replica, TENANT, reader, scrub, small, span};
+
+const STEP_BYTES: u64 = 1 << 20;
+
+fn flip(path: &Path, at: impl Fn(usize) -> usize) {
+    let mut bytes = std::fs::read(path).unwrap();
+    let at = at(bytes.len());
+    bytes[at] ^= 1;
+    std::fs::write(path, bytes).unwrap();
+}
+
+/// A replica with one generation of more than two steps.
+fn large() -> Replica {
+    let (replica, mut random) = (Replica::new(Options::default()), Random::new(1));
+    let noisy = |id| {
+        let noise = (0..1_024).flat_map(|_| random.below(u64::MAX).to_le_bytes());
+        let value = quorate_span::Value::Bytes(Vec::from_iter(noise).into());
+        Span {
+            attributes: vec![Attribute::new("noise", value)],
+            ..span(1, id)
+        }
+    };
+    replica.write(&Vec::from_iter((1..300).map(noisy)));
+    replica.flush();
+    replica
+}
+
+fn with_one_span() -> Replica {
+    let replica = Replica::new(small());
+    replica.write(&[span(1, 1)]);
+    replica.flush();
+    replica
+}
+
+#[test]
+fn a_scrub_reads_every_byte_in_small_steps_and_keeps_no_file() {
+    let replica = large();
+    let steps = scrub(&replica.store).unwrap();
+    assert_eq!(steps.iter().sum::<u64>(), replica.store.stats().disk_bytes);
+    assert_eq!(steps.iter().max(), Some(&STEP_BYTES));
+    let generation = replica.files("QRGN").remove(0);
+    flip(&generation, |length| length / 2);
+    assert!(scrub(&replica.store).unwrap_err().is_damage());
+    flip(&generation, |length| length / 2);
+
+    let mut begun = replica.store.begin_scrub();
+    while replica.store.scrub_step(&mut begun).unwrap() != Some(STEP_BYTES) {}
+    replica.cut(1);
+    replica.settle();
+    assert!(!generation.exists());
+    assert_eq!(replica.store.scrub_step(&mut begun).unwrap(), Some(0));
+    assert_eq!(replica.store.scrub_step(&mut begun).unwrap(), None);
+}
+
+/// Checks SCB-1.
+#[test]
+fn a_store_that_has_met_damage_says_so_and_sends_no_snapshot() {
+    let replica = with_one_span();
+    let (store, generation) = (&replica.store, replica.files("QRGN").remove(0));
+    let mut earlier = store.begin_scrub();
+    for _ in 1..store.files().len() {
+        assert!(store.scrub_step(&mut earlier).unwrap().is_some());
+    }
+    let intact = std::fs::read(&generation).unwrap();
+    std::fs::write(&generation, vec![0; intact.len()]).unwrap();
+    assert!(store.damage().is_none());
+    assert!(reader(store, TENANT).trace(TraceId(1), 9, usize::MAX).is_err());
+    let said = store.damage().unwrap().to_string();
+    assert!(said.contains(generation.to_str().unwrap()), "{said}");
+
+    // Only a scrub that began after the damage may find the store intact.
+    std::fs::write(&generation, intact).unwrap();
+    assert!(store.scrub_step(&mut earlier).unwrap_err().is_damage());
+    assert!(store.snapshot().unwrap().next_chunk().unwrap_err().is_damage());
+    scrub(store).unwrap();
+    assert!(store.snapshot().unwrap().next_chunk().is_ok());
+}
+
+#[test]
+fn each_file_that_is_damaged_or_missing_is_found_whether_the_store_is_open_or_not() {
+    let replica = with_one_span();
+    let (store, dir) = (&replica.store, replica.dir.path());
+    let orphan = dir.join("7.tmp");
+    std::fs::write(&orphan, "left by a crash").unwrap();
+    let sound = verify_directory(dir);
+    assert_eq!(
+        (sound.files, sound.bytes, sound.problems.len()),
+        (2, store.stats().disk_bytes, 0)
+    );
+    assert!(orphan.exists(), "the check changes nothing");
+    for path in store.files() {
+        let intact = std::fs::read(&path).unwrap();
+        let harms: [fn(&Path); 2] = [
+            |path| flip(path, |length| length - 1),
+            |path| std::fs::remove_file(path).unwrap(),
+        ];
+        for harm in harms {
+            harm(&path);
+            assert!(scrub(store).is_err());
+            let mut found = verify_directory(dir).problems;
+            found.extend(store.damage());
+            let names_it = found
+                .iter()
+                .map(|error| error.to_string().contains(path.to_str().unwrap()));
+            assert_eq!(Vec::from_iter(names_it), [true; 2], "{found:?}");
+            std::fs::write(&path, &intact).unwrap();
+            scrub(store).unwrap();
+        }
+    }
+    Store::erase(dir).unwrap();
+    assert!(verify_directory(dir).problems.is_empty());
+}
