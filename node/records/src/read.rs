@@ -141,7 +141,7 @@ impl Reads {
         try_join_all(asked).await
     }
 
-    /// Asks the local replica, and then the others. A replica that is damaged or cut off gives way to the next one.
+    /// Asks the local replica, and then the others. One that fails gives way to the next, and damaged ones are last.
     async fn ask_group(&self, group: GroupId, read: &Read, deadline: Instant) -> Result<Response, ApiError> {
         let (client, peers) = (self.node.client(group), &self.node.parts.peers);
         let give_up_at = deadline.min(Instant::now() + PATIENCE);
@@ -154,16 +154,23 @@ impl Reads {
             }
         };
         loop {
-            let mut outcome = self.here(group, timed()).await;
             let mut others = client.network().holders();
             others.retain(|node| peers.reachable(*node));
             // Nodes without a replica begin with different ones.
             let first = (peers.own() as usize).checked_rem(others.len()).unwrap_or(0);
             others.rotate_left(first);
-            for node in others {
+            let view = self.node.parts.view.known()?;
+            others.insert(0, peers.own());
+            others.sort_by_key(|node| view.is_damaged(group, *node));
+            let mut outcome = Err(ApiError::new(ErrorCode::NoLeader, "no replica was asked"));
+            for (asked, node) in others.into_iter().enumerate() {
                 match &outcome {
-                    Err(error) if error.code.retryable() && Instant::now() < deadline => {}
+                    Err(error) if error.code.retryable() && (asked == 0 || Instant::now() < deadline) => {}
                     _ => break,
+                }
+                if node == peers.own() {
+                    outcome = self.here(group, timed()).await;
+                    continue;
                 }
                 let answered = client
                     .call_node(node, &Request::Read(timed()), deadline.into())
