@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::connect::{ConnectArgs, NodesArgs};
 use super::invite::{self, InviteArgs};
 use super::limits::{self, LimitsCommand};
-use super::membership::{self, MembershipCommand, StatusPart};
+use super::membership::{self, FIRST_SPAN_GROUP, MembershipCommand, StatusPart};
 use super::recover::{self, RecoverArgs};
 use super::table;
 use crate::{backup, print};
@@ -40,7 +40,7 @@ enum ClusterCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Compare the data of all replicas of each shard. Fails if any differ or are missing.
+    /// Compare the data of all replicas of each shard and span group. Fails if any differ or are missing.
     Checksums {
         /// Print JSON.
         #[arg(long)]
@@ -402,6 +402,7 @@ fn describe_checksums(responses: &Checksums, comparisons: &BTreeMap<u32, Compari
             Comparison::Moving => "still moving",
             Comparison::Different => "DIFFERENT",
         };
+        let has_spans = *group >= FIRST_SPAN_GROUP;
         for (node, response) in responses {
             let Some(found) = response.as_ref().ok().and_then(|groups| groups.get(group)) else {
                 continue;
@@ -411,8 +412,12 @@ fn describe_checksums(responses: &Checksums, comparisons: &BTreeMap<u32, Compari
                 node.to_string(),
                 found.applied_index.to_string(),
                 format!("{:016x}", found.checksum),
-                found.series.to_string(),
-                found.samples.to_string(),
+                if has_spans {
+                    "-".to_owned()
+                } else {
+                    found.series.to_string()
+                },
+                format!("{}{}", found.samples, if has_spans { " spans" } else { "" }),
                 comparison.to_owned(),
             ]);
         }
@@ -435,9 +440,13 @@ fn checksums_json(responses: &Checksums, comparisons: &BTreeMap<u32, Comparison>
     let group = |(group, comparison): (&u32, &Comparison)| {
         let replicas = responses.iter().filter_map(|(node, response)| {
             let found = response.as_ref().ok()?.get(group)?;
+            let (samples, spans) = match *group >= FIRST_SPAN_GROUP {
+                true => (0, found.samples),
+                false => (found.samples, 0),
+            };
             Some(json!({
                 "node": node, "applied": found.applied_index, "checksum": format!("{:016x}", found.checksum),
-                "series": found.series, "samples": found.samples,
+                "series": found.series, "samples": samples, "spans": spans,
             }))
         });
         json!({"group": group, "verdict": name(comparison), "replicas": replicas.collect::<Value>()})

@@ -202,7 +202,7 @@ fn record_sums(sums: &Sums, recorder: &Recorder) {
     }
 }
 
-/// Waits until all nodes have applied the same entries of every data shard, and compares what storage holds there.
+/// Waits until all nodes have applied the same entries of every shard and span group, and compares what storage holds there.
 /// Returns the samples of all shards, each counted once.
 pub async fn compare_replicas(nodes: &[Node], limit: Duration) -> Result<u64> {
     let mut samples = 0;
@@ -214,12 +214,14 @@ pub async fn compare_replicas(nodes: &[Node], limit: Duration) -> Result<u64> {
             equal,
             "replicas of shard {group} differ at the same index: {sums:#?}"
         );
-        samples += first.map_or(0, |(_, _, samples)| samples);
+        if !crate::spans::GROUPS.contains(&group) {
+            samples += first.map_or(0, |(_, _, samples)| samples);
+        }
     }
     Ok(samples)
 }
 
-/// Checksums of every data shard from every node that holds it, once all of them have applied the same.
+/// Checksums of every shard and span group from every node that holds it, once all of them have applied the same.
 async fn settled_sums(nodes: &[Node], limit: Duration) -> Result<Sums> {
     let mut clients = Vec::new();
     for node in nodes {
@@ -241,7 +243,8 @@ async fn settled_sums(nodes: &[Node], limit: Duration) -> Result<Sums> {
         ensure!(!by_group.is_empty(), "no node reports a data shard");
         for (group, sums) in &by_group {
             let own: BTreeSet<u64> = sums.iter().map(|(node, _)| *node).collect();
-            let expected = holders.remove(group).unwrap_or_default();
+            // The status doesn't list span groups. A node that lacks its replica of one gives no checksums at all.
+            let expected = holders.remove(group).unwrap_or_else(|| own.clone());
             ensure!(
                 own == expected,
                 "shard {group} is on {own:?}, and should be on {expected:?}"

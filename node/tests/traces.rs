@@ -1,5 +1,7 @@
 //! Traces on real nodes: writes, reads, limits, deletions, metrics from spans, and moves.
 
+use std::path::{Path, PathBuf};
+
 use serde_json::{Value, json};
 
 use crate::support::nodes::Nodes;
@@ -182,6 +184,93 @@ fn spans_are_stored_once_found_on_every_node_counted_and_deleted() {
         assert_eq!(search(&nodes, node, "{ status = error }"), [30, 40, 50]);
         assert_eq!(search(&nodes, node, "{}").len(), 49);
     }
+}
+
+/// The directory of a node's replica of the only span group.
+fn replica_dir(nodes: &Nodes, node: u64) -> PathBuf {
+    let mut replicas = nodes.data_dir(node).join("db/records").read_dir().unwrap();
+    replicas.next().unwrap().unwrap().path()
+}
+
+/// Flips a bit among the spans of the largest file, where opening the replica doesn't look.
+fn rot(dir: &Path) {
+    let files = dir.read_dir().unwrap().map(|file| file.unwrap().path());
+    let path = files.max_by_key(|path| path.metadata().unwrap().len()).unwrap();
+    let mut bytes = std::fs::read(&path).unwrap();
+    let at = bytes.len() / 3;
+    bytes[at] ^= 8;
+    std::fs::write(path, bytes).unwrap();
+}
+
+fn verify(nodes: &Nodes, node: u64) -> (bool, String) {
+    let output = quorate()
+        .args(["storage", "verify"])
+        .arg(nodes.data_dir(node))
+        .output()
+        .unwrap();
+    (output.status.success(), String::from_utf8(output.stdout).unwrap())
+}
+
+/// Checks SCB-1 and SCB-2.
+#[test]
+fn damaged_span_replicas_are_reported_and_repaired_and_their_nodes_are_ready() {
+    let mut nodes = with_flags(&["--traces-groups=1"]).founded(3, 3);
+    send(&nodes, 1, &body(1..21, 500));
+    for node in 1..=3 {
+        assert_eq!(search(&nodes, node, "{}").len(), 20);
+    }
+    (1..=3).for_each(|node| nodes.stop(node));
+    let dirs = [1, 2].map(|node| replica_dir(&nodes, node));
+    let (is_sound, said) = verify(&nodes, 1);
+    assert!(is_sound && said.contains("span group 131072"), "{said}");
+    rot(&dirs[0]);
+    let (is_sound, said) = verify(&nodes, 1);
+    assert!(!is_sound && said.contains("the hash in its name"), "{said}");
+    let assert_repaired = |nodes: &Nodes, dir: &Path| {
+        wait_for("the erasure", || (!dir.exists()).then_some(()));
+        nodes.await_voters(&[1, 2, 3]);
+        for (node, trace) in (1..=3).flat_map(|node| (1..=20).map(move |trace| (node, trace))) {
+            assert_eq!(spans_of(nodes, node, trace).len(), 3);
+        }
+    };
+
+    (1..=3).for_each(|node| nodes.start_again(node));
+    nodes.await_all_ready();
+    let scrubbed = nodes.try_run("cluster scrub");
+    let said = format!("{}{}", scrubbed.stderr, scrubbed.stdout);
+    assert!(said.contains("span group 131072 on node 1 is damaged"), "{said}");
+    assert!(
+        said.contains("All replicas are intact, after 1 repair."),
+        "{said}"
+    );
+    assert_repaired(&nodes, &dirs[0]);
+
+    // A replica that can't be opened needs no command.
+    nodes.stop(2);
+    std::fs::remove_file(dirs[1].join("MANIFEST")).unwrap();
+    nodes.restart(2);
+    assert_repaired(&nodes, &dirs[1]);
+    wait_for("equal checksums", || {
+        let found: Value = serde_json::from_str(&nodes.run("cluster checksums --json")).unwrap();
+        let group = found["groups"].as_array().unwrap().last().unwrap();
+        let spans = group["replicas"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|replica| &replica["spans"]);
+        (group["verdict"] == "equal" && spans.eq(&[60; 3])).then_some(())
+    });
+
+    // Nodes serve metrics even if no replica is left to repair from.
+    (1..=3).for_each(|node| nodes.stop(node));
+    for node in 1..=3 {
+        std::fs::write(replica_dir(&nodes, node).join("MANIFEST"), "rot").unwrap();
+        nodes.start_again(node);
+    }
+    nodes.await_all_ready();
+    await_value(&nodes, "absent(up)", "1");
+    nodes.assert_refused("cluster checksums", "were not compared");
+    nodes.assert_refused("cluster scrub", "damage remains in 3 replicas");
 }
 
 #[test]

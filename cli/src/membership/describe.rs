@@ -13,7 +13,7 @@ use crate::time::show_second;
 
 const META_GROUP: u32 = 0;
 const RULES_GROUP: u32 = 0x1_0000;
-const FIRST_SPAN_GROUP: u32 = 0x2_0000;
+pub(crate) const FIRST_SPAN_GROUP: u32 = 0x2_0000;
 /// The status lists this many moves at most. A plan lists all.
 const MAX_STATUS_MOVES: usize = 20;
 
@@ -142,8 +142,13 @@ pub(super) fn scrubs(status: &MembershipStatus) -> Vec<String> {
 /// What is damaged in a replica, and how far its repair is.
 pub(super) fn damage(scrub: &ReplicaScrub) -> String {
     let repair = print::one_line(scrub.repair.as_ref().map_or("", |repair| &repair.message));
-    let (shard, node, what) = (scrub.group, scrub.node, print::one_line(scrub.damage()));
-    format!("The replica of shard {shard} on node {node} is damaged, and {repair}. The error: {what}")
+    let (group, node, what) = (scrub.group, scrub.node, print::one_line(scrub.damage()));
+    let kind = if group >= FIRST_SPAN_GROUP {
+        "span group"
+    } else {
+        "shard"
+    };
+    format!("The replica of {kind} {group} on node {node} is damaged, and {repair}. The error: {what}")
 }
 
 fn remarks(member: &Member) -> String {

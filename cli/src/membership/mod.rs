@@ -7,7 +7,7 @@ mod scrub;
 mod settings;
 mod wait;
 
-pub(crate) use self::describe::show_bytes;
+pub(crate) use self::describe::{FIRST_SPAN_GROUP, show_bytes};
 
 use std::time::Duration;
 

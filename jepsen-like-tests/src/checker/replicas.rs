@@ -39,7 +39,8 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
     }
     // One full copy of everything is every shard once, whichever replica is looked at.
     let mut copy: BTreeMap<u32, &GroupSum> = BTreeMap::new();
-    for sum in newest.values().copied().flatten() {
+    let all = newest.values().copied().flatten();
+    for sum in all.filter(|sum| !crate::spans::GROUPS.contains(&sum.shard)) {
         copy.insert(sum.shard, sum);
     }
     violations.extend(check_owners(history, &copy));

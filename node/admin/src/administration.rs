@@ -1,5 +1,6 @@
 //! Implements [`ClusterApi`]: the status of the cluster, checksums, limits and leadership transfers.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,10 +11,11 @@ use quorate_api::{
     LimitChanges, LimitsInForce, NodeStatus, Overview, ReplicaStatus,
 };
 use quorate_cluster::groups::Replicas;
+use quorate_cluster::meta::is_scrubbed;
 use quorate_cluster::{Audit, CurrentView, Leaders, LevelKeeper, Peers, View, level};
 use quorate_proto::ErrorCode;
 use quorate_replica::{Group, Shards};
-use quorate_storage::{Shard, StorageError};
+use quorate_storage::Shard;
 use quorate_write::ShardCommands;
 
 use crate::{Reports, cardinality, limits};
@@ -89,20 +91,37 @@ impl Administration {
     }
 
     async fn checksums(&self, wanted: Vec<u32>) -> Result<Vec<GroupChecksum>, ApiError> {
-        let mut groups = Vec::new();
-        for replica in self.shards.all() {
-            if !wanted.is_empty() && !wanted.contains(&replica.id()) {
-                continue;
+        let is_wanted = |group: u32| wanted.is_empty() || wanted.contains(&group);
+        let mut open = self.replicas.with_successors();
+        open.dedup_by_key(|replica| replica.id());
+        open.retain(|replica| is_wanted(replica.id()));
+        // Clients find a missing replica by the cluster's status, but that doesn't list all groups.
+        let (view, own) = (self.view.get(), self.peers.own());
+        for (&group, info) in view.iter().flat_map(|view| &view.groups) {
+            if is_scrubbed(group)
+                && is_wanted(group)
+                && !self.replicas.is_in_status(group)
+                && info.on(own).is_some()
+                && !open.iter().any(|replica| replica.id() == group)
+            {
+                let name = self.replicas.describe(group);
+                let what = format!(
+                    "node {own} has not opened {name}; `quorate cluster status` shows whether it is damaged"
+                );
+                return Err(ApiError::new(ErrorCode::Starting, what));
             }
-            let shard = replica.storage().clone();
-            let sum = reading(move || shard.checksum()).await?;
-            groups.push(GroupChecksum {
-                group: replica.id(),
-                applied_index: sum.position.map_or(0, |p| p.index),
-                checksum: sum.checksum,
+        }
+        let mut groups = Vec::new();
+        for replica in open {
+            let group = replica.id();
+            let sum = reading(move || replica.checksum()).await?;
+            groups.extend(sum.map(|sum| GroupChecksum {
+                group,
+                applied_index: sum.applied_index,
+                checksum: sum.hash,
                 series: sum.series,
-                samples: sum.samples,
-            });
+                samples: sum.items,
+            }));
         }
         Ok(groups)
     }
@@ -192,7 +211,7 @@ impl ClusterApi for Administration {
 
     fn cardinality(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<Cardinality, ApiError>> {
         let shards = self.storages();
-        reading(move || cardinality::cardinality(&shards, &tenant, limit)).boxed()
+        reading(move || cardinality::cardinality(&shards, &tenant, limit).map_err(io::Error::other)).boxed()
     }
 
     fn transfer_leader(&self, group: u32, to_node: u64) -> BoxFuture<'_, Result<(), ApiError>> {
@@ -226,7 +245,7 @@ impl ClusterApi for Administration {
 
 /// Reads storage on a blocking thread.
 async fn reading<T: Send + 'static>(
-    read: impl FnOnce() -> Result<T, StorageError> + Send + 'static,
+    read: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, ApiError> {
     tokio::task::spawn_blocking(read)
         .await

@@ -93,15 +93,15 @@ pub struct ReplicaStatus {
 /// The checksum of a replica on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupChecksum {
-    /// The shard.
+    /// The shard or span group.
     pub group: u32,
     /// The last entry that it had applied.
     pub applied_index: u64,
-    /// The checksum over tenants, labels, timestamps and the bits of values.
+    /// The checksum over tenants, labels, timestamps and the bits of values, or over spans.
     pub checksum: u64,
     /// Series.
     pub series: u64,
-    /// Samples.
+    /// Samples, or the spans of a span group.
     pub samples: u64,
 }
 
@@ -142,7 +142,7 @@ pub trait ClusterApi: Send + Sync {
     fn status(&self) -> Result<ClusterStatus, ApiError>;
     /// The status with a recent report of every node. Nodes that don't answer in time are named.
     fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>>;
-    /// Computes the checksums of the local replicas of these shards, or of every shard if none is named.
+    /// Computes the checksums of the local replicas of these shards and span groups, or of all if none is named.
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>>;
     /// What the series of a tenant look like, in lists of at most `limit` entries. Looks at every series here.
     fn head_stats(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<HeadStats, ApiError>>;

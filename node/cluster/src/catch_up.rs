@@ -70,6 +70,7 @@ async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey
         // A replica may be moved away or demoted while the node waits for it.
         let needs_vote = |key: &LogKey| meta.machine.is(|state| needs_vote(state, *key));
         replicas.retain(|key| key.group == META_GROUP || needs_vote(key));
+        replicas.retain(|key| !host.replicas.is_dispensed_with(*key));
         let lacks = replicas.iter().map(|key| lack(&host.log, *key, needs_vote(key)));
         let lacks = futures_util::future::join_all(lacks).await;
         let mut groups: BTreeMap<Lack, Vec<GroupId>> = BTreeMap::new();

@@ -15,9 +15,10 @@ use quorate_storage::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::groups::kind::{GroupKind, InUse, KindSpec, Loaded, ReplicaState};
+use crate::db::BlockCache;
+use crate::groups::integrity::{Checksum, Scrub, evict, storage_error};
+use crate::groups::kind::{GroupKind, InUse, KindSpec, Loaded, ReplicaState, Usage};
 use crate::health::Gate;
-use crate::identity::REJOIN;
 use crate::meta::SHARD_GROUPS;
 use crate::view::{CurrentView, View};
 
@@ -25,6 +26,8 @@ use crate::view::{CurrentView, View};
 const FILES_PAUSE: Duration = Duration::from_millis(100);
 /// How far the time of a shard's log may fall behind while nobody writes to it.
 const MAX_IDLE_MS: i64 = 10 * 60_000;
+/// About what the labels of a series take on disk.
+const SERIES_BYTES: u64 = 100;
 
 static SPEC: KindSpec = KindSpec {
     has_spares: true,
@@ -39,6 +42,8 @@ static SPEC: KindSpec = KindSpec {
 pub struct ShardKind {
     /// The storage of all shards.
     pub store: Arc<Store>,
+    /// Its cached blocks, which would hide damage on the disk from a scrub.
+    pub block_cache: BlockCache,
     /// A flush commits with the next batch of the log.
     pub log: RaftLog,
     /// Where queries and compactions find the open replicas.
@@ -55,15 +60,7 @@ impl GroupKind for ShardKind {
     }
 
     fn open(&self, LogKey { group, replica }: LogKey) -> io::Result<Loaded> {
-        let opened = self.store.open_shard(group, replica);
-        let damage = opened.as_ref().err().filter(|error| error.is_damage());
-        self.shards.set_unopened(group, replica, damage.cloned());
-        let shard = opened.map_err(|error| match error {
-            StorageError::Corrupt { .. } => io::Error::other(format!(
-                "{error}. `quorate cluster status` shows whether the cluster repairs this replica. If not: {REJOIN}"
-            )),
-            _ => io::Error::other(error),
-        })?;
+        let shard = self.store.open_shard(group, replica).map_err(failed)?;
         let unflushed = Arc::new(Unflushed::default());
         let machine = Arc::new(ShardMachine::new(shard.clone(), unflushed.clone()));
         let kind = self.clone();
@@ -89,11 +86,14 @@ impl GroupKind for ShardKind {
                 ControlFlow::Continue(())
             }
         };
-        self.shards.set_unopened(replica.group, replica.replica, None);
         let store = self.store.clone();
         let dropping = move || store.drop_shard(replica.group, replica.replica, &mut pause);
         async move { run_blocking(dropping).await?.map_err(io::Error::other) }.boxed()
     }
+}
+
+fn failed(error: StorageError) -> io::Error {
+    storage_error(error.is_damage(), error)
 }
 
 struct OpenShard {
@@ -120,6 +120,41 @@ impl ReplicaState for OpenShard {
     /// Without limits in its log, a shard would take samples that it must refuse.
     fn is_initialized(&self) -> bool {
         self.replica.storage().limits().is_some()
+    }
+
+    fn usage(&self) -> Usage {
+        let stats = self.replica.storage().stats();
+        let series = stats.series + stats.ended_series + stats.indexed_series;
+        Usage {
+            // A sample in the head counts about the byte that it will take, so that a flush doesn't change the size.
+            bytes: stats.flushed_bytes + stats.head_samples + series * SERIES_BYTES,
+            received_bytes: self.replica.storage().received_bytes(),
+            active_series: stats.active_series,
+        }
+    }
+
+    fn damage(&self) -> Option<String> {
+        self.replica.storage().damage().map(|damage| damage.to_string())
+    }
+
+    fn begin_scrub(&self) -> io::Result<Scrub> {
+        let shard = self.replica.storage();
+        evict(&shard.files().map_err(failed)?);
+        self.kind.block_cache.clear();
+        let mut scrub = shard.begin_scrub();
+        Ok(Scrub::new(shard, move |shard| {
+            shard.scrub_step(&mut scrub).map_err(failed)
+        }))
+    }
+
+    fn checksum(&self) -> io::Result<Option<Checksum>> {
+        let sum = self.replica.storage().checksum().map_err(failed)?;
+        Ok(Some(Checksum {
+            applied_index: sum.position.map_or(0, |position| position.index),
+            hash: sum.checksum,
+            series: sum.series,
+            items: sum.samples,
+        }))
     }
 }
 

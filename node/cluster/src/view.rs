@@ -101,10 +101,10 @@ impl View {
         self.groups.keys().copied().filter(|group| is_shard(*group))
     }
 
-    /// Whether `node` has a voter of a shard that is known to be damaged.
-    pub fn is_damaged(&self, shard: GroupId, node: u64) -> bool {
-        let voter = self.groups.get(&shard).and_then(|info| info.on(node));
-        voter.is_some_and(|voter| self.members.scrubs.is_damaged(shard, voter))
+    /// Whether `node` has a voter of a group that is known to be damaged.
+    pub fn is_damaged(&self, group: GroupId, node: u64) -> bool {
+        let voter = self.groups.get(&group).and_then(|info| info.on(node));
+        voter.is_some_and(|voter| self.members.scrubs.is_damaged(group, voter))
     }
 
     /// The node of a replica.

@@ -192,6 +192,7 @@ impl Node {
             states: watch::Sender::default(),
         };
         let shard_kind = ShardKind {
+            block_cache: quorate_cluster::BlockCache::new(0),
             store: store.clone(),
             log: log.clone(),
             shards: shards.clone(),

@@ -7,13 +7,14 @@ use std::sync::atomic::Ordering;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use quorate_cluster::View;
 use quorate_cluster::groups::{
-    GroupKind, InUse, KindSpec, Loaded, Replica, ReplicaState, Usage, flush_blocking,
+    Checksum, GroupKind, InUse, KindSpec, Loaded, Replica, ReplicaState, Scrub, Usage, evict, flush_blocking,
+    storage_error,
 };
 use quorate_cluster::meta::SPAN_GROUPS;
-use quorate_cluster::{REJOIN, View};
 use quorate_raft_log::{GroupId, LogKey, run_blocking};
-use quorate_records::{Options, Store};
+use quorate_records::{Options, Store, StoreError, Verified, verify_directory};
 use quorate_runtime::at_low_priority;
 use tokio_util::sync::CancellationToken;
 
@@ -23,14 +24,28 @@ use crate::placement::Placement;
 static SPEC: KindSpec = KindSpec {
     has_spares: true,
     schedules_flushes: true,
+    is_dispensable: true,
     ..KindSpec::new("span group", SPAN_GROUPS)
 };
 
 /// The kind of the span groups. `database_dir` is that of the node's database, so that whatever guards or copies it covers
 /// the spans too.
 pub fn group_kind(database_dir: &Path) -> Arc<dyn GroupKind> {
-    let dir = database_dir.join("records");
-    Arc::new(SpanKind { dir })
+    Arc::new(SpanKind::new(database_dir))
+}
+
+/// Reads the files of the replicas of a node that doesn't run: those of `group`, or of all span groups. It changes nothing.
+pub fn verify_replicas(database_dir: &Path, group: Option<GroupId>) -> io::Result<Vec<(LogKey, Verified)>> {
+    let kind = SpanKind::new(database_dir);
+    let mut stored = kind.stored_replicas()?;
+    stored.retain(|key| group.is_none_or(|group| group == key.group));
+    stored.sort_unstable();
+    let verify = |key| (key, verify_directory(&kind.dir_of(key)));
+    Ok(stored.into_iter().map(verify).collect())
+}
+
+fn failed(error: StoreError) -> io::Error {
+    storage_error(error.is_damage(), error)
 }
 
 struct SpanKind {
@@ -38,6 +53,11 @@ struct SpanKind {
 }
 
 impl SpanKind {
+    fn new(database_dir: &Path) -> SpanKind {
+        let dir = database_dir.join("records");
+        SpanKind { dir }
+    }
+
     fn dir_of(&self, LogKey { group, replica }: LogKey) -> PathBuf {
         self.dir.join(format!("{group}-{replica}"))
     }
@@ -61,11 +81,7 @@ impl GroupKind for SpanKind {
     }
 
     fn open(&self, replica: LogKey) -> io::Result<Loaded> {
-        let opened = Store::open(&self.dir_of(replica), Options::default());
-        let store = opened.map_err(|error| match error.is_damage() {
-            true => io::Error::other(format!("{error}. {REJOIN}")),
-            false => io::Error::other(error),
-        })?;
+        let store = Store::open(&self.dir_of(replica), Options::default()).map_err(failed)?;
         let machine = Arc::new(Machine::new(store));
         Ok(Loaded::new(machine.clone(), |_| OpenReplica(machine)))
     }
@@ -127,6 +143,30 @@ impl ReplicaState for OpenReplica {
         Usage {
             bytes: self.0.store.stats().disk_bytes,
             received_bytes: self.0.received_bytes.load(Ordering::Relaxed),
+            ..Usage::default()
         }
+    }
+
+    fn damage(&self) -> Option<String> {
+        self.0.store.damage().map(|damage| damage.to_string())
+    }
+
+    fn begin_scrub(&self) -> io::Result<Scrub> {
+        let store = &self.0.store;
+        let mut scrub = store.begin_scrub();
+        evict(&store.files());
+        Ok(Scrub::new(store, move |store| {
+            store.scrub_step(&mut scrub).map_err(failed)
+        }))
+    }
+
+    fn checksum(&self) -> io::Result<Option<Checksum>> {
+        let found = self.0.store.checksum().map_err(failed)?;
+        Ok(Some(Checksum {
+            applied_index: found.position.map_or(0, |position| position.index),
+            hash: (found.sum >> 64) as u64 ^ found.sum as u64,
+            series: 0,
+            items: found.spans,
+        }))
     }
 }

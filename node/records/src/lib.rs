@@ -16,7 +16,7 @@ mod service;
 mod span_metrics;
 mod write;
 
-pub use kind::group_kind;
+pub use kind::{group_kind, verify_replicas};
 pub use node::Parts;
-pub use quorate_records::describe_entry;
+pub use quorate_records::{Verified, describe_entry};
 pub use service::Traces;

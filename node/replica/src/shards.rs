@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 use quorate_raft_log::{GroupStatus, ReplicaId};
-use quorate_storage::{Shard, StorageError};
+use quorate_storage::Shard;
 use tokio::sync::{Notify, watch};
 
 use super::cleanings::{CleaningError, Cleanings};
@@ -97,8 +97,6 @@ impl ShardReplica {
 #[derive(Default)]
 pub struct Shards {
     open: RwLock<BTreeMap<(u32, ReplicaId), Arc<ShardReplica>>>,
-    /// The replicas whose damage keeps them from being opened.
-    unopened: RwLock<BTreeMap<(u32, ReplicaId), StorageError>>,
     pub(crate) cleanings: Cleanings,
     /// Wakes the task that flushes and compacts.
     pub(crate) requests: Notify,
@@ -114,22 +112,6 @@ impl Shards {
     /// Takes a replica out.
     pub fn remove(&self, shard: u32, replica: ReplicaId) {
         self.open.write().remove(&(shard, replica));
-    }
-
-    /// Notes the damage that keeps a replica from being opened, or that there is none any more.
-    pub fn set_unopened(&self, shard: u32, replica: ReplicaId, damage: Option<StorageError>) {
-        match damage {
-            Some(damage) => self.unopened.write().insert((shard, replica), damage),
-            None => self.unopened.write().remove(&(shard, replica)),
-        };
-    }
-
-    /// The damage that this process has met in a replica, open or not.
-    pub fn damage(&self, shard: u32, replica: ReplicaId) -> Option<StorageError> {
-        match self.replica(shard, replica) {
-            Some(open) => open.storage().damage(),
-            None => self.unopened.read().get(&(shard, replica)).cloned(),
-        }
     }
 
     /// The local replica of a shard.

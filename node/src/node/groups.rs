@@ -11,8 +11,8 @@ use quorate_cluster::groups::{GroupHost, GroupKind, Replicas};
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::MetaState;
 use quorate_cluster::{
-    Audit, BlockCache, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaKind,
-    MetaReplica, Peers, ShardKind, Transport, founding_name,
+    Audit, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaKind, MetaReplica, Peers,
+    ShardKind, Transport, founding_name,
 };
 use quorate_config::Config;
 use quorate_raft_log::{Hooks, JournalDevice, LogKey};
@@ -28,7 +28,6 @@ pub(super) struct Groups {
     pub memory: Arc<MemoryBudget>,
     pub db: Arc<Db>,
     pub journal: Arc<JournalDevice>,
-    pub block_cache: BlockCache,
     pub log: RaftLog,
     pub gate: Arc<Gate>,
     pub peers: Arc<Peers>,
@@ -87,6 +86,7 @@ impl Groups {
             }),
             Arc::new(ShardKind {
                 store,
+                block_cache,
                 log: log.clone(),
                 shards: shards.clone(),
                 view: view.clone(),
@@ -138,7 +138,6 @@ impl Groups {
             memory,
             db,
             journal,
-            block_cache,
             log,
             gate,
             peers,

@@ -101,7 +101,6 @@ fn start_planner(groups: &Groups, cells: &grpc::Cells, tasks: &Tasks) -> Arc<Pla
         peers: groups.peers.clone(),
         meta: groups.meta.clone(),
         replicas: groups.replicas.clone(),
-        shards: groups.shards.clone(),
         gate: groups.gate.clone(),
         clock: cells.clock.clone(),
     }));
@@ -114,8 +113,7 @@ fn start_scrubber(groups: &Groups, cells: &grpc::Cells, tasks: &Tasks) -> Arc<Sc
         view: groups.view.clone(),
         peers: groups.peers.clone(),
         meta: groups.meta.clone(),
-        shards: groups.shards.clone(),
-        block_cache: groups.block_cache.clone(),
+        replicas: groups.replicas.clone(),
         bucket: groups.log.bucket().clone(),
         clock: cells.clock.clone(),
     }));

@@ -307,15 +307,21 @@ impl Nodes {
         // A replica is erased a moment after it has left, and followers learn of the last commit a moment later too.
         wait_for("equal checksums", || {
             let checksums: Value = serde_json::from_str(&self.run("cluster checksums --json")).unwrap();
-            let shards = checksums["groups"].as_array().unwrap();
-            let is_equal = |shard: &Value| {
-                let replicas = shard["replicas"].as_array().unwrap();
-                shard["verdict"] == "equal" && replicas.len() == count && replicas[0]["samples"] != 0
+            let groups = checksums["groups"].as_array().unwrap();
+            let is_equal = |group: &Value| {
+                group["verdict"] == "equal" && group["replicas"].as_array().unwrap().len() == count
             };
+            let shards = Vec::from_iter(
+                groups
+                    .iter()
+                    .filter(|group| group["group"].as_u64() <= Some(0xffff)),
+            );
+            let has_samples =
+                !shards.is_empty() && shards.iter().all(|shard| shard["replicas"][0]["samples"] != 0);
             let of_shards = shards
                 .iter()
                 .map(|shard| shard["replicas"][0]["checksum"].clone());
-            (!shards.is_empty() && shards.iter().all(is_equal)).then(|| of_shards.collect())
+            (has_samples && groups.iter().all(is_equal)).then(|| of_shards.collect())
         })
     }
 }

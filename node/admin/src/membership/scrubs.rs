@@ -1,15 +1,15 @@
 //! Describes the scrubs and the damage of replicas in the terms of the public API.
 
-use quorate_cluster::meta::{Cluster, RepairState, is_shard, scrubbed};
+use quorate_cluster::meta::{Cluster, RepairState, is_scrubbed, scrubbed};
 use quorate_cluster::planner::Status;
 use quorate_proto::v1::{Healing, ReplicaScrub, healing};
 
-/// One entry for each voter and learner of a shard.
+/// One entry for each voter and learner of a shard or span group.
 pub(super) fn describe(cluster: &Cluster, plan: &Status) -> Vec<ReplicaScrub> {
     let scrubs = &cluster.members.scrubs;
     let is_up = |node: u64| plan.nodes.iter().any(|found| found.id == node && found.is_up);
     let mut all = Vec::new();
-    for (&group, info) in cluster.groups.iter().filter(|(group, _)| is_shard(**group)) {
+    for (&group, info) in cluster.groups.iter().filter(|(group, _)| is_scrubbed(**group)) {
         for held in scrubbed(info) {
             let (pass, damage) = (
                 scrubs.pass(group, held.replica),

@@ -79,7 +79,7 @@ impl Recovery {
                     .is_some_and(|(held, _)| held == replica)
             });
             let is_open = open.iter().any(|open| open.replica() == replica);
-            if is_held && !is_open && shards.damage(group, replica).is_none() {
+            if is_held && !is_open && replicas.damage(group, replica).is_none() {
                 let name = replicas.describe(group);
                 let what = format!("node {own} has not opened {name} yet; its /-/ready says why");
                 return Err(ApiError::new(ErrorCode::Starting, what));
@@ -92,7 +92,7 @@ impl Recovery {
                 replica: open.replica(),
                 last: open.group().last_position(),
                 voters: open.group().status().voters,
-                is_damaged: shards.damage(open.id(), open.replica()).is_some()
+                is_damaged: replicas.damage(open.id(), open.replica()).is_some()
                     || view.as_ref().is_some_and(|view| view.is_damaged(open.id(), own)),
                 time_ms: shard
                     .map(|shard| shard.storage().now_ms())

@@ -10,10 +10,12 @@ use quorate_replica::RaftLog;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::integrity::is_damage;
 use super::kind::{InUse, Loaded};
 use super::replica::Replica;
 use super::replicas::Replicas;
 use crate::identity::REJOIN;
+use crate::meta::is_scrubbed;
 use crate::view::CurrentView;
 
 /// Why a replica can't be opened.
@@ -25,6 +27,9 @@ pub enum OpenReplicaError {
     /// Its stored state can't be loaded.
     #[error(transparent)]
     State(#[from] io::Error),
+    /// Its stored state is damaged or lost, and its group can repair that.
+    #[error("{0}. `quorate cluster status` shows whether the cluster repairs this replica. If not: {REJOIN}")]
+    DamagedState(String),
     /// Entries or votes are damaged or missing.
     #[error("the log is damaged: {0}. {REJOIN}")]
     DamagedLog(OpenError),
@@ -49,21 +54,37 @@ pub struct GroupHost {
 impl GroupHost {
     /// Opens a replica, which takes part in its group from then on.
     pub(crate) async fn open(&self, key: LogKey) -> Result<Arc<Replica>, OpenReplicaError> {
+        let opened = self.load_and_join(key).await;
+        let damage = match &opened {
+            Err(OpenReplicaError::DamagedState(damage)) => Some(damage.clone()),
+            _ => None,
+        };
+        self.replicas.set_unopened(key, damage);
+        opened
+    }
+
+    async fn load_and_join(&self, key: LogKey) -> Result<Arc<Replica>, OpenReplicaError> {
         let kind = self.replicas.kind(key.group).cloned();
         let kind = kind.ok_or(OpenReplicaError::UnknownKind(key.group))?;
         let spec = kind.spec().clone();
-        let Loaded { machine, start } = run_blocking(move || kind.open(key)).await??;
+        let loaded = run_blocking(move || kind.open(key)).await?;
+        let Loaded { machine, start } =
+            loaded.map_err(|error| match is_damage(&error) && is_scrubbed(key.group) {
+                true => OpenReplicaError::DamagedState(error.to_string()),
+                false => OpenReplicaError::State(error),
+            })?;
         let mut config = self.config.clone();
         if !spec.has_spares {
             config.spare_lag_ms = 0;
         }
         let opened = self.log.open_group(key.group, key.replica, machine, config);
-        let group = opened.await.map_err(|error| {
-            if error.is_damage() {
-                OpenReplicaError::DamagedLog(error)
-            } else {
-                OpenReplicaError::Log(error)
+        let group = opened.await.map_err(|error| match error {
+            // A state that is lost as a whole looks like a new one, and only the log tells them apart.
+            OpenError::AppliedBehindPurged { .. } if spec.is_dispensable => {
+                OpenReplicaError::DamagedState(error.to_string())
             }
+            _ if error.is_damage() => OpenReplicaError::DamagedLog(error),
+            _ => OpenReplicaError::Log(error),
         })?;
         tokio::spawn(log_leaders(
             key.group,
@@ -91,6 +112,7 @@ impl GroupHost {
     /// Returns whether everything is gone: the next call deletes what a crash or `stop` has left.
     pub(crate) async fn erase(&self, key: LogKey, stop: CancellationToken) -> io::Result<bool> {
         crash_point!("erase_before_rows");
+        self.replicas.set_unopened(key, None);
         if let Some(kind) = self.replicas.kind(key.group)
             && !kind.erase(key, stop).await?
         {

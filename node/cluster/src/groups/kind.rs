@@ -11,6 +11,7 @@ use quorate_raft_log::{GroupId, LogKey, StateMachine};
 use quorate_replica::Group;
 use tokio_util::sync::CancellationToken;
 
+use super::integrity::{Checksum, Scrub};
 use crate::view::View;
 
 /// The fixed properties of a kind.
@@ -28,6 +29,8 @@ pub struct KindSpec {
     pub uses_disk_reserve: bool,
     /// Whether the cluster's status lists its groups. Released clients take every listed group but 0 for a shard.
     pub is_in_status: bool,
+    /// Whether a node is ready without a replica whose state is damaged or lost, because its other groups don't need it.
+    pub is_dispensable: bool,
     /// How long a former leader may go on with work that its successor has to wait for. A replica that has lost its vote
     /// stays in the placement for that long, so that the successor can ask it.
     pub leader_lease: Duration,
@@ -43,6 +46,7 @@ impl KindSpec {
             schedules_flushes: false,
             uses_disk_reserve: false,
             is_in_status: false,
+            is_dispensable: false,
             leader_lease: Duration::ZERO,
         }
     }
@@ -71,7 +75,8 @@ pub trait GroupKind: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Loads what a replica has stored; a new replica is empty. It may block.
+    /// Loads what a replica has stored; a new replica is empty. It may block. The cluster repairs the
+    /// [damage](super::storage_error) of groups that [are scrubbed](crate::meta::is_scrubbed).
     fn open(&self, replica: LogKey) -> io::Result<Loaded>;
 
     /// The replicas that have data on this node, even if only a part of it. It may block.
@@ -133,6 +138,22 @@ pub trait ReplicaState: Any + Send + Sync {
     fn usage(&self) -> Usage {
         Usage::default()
     }
+
+    /// The first damage that a reader has met since the replica was opened, or since a scrub last found it intact.
+    fn damage(&self) -> Option<String> {
+        None
+    }
+
+    /// Begins a scrub that reads from the disk, not from a cache. It may block. Only groups that
+    /// [are scrubbed](crate::meta::is_scrubbed) need it.
+    fn begin_scrub(&self) -> io::Result<Scrub> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Reads all of the replica, and blocks meanwhile. `None` if replicas of its kind aren't compared.
+    fn checksum(&self) -> io::Result<Option<Checksum>> {
+        Ok(None)
+    }
 }
 
 /// The size of a replica.
@@ -142,6 +163,8 @@ pub struct Usage {
     pub bytes: u64,
     /// The bytes of snapshots that it has received. A move is given up if neither these nor the log advance.
     pub received_bytes: u64,
+    /// Its active series, which are a measure of its load.
+    pub active_series: u64,
 }
 
 /// Says whether anything still reads or writes the data of a closed replica: a query, a flush, a snapshot.

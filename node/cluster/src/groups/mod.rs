@@ -7,6 +7,7 @@
 //! | add a group to the placement | [`found_groups`] |
 //! | open, close and erase a replica | [`GroupHost`], as the [`Supervisor`](crate::Supervisor) decides |
 //! | flush a replica and purge its log | [`Replica::flush`], [`run_flushes`] |
+//! | find and repair damage | the [`scrub`](crate::scrub) |
 //! | find the leader | [`Leaders`] |
 //! | send a request to the leader | [`GroupClient`], [`GroupServer`] |
 //! | put many proposals into one entry | [`Batchers`] |
@@ -17,6 +18,7 @@ pub(crate) mod client;
 pub(crate) mod flushes;
 pub(crate) mod founding;
 pub(crate) mod host;
+pub(crate) mod integrity;
 pub(crate) mod kind;
 pub(crate) mod leaders;
 pub(crate) mod read_index;
@@ -29,6 +31,7 @@ pub use client::{CallError, GroupClient, GroupNetwork, GroupRequest};
 pub use flushes::{FLUSH_INTERVAL, run_flushes};
 pub use founding::found_groups;
 pub use host::{GroupHost, OpenReplicaError};
+pub use integrity::{Checksum, Scrub, evict, storage_error};
 pub use kind::{GroupKind, InUse, KindSpec, Loaded, ReplicaState, Usage, flush_blocking};
 pub use leaders::{Leader, Leaders};
 pub use read_index::ReadIndexes;

@@ -1,6 +1,7 @@
 //! An open replica of any kind of group.
 
 use std::any::Any;
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -13,6 +14,7 @@ use quorate_replica::{Group, purge_after_flush};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::integrity::{Checksum, Scrub};
 use super::kind::{InUse, KindSpec, ReplicaState, Usage};
 use crate::meta::{GroupInfo, META_GROUP};
 use crate::view::View;
@@ -162,6 +164,19 @@ impl Replica {
 
     pub(crate) fn usage(&self) -> Usage {
         self.state.usage()
+    }
+
+    pub(crate) fn damage(&self) -> Option<String> {
+        self.state.damage()
+    }
+
+    pub(crate) fn begin_scrub(&self) -> io::Result<Scrub> {
+        self.state.begin_scrub()
+    }
+
+    /// See [`ReplicaState::checksum`].
+    pub fn checksum(&self) -> io::Result<Option<Checksum>> {
+        self.state.checksum()
     }
 
     pub(crate) fn is_initialized(&self) -> bool {

@@ -21,6 +21,8 @@ use crate::view::View;
 pub struct Replicas {
     kinds: Vec<Arc<dyn GroupKind>>,
     open: RwLock<BTreeMap<(GroupId, ReplicaId), Arc<Replica>>>,
+    /// The replicas that can't be opened, with their damage.
+    unopened: RwLock<BTreeMap<LogKey, String>>,
     changes: watch::Sender<()>,
     erased: AtomicU64,
 }
@@ -67,6 +69,35 @@ impl Replicas {
     /// The replica that serves a group on this node.
     pub fn get(&self, group: GroupId) -> Option<Arc<Replica>> {
         self.open_of(group).filter(|replica| replica.serves())
+    }
+
+    /// The open replica with this id, in any role.
+    pub(crate) fn replica(&self, group: GroupId, replica: ReplicaId) -> Option<Arc<Replica>> {
+        self.open.read().get(&(group, replica)).cloned()
+    }
+
+    /// The damage that this process has met in a replica, open or not.
+    pub fn damage(&self, group: GroupId, replica: ReplicaId) -> Option<String> {
+        match self.replica(group, replica) {
+            Some(open) => open.damage(),
+            None => self.unopened.read().get(&LogKey { group, replica }).cloned(),
+        }
+    }
+
+    /// Whether damage keeps a replica from being opened, and the node is ready without it.
+    pub(crate) fn is_dispensed_with(&self, key: LogKey) -> bool {
+        let is_dispensable = self
+            .kind(key.group)
+            .is_some_and(|kind| kind.spec().is_dispensable);
+        is_dispensable && self.unopened.read().contains_key(&key)
+    }
+
+    /// Notes the damage that keeps a replica from being opened, or that there is none any more.
+    pub(super) fn set_unopened(&self, key: LogKey, damage: Option<String>) {
+        match damage {
+            Some(damage) => self.unopened.write().insert(key, damage),
+            None => self.unopened.write().remove(&key),
+        };
     }
 
     /// The replica that serves a group, or else the newest one.

@@ -20,6 +20,12 @@ pub fn is_shard(group: GroupId) -> bool {
     SHARD_GROUPS.contains(&group)
 }
 
+/// Whether the replicas of a group are scrubbed, and repaired when they are damaged. The meta group checks commands with
+/// this, so it can't depend on the kinds that a node has.
+pub fn is_scrubbed(group: GroupId) -> bool {
+    is_shard(group) || SPAN_GROUPS.contains(&group)
+}
+
 /// Replica ids below this are given out at founding, by the position of the node.
 pub const FIRST_ALLOTTED_REPLICA: ReplicaId = 1_000;
 

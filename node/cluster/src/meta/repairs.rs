@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::cluster::Cluster;
 use super::moves::allot;
 use super::nodes::NodeState;
-use super::placement::{Move, MoveReason, MoveStep, is_shard};
+use super::placement::{Move, MoveReason, MoveStep, is_scrubbed};
 use super::scrubs::{Damage, ScrubPass, scrubbed};
 
 /// A longer description of damage is cut off, because every node stores it.
@@ -23,7 +23,7 @@ pub enum ScrubCommand {
     Request,
     /// What a node has found out about one of its replicas.
     Report {
-        /// The shard.
+        /// The group.
         group: GroupId,
         /// The replica.
         replica: ReplicaId,
@@ -32,9 +32,9 @@ pub enum ScrubCommand {
         /// The damage, if there is any.
         damage: Option<String>,
     },
-    /// Gives the node of a damaged replica a new one. The shard's leader proposes it.
+    /// Gives the node of a damaged replica a new one. The group's leader proposes it.
     Repair {
-        /// The shard.
+        /// The group.
         group: GroupId,
         /// The damaged replica.
         replica: ReplicaId,
@@ -48,13 +48,13 @@ pub enum ScrubCommand {
 /// Why a [`ScrubCommand`] is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum RepairError {
-    #[error("shard {0} has no voter or learner with the id {1}")]
+    #[error("group {0} has no voter or learner with the id {1}")]
     Unknown(GroupId, ReplicaId),
     #[error("replica {0} is not damaged")]
     Intact(ReplicaId),
     #[error("replica {0} hasn't been found intact since the damage was reported")]
     Unverified(ReplicaId),
-    #[error("another move of shard {0} is under way")]
+    #[error("another move of group {0} is under way")]
     Busy(GroupId),
     #[error("node {0} is being drained, which replaces its replicas anyway")]
     Draining(u64),
@@ -84,9 +84,9 @@ pub(super) fn apply(cluster: &mut Cluster, command: ScrubCommand) -> Result<(), 
     }
 }
 
-/// The node of a shard's voter or learner.
+/// The node of a voter or learner of a group that is scrubbed.
 fn node_of(cluster: &Cluster, (group, replica): (GroupId, ReplicaId)) -> Result<u64, RepairError> {
-    let info = cluster.groups.get(&group).filter(|_| is_shard(group));
+    let info = cluster.groups.get(&group).filter(|_| is_scrubbed(group));
     let held = info.and_then(|info| scrubbed(info).find(|held| held.replica == replica));
     held.map(|held| held.node)
         .ok_or(RepairError::Unknown(group, replica))

@@ -1,4 +1,4 @@
-//! What is known of the integrity of each replica of a shard: its last scrub, and its damage.
+//! What is known of the integrity of each replica of a shard or span group: its last scrub, and its damage.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub struct ScrubPass {
     pub epoch: u64,
     /// When it ended, in milliseconds since 1970 by the clock of its node.
     pub finished_ms: i64,
-    /// The bytes of rows that it read.
+    /// The bytes that it read.
     pub bytes: u64,
 }
 
@@ -44,7 +44,7 @@ pub struct Scrubs {
     pub epoch: u64,
     /// The epoch that an operator's last request began.
     pub requested: u64,
-    /// By shard and replica. It may still have replicas that have left their group.
+    /// By group and replica. It may still have replicas that have left their group.
     pub replicas: BTreeMap<(GroupId, ReplicaId), ScrubRecord>,
 }
 
@@ -55,7 +55,7 @@ pub enum RepairState {
     #[error("the other replicas are being scrubbed, so that it is copied from an intact one")]
     Verifying,
     /// The group has another move, or its leader is about to begin this one.
-    #[error("it waits for its turn, because a shard has one move at a time")]
+    #[error("it waits for its turn, because a group has one move at a time")]
     Queued,
     /// Its successor is being filled.
     #[error("it is being copied from an intact replica")]
@@ -64,7 +64,7 @@ pub enum RepairState {
     #[error("it can't be repaired while an upgrade isn't finished; run `quorate cluster finalize`")]
     Unfinalized,
     /// There is no other voter.
-    #[error("it can't be repaired, because the shard has no other voting replica")]
+    #[error("it can't be repaired, because its group has no other voting replica")]
     OnlyCopy,
     /// All other voters are damaged.
     #[error("it can't be repaired, because all other replicas are damaged too; none of them is discarded")]

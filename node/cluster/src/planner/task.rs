@@ -10,7 +10,6 @@ use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{ReplicaUsage, UsageRequest, UsageResponse};
 use quorate_raft_log::Role;
-use quorate_replica::Shards;
 use quorate_ring::planner::Reason;
 use quorate_runtime::{Clock, next_round};
 
@@ -40,8 +39,6 @@ const IDLE_PAUSE: Duration = Duration::from_secs(3_600);
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a survey serves for the status, because many clients may ask at once.
 const SURVEY_LIFETIME: Duration = Duration::from_secs(1);
-/// About what the labels of a series take on disk.
-const SERIES_BYTES: u64 = 100;
 
 /// What a [`Planner`] works with.
 pub struct PlannerParts {
@@ -53,8 +50,6 @@ pub struct PlannerParts {
     pub meta: MetaReplica,
     /// The open replicas of all groups.
     pub replicas: Arc<Replicas>,
-    /// The storage of the shards among them.
-    pub shards: Arc<Shards>,
     /// Knows the free disk space.
     pub gate: Arc<Gate>,
     /// The time for maintenance windows.
@@ -143,28 +138,18 @@ impl Planner {
     pub fn usage(&self) -> UsageResponse {
         let mut replicas = BTreeMap::new();
         for replica in self.parts.replicas.with_successors() {
+            let size = replica.usage();
             let usage = ReplicaUsage {
                 applied_index: replica
                     .group()
                     .status()
                     .applied
                     .map_or(0, |applied| applied.index),
-                bytes: replica.usage().bytes,
-                received_bytes: replica.usage().received_bytes,
-                ..ReplicaUsage::default()
+                bytes: size.bytes,
+                received_bytes: size.received_bytes,
+                active_series: size.active_series,
             };
             replicas.insert(replica.replica(), usage);
-        }
-        for shard in self.parts.shards.with_successors() {
-            let (stats, usage) = (
-                shard.storage().stats(),
-                replicas.entry(shard.replica()).or_default(),
-            );
-            let series = stats.series + stats.ended_series + stats.indexed_series;
-            // A sample in the head counts about the byte that it will take, so that a flush doesn't change the size.
-            usage.bytes = stats.flushed_bytes + stats.head_samples + series * SERIES_BYTES;
-            usage.received_bytes = shard.storage().received_bytes();
-            usage.active_series = stats.active_series;
         }
         let ms = |since: &Instant| u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX);
         let observed = self.observed.lock();

@@ -1,6 +1,6 @@
-//! Finds damaged replicas of shards, and has them replaced from intact ones (`docs/internals/scrub.md`).
+//! Finds damaged replicas of shards and span groups, and has them replaced from intact ones (`docs/internals/scrub.md`).
 //!
-//! Each node reads its own replicas and reports to the meta group. The leader of a shard begins the repair.
+//! Each node reads its own replicas and reports to the meta group. The leader of a group begins the repair.
 
 mod passes;
 mod repairs;
@@ -9,7 +9,7 @@ mod scrubber;
 
 pub use scrubber::{Scrubber, ScrubberParts};
 
-/// Scrubs this node's replicas, reports their damage, and begins the repairs of the shards that it leads. It never returns.
+/// Scrubs this node's replicas, reports their damage, and begins the repairs of the groups that it leads. It never returns.
 pub async fn run(scrubber: std::sync::Arc<Scrubber>) {
     // The loops are separate, so that no repair waits for the disk or for the token bucket.
     tokio::join!(

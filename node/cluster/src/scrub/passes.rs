@@ -2,18 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use quorate_raft_log::{GroupId, ReplicaId, run_blocking};
 use quorate_runtime::next_round;
-use quorate_storage::{Scrub, Shard, StorageError};
 
 use super::schedule::{Now, due};
 use super::scrubber::{Own, Scrubber};
-use crate::db::BlockCache;
+use crate::groups::integrity::{Scrub, is_damage};
+use crate::groups::replica::Replica;
 use crate::level;
 use crate::meta::{ScrubCommand, ScrubPass};
 use crate::view::View;
@@ -28,18 +27,11 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 type Key = (GroupId, ReplicaId);
 
-/// Why a pass didn't reach the end of its replica.
-#[derive(Debug, thiserror::Error)]
-enum PassError {
-    #[error(transparent)]
-    Storage(#[from] StorageError),
-    #[error(transparent)]
-    Thread(#[from] io::Error),
-}
-
 /// A scrub that has begun. It holds nothing of its replica, which may leave meanwhile.
 struct Pass {
     epoch: u64,
+    /// What it has read so far.
+    bytes: u64,
     scrub: Scrub,
 }
 
@@ -87,8 +79,8 @@ impl Passes<'_> {
             let key = (group, held.replica);
             if let Some(why) = due(&view.members, (group, info), held, now)
                 && !self.failed.contains_key(&key)
-                && (parts.shards.replica(group, held.replica).is_some()
-                    || parts.shards.damage(group, held.replica).is_some())
+                && (parts.replicas.replica(group, held.replica).is_some()
+                    || parts.replicas.damage(group, held.replica).is_some())
             {
                 // Among equally urgent ones the oldest scrub goes first, so a short interval starves none.
                 let last = view.members.scrubs.pass(group, held.replica);
@@ -108,24 +100,23 @@ impl Passes<'_> {
 
     /// Goes on with the pass of a replica, or begins one in `epoch`.
     async fn take_turn(&mut self, key: Key, epoch: u64) {
-        let ((group, replica), shards) = (key, &self.scrubber.parts.shards);
-        let Some(shard) = shards.replica(group, replica).map(|open| open.storage().clone()) else {
+        let ((group, replica), replicas) = (key, &self.scrubber.parts.replicas);
+        let Some(open) = replicas.replica(group, replica) else {
             // Its damage keeps it from being opened.
-            if let Some(damage) = shards.damage(group, replica) {
+            if let Some(damage) = replicas.damage(group, replica) {
                 self.report(key, (epoch, 0), Some(damage)).await;
             }
             return;
         };
         let begun = self.begun.remove(&key);
-        let epoch = begun.as_ref().map_or(epoch, |pass| pass.epoch);
-        let mut bytes = 0;
-        match self.read(shard, begun.map(|pass| pass.scrub), &mut bytes).await {
+        let (epoch, mut bytes) = begun.as_ref().map_or((epoch, 0), |pass| (pass.epoch, pass.bytes));
+        match self.read(open, begun.map(|pass| pass.scrub), &mut bytes).await {
             Ok(Some(scrub)) => {
-                self.begun.insert(key, Pass { epoch, scrub });
+                self.begun.insert(key, Pass { epoch, bytes, scrub });
             }
             Ok(None) => self.report(key, (epoch, bytes), None).await,
-            Err(PassError::Storage(damage)) if damage.is_damage() => {
-                self.report(key, (epoch, bytes), Some(damage)).await;
+            Err(damage) if is_damage(&damage) => {
+                self.report(key, (epoch, bytes), Some(damage.to_string())).await;
             }
             Err(error) => {
                 tracing::warn!(group, replica, %error, "a scrub failed; it begins again in a minute");
@@ -138,24 +129,28 @@ impl Passes<'_> {
     /// Reads for one turn, and returns the scrub unless it has ended. `bytes` follows what it has read in all.
     async fn read(
         &self,
-        shard: Arc<Shard>,
+        replica: Arc<Replica>,
         begun: Option<Scrub>,
         bytes: &mut u64,
-    ) -> Result<Option<Scrub>, PassError> {
+    ) -> io::Result<Option<Scrub>> {
         let mut scrub = match begun {
             Some(scrub) => scrub,
             None => {
-                let (shard, cache) = (shard.clone(), self.scrubber.parts.block_cache.clone());
-                run_blocking(move || begin(&shard, &cache)).await??
+                let replica = replica.clone();
+                run_blocking(move || replica.begin_scrub()).await??
             }
         };
         let turn = Instant::now();
         while turn.elapsed() < TURN {
-            let shard = shard.clone();
-            let (step, advanced) = run_blocking(move || (shard.scrub_step(&mut scrub), scrub)).await?;
+            let held = replica.clone();
+            let (step, advanced) = run_blocking(move || {
+                let _keeps_from_erasure = held;
+                (scrub.step(), scrub)
+            })
+            .await?;
             scrub = advanced;
-            *bytes = scrub.bytes();
             let Some(read) = step? else { return Ok(None) };
+            *bytes += read;
             self.scrubber.counts.bytes.fetch_add(read, Ordering::Relaxed);
             self.scrubber.parts.bucket.take(read).await;
         }
@@ -163,7 +158,7 @@ impl Passes<'_> {
     }
 
     /// Waits until the meta group has the result of a pass, because it may have taken hours.
-    async fn report(&self, (group, replica): Key, (epoch, bytes): (u64, u64), damage: Option<StorageError>) {
+    async fn report(&self, (group, replica): Key, (epoch, bytes): (u64, u64), damage: Option<String>) {
         let parts = &self.scrubber.parts;
         self.scrubber.counts.passes.fetch_add(1, Ordering::Relaxed);
         tracing::info!(
@@ -182,7 +177,7 @@ impl Passes<'_> {
             group,
             replica,
             pass,
-            damage: damage.map(|damage| damage.to_string()),
+            damage,
         };
         while let Err(error) = self.scrubber.propose(command.clone()).await {
             tracing::debug!(group, replica, %error, "the result of a scrub isn't stored yet");
@@ -195,23 +190,4 @@ impl Passes<'_> {
         };
         parts.view.learn(APPLY_TIMEOUT, is_known).await;
     }
-}
-
-/// Begins a scrub that reads from the disk, not from the kernel's page cache or RocksDB's block cache.
-fn begin(shard: &Shard, cache: &BlockCache) -> Result<Scrub, StorageError> {
-    for file in shard.files()? {
-        // A compaction may have removed the file since.
-        if let Err(error) = evict(&file)
-            && error.kind() != io::ErrorKind::NotFound
-        {
-            tracing::warn!(file = %file.display(), %error, "the scrub may read this file from the page cache");
-        }
-    }
-    cache.clear();
-    Ok(shard.begin_scrub())
-}
-
-fn evict(path: &Path) -> io::Result<()> {
-    let file = std::fs::File::open(path)?;
-    Ok(rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?)
 }

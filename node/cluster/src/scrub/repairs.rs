@@ -1,4 +1,4 @@
-//! Reports the damage that any reader has met on this node, and begins the repairs of the shards that it leads.
+//! Reports the damage that any reader has met on this node, and begins the repairs of the groups that it leads.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -13,7 +13,7 @@ use crate::meta::{NodeState, RepairState, ReplicaInfo, Reply, ScrubCommand};
 use crate::view::View;
 
 const ROUND: Duration = Duration::from_secs(1);
-/// The pause after a cancelled repair, in which the planner can begin another move of the shard.
+/// The pause after a cancelled repair, in which the planner can begin another move of the group.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 
 /// What was last logged of each damaged replica.
@@ -81,17 +81,17 @@ fn log_damage(scrubber: &Scrubber, view: &View, earlier: &Logged) -> Logged {
 
 /// The report of damage that the meta group doesn't know yet.
 fn report(scrubber: &Scrubber, view: &View, Own { group, held, .. }: Own<'_>) -> Option<ScrubCommand> {
-    let damage = scrubber.parts.shards.damage(group, held.replica)?;
+    let damage = scrubber.parts.replicas.damage(group, held.replica)?;
     let is_new = !view.members.scrubs.is_damaged(group, held.replica);
-    is_new.then(|| ScrubCommand::Report {
+    is_new.then_some(ScrubCommand::Report {
         group,
         replica: held.replica,
         pass: None,
-        damage: Some(damage.to_string()),
+        damage: Some(damage),
     })
 }
 
-/// The next repair of a shard, if this node leads it and may be its source.
+/// The next repair of a group, if this node leads it and may be its source.
 fn repair(
     scrubber: &Scrubber,
     view: &View,
@@ -105,7 +105,7 @@ fn repair(
     };
     let mut damaged = scrubs.damaged(group, info).filter(can_receive);
     let damaged = damaged.find(|damaged| !attempts.contains_key(&damaged.replica))?;
-    let is_ready = parts.shards.replica(group, held.replica)?.leads()
+    let is_ready = parts.replicas.replica(group, held.replica)?.leads()
         && info.moving.is_none()
         && scrubs.is_source(group, info, held.replica);
     is_ready.then(|| ScrubCommand::Repair {

@@ -5,13 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use quorate_api::ApiError;
 use quorate_raft_log::{GroupId, TokenBucket};
-use quorate_replica::Shards;
 use quorate_runtime::Clock;
 
-use crate::db::BlockCache;
+use crate::groups::replicas::Replicas;
 use crate::level;
 use crate::meta::{
-    Command, GroupInfo, MemberCommand, RepairState, ReplicaInfo, Reply, ScrubCommand, is_shard, scrubbed,
+    Command, GroupInfo, MemberCommand, RepairState, ReplicaInfo, Reply, ScrubCommand, is_scrubbed, scrubbed,
 };
 use crate::meta_replica::MetaReplica;
 use crate::peers::Peers;
@@ -25,10 +24,8 @@ pub struct ScrubberParts {
     pub peers: Arc<Peers>,
     /// This node's replica of the meta group.
     pub meta: MetaReplica,
-    /// The replicas of shards on this node.
-    pub shards: Arc<Shards>,
-    /// Their cached blocks, which would hide damage on the disk.
-    pub block_cache: BlockCache,
+    /// The replicas on this node.
+    pub replicas: Arc<Replicas>,
     /// Limits what scrubs and snapshots read together.
     pub bucket: Arc<TokenBucket>,
     /// The time for the schedule.
@@ -50,7 +47,7 @@ pub(super) struct Counts {
     pub findings: AtomicU64,
 }
 
-/// A replica of a shard on this node.
+/// A replica on this node that is scrubbed.
 #[derive(Clone, Copy)]
 pub(super) struct Own<'a> {
     pub group: GroupId,
@@ -67,10 +64,10 @@ impl Scrubber {
         }
     }
 
-    /// The voters and learners of shards that `view` gives to this node.
+    /// The voters and learners that `view` gives to this node, of the groups that are scrubbed.
     pub(super) fn own<'a>(&self, view: &'a View) -> Vec<Own<'a>> {
-        let shards = view.groups.iter().filter(|(group, _)| is_shard(**group));
-        let own = shards.filter_map(|(&group, info)| {
+        let groups = view.groups.iter().filter(|(group, _)| is_scrubbed(**group));
+        let own = groups.filter_map(|(&group, info)| {
             let held = scrubbed(info).find(|held| held.node == self.parts.peers.own())?;
             Some(Own { group, info, held })
         });
@@ -80,7 +77,7 @@ impl Scrubber {
     /// What is damaged in a replica. The meta group still knows it after a restart.
     pub(super) fn damage(&self, view: &View, Own { group, held, .. }: Own<'_>) -> Option<String> {
         let reported = view.members.scrubs.damage(group, held.replica);
-        let met = || Some(self.parts.shards.damage(group, held.replica)?.to_string());
+        let met = || self.parts.replicas.damage(group, held.replica);
         reported.map(|damage| damage.what.clone()).or_else(met)
     }
 
@@ -139,7 +136,7 @@ impl Scrubber {
         [
             (
                 "quorate_scrub_read_bytes",
-                "Bytes of rows that scrubs read on this node",
+                "Bytes that scrubs read on this node",
                 of(&counts.bytes),
             ),
             (

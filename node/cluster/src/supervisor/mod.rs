@@ -126,8 +126,11 @@ impl Supervisor {
             .filter(|replica| !self.departures.is_open(*replica))
             .collect();
         // Only voters count for readiness: a node takes requests while replicas move to it.
-        let votes = |key: &LogKey| view.groups[&key.group].on(parts.peers.own()) == Some(key.replica);
-        let voters = missing.iter().filter(|key| votes(key)).count();
+        let is_awaited = |key: &LogKey| {
+            view.groups[&key.group].on(parts.peers.own()) == Some(key.replica)
+                && !parts.host.replicas.is_dispensed_with(*key)
+        };
+        let voters = missing.iter().filter(|key| is_awaited(key)).count();
         if voters > 0 {
             parts
                 .readiness
@@ -150,7 +153,7 @@ impl Supervisor {
                     let group = replica.group;
                     tracing::error!(group, replica = replica.replica, error = %e, "can't open a replica");
                     all_open = false;
-                    if votes(&replica) {
+                    if is_awaited(&replica) {
                         failures.push(format!("group {group}, which can't be opened: {e}"));
                     }
                 }

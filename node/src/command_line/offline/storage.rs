@@ -4,15 +4,17 @@ use std::io::{self, BufWriter, Write};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use quorate_cli::print::printed;
+use quorate_raft_log::LogKey;
+use quorate_record_groups::{Verified, verify_replicas};
 use quorate_series::show_time_ms;
 use quorate_storage::inspect::{self, ReplicaReport, StoredReplica};
 
 use super::database;
 
-/// Inspect stored samples. The node must not run; nothing is changed.
+/// Inspect stored samples and spans. The node must not run; nothing is changed.
 #[derive(Debug, Args)]
 pub(crate) struct StorageArgs {
     #[command(subcommand)]
@@ -21,7 +23,7 @@ pub(crate) struct StorageArgs {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Check every row of samples, labels and state, and that they agree with each other.
+    /// Check every row of samples, labels and state, that they agree with each other, and every file of spans.
     Verify(Where),
     /// Print what is stored: replicas, series, samples.
     Dump(DumpArgs),
@@ -32,7 +34,7 @@ struct Where {
     /// The node's data directory, or a database in one.
     #[arg(value_name = "DIR")]
     dir: PathBuf,
-    /// Only this shard.
+    /// Only this shard. `verify` takes a span group too.
     #[arg(long)]
     shard: Option<u32>,
 }
@@ -75,14 +77,41 @@ fn verify(place: &Where) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
     let mut written = Ok(());
     let mut problems = offline.problems;
-    for replica in replicas(&offline.db, place.shard)? {
+    let of_spans =
+        verify_replicas(offline.db.path(), place.shard).context("can't list the replicas of span groups")?;
+    let shards = match place.shard {
+        Some(_) if !of_spans.is_empty() => Vec::new(),
+        shard => replicas(&offline.db, shard)?,
+    };
+    for replica in shards {
         let report = inspect::verify(&offline.db, &replica)?;
         problems += report.problems_total;
         // The exit code reports the result even if the pipe is closed.
         written = written.and_then(|()| describe(&mut out, &replica, &report));
     }
+    for (replica, verified) in &of_spans {
+        problems += verified.problems.len() as u64;
+        written = written.and_then(|()| describe_spans(&mut out, *replica, verified));
+    }
     printed(written)?;
     database::conclude(problems)
+}
+
+fn describe_spans(
+    out: &mut impl Write,
+    LogKey { group, replica }: LogKey,
+    found: &Verified,
+) -> io::Result<()> {
+    let verdict = database::verdict(found.problems.len() as u64);
+    writeln!(
+        out,
+        "span group {group} replica {replica}: {verdict}; {} bytes in {} files",
+        found.bytes, found.files
+    )?;
+    found
+        .problems
+        .iter()
+        .try_for_each(|problem| writeln!(out, "  {problem}"))
 }
 
 fn describe(out: &mut impl Write, replica: &StoredReplica, report: &ReplicaReport) -> io::Result<()> {
