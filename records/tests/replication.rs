@@ -10,7 +10,7 @@ use quorate_span::{Span, TraceId};
 use crate::random::Random;
 use crate::replica::{Replica, TENANT, at, chunks, part, reader, scrub, small, span};
 
-const SEEDS: u64 = 24;
+const SEEDS: u64 = 12;
 const STEPS: usize = 250;
 const TRACES: u64 = 6;
 

@@ -101,14 +101,19 @@ impl Administration {
             if is_scrubbed(group)
                 && is_wanted(group)
                 && !self.replicas.is_in_status(group)
-                && info.on(own).is_some()
+                && let Some(voter) = info.on(own)
                 && !open.iter().any(|replica| replica.id() == group)
             {
                 let name = self.replicas.describe(group);
-                let what = format!(
-                    "node {own} has not opened {name}; `quorate cluster status` shows whether it is damaged"
-                );
-                return Err(ApiError::new(ErrorCode::Starting, what));
+                // Clients repeat a request while a node starts, which wouldn't help with damage.
+                let (code, why) = match self.replicas.damage(group, voter) {
+                    Some(damage) => (ErrorCode::NotFound, damage),
+                    None => (ErrorCode::Starting, "retry".to_owned()),
+                };
+                return Err(ApiError::new(
+                    code,
+                    format!("node {own} has not opened {name}: {why}"),
+                ));
             }
         }
         let mut groups = Vec::new();

@@ -30,7 +30,7 @@ enum Command {
         /// The shell.
         shell: clap_complete::Shell,
     },
-    /// Inspect stored samples. The node must not run; nothing is changed.
+    /// Inspect stored samples and spans. The node must not run; nothing is changed.
     Storage(offline::storage::StorageArgs),
     /// Run Prometheus's PromQL test scripts.
     Promqltest(offline::promqltest::PromqltestArgs),
