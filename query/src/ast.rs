@@ -415,6 +415,27 @@ impl Expr {
         }
     }
 
+    /// The operands, from left to right, to change them.
+    pub fn children_mut(&mut self) -> Vec<&mut Expr> {
+        match self {
+            Expr::Number(_) | Expr::String(_) | Expr::VectorSelector(_) | Expr::MatrixSelector(_) => {
+                Vec::new()
+            }
+            Expr::Subquery(node) => vec![&mut node.expr],
+            Expr::Aggregate(node) => node.param.iter_mut().chain([&mut node.expr]).collect(),
+            Expr::Call(node) => node.args.iter_mut().collect(),
+            Expr::Binary(node) => vec![&mut node.lhs, &mut node.rhs],
+            Expr::Unary(node) => vec![&mut node.expr],
+            Expr::Paren(node) => vec![&mut node.expr],
+        }
+    }
+
+    /// Whether it calls a function of which `is` holds.
+    pub fn calls(&self, is: fn(&FunctionSpec) -> bool) -> bool {
+        self.descendants()
+            .any(|expr| matches!(expr, Expr::Call(call) if is(call.func)))
+    }
+
     /// The expression and all that are in it, parents first, found without recursion.
     pub fn descendants(&self) -> impl Iterator<Item = &Expr> {
         let mut left = vec![self];

@@ -5,9 +5,12 @@ use std::sync::Arc;
 
 pub use quorate_series::SampleColumns;
 use quorate_series::{Labels, Matcher, Needs};
+use quorate_statistics::fit::{Fit, Model};
 
+use crate::ast::Expr;
 use crate::part::{PartAnswer, PartRequest};
 pub use crate::value::SourceError;
+use crate::value::{EvalError, EvalOptions};
 
 /// Roughly what a selected series takes beyond its labels and its samples.
 pub const CURSOR_BYTES: usize = 256;
@@ -38,6 +41,38 @@ pub struct SelectHints<'a> {
     pub needs: Needs<'a>,
 }
 
+/// What a fit takes in memory, with its counters and a pointer to it.
+pub const FIT_BYTES: usize = size_of::<Fit>() + 3 * size_of::<usize>();
+
+/// The series of an expression that are to be fitted to their history.
+#[derive(Clone, Copy, Debug)]
+pub struct FitRequest<'a> {
+    /// An instant vector without `@`, whose values don't depend on the range of the query.
+    pub expr: &'a Expr,
+    /// What is fitted.
+    pub model: Model,
+    /// Ascending, and without the metric's name, type and unit. Of several series that differ only in those, the largest
+    /// value counts.
+    pub series: &'a [Labels],
+    /// The points at which the histories end, ascending. There is at least one.
+    pub ends: &'a [i64],
+    /// The last step that needs a fit, Unix milliseconds.
+    pub last_ms: i64,
+    /// The settings of the query.
+    pub options: &'a EvalOptions<'a>,
+}
+
+impl FitRequest<'_> {
+    /// The index in `series` of a series of the expression.
+    pub fn number_of(&self, labels: &Labels) -> Option<usize> {
+        let labels = labels.filter(|name| !matches!(name, b"__name__" | b"__type__" | b"__unit__"));
+        self.series.binary_search(&labels).ok()
+    }
+}
+
+/// For each end of a [`FitRequest`] and each of its series, the fit; `None` if there is too little history.
+pub type Fits = Vec<Vec<Option<Arc<Fit>>>>;
+
 /// Where a query reads its samples.
 pub trait Source: Send + Sync {
     /// The series that match, each once. They should ascend by labels: the order decides ties (`topk`), the last
@@ -53,6 +88,13 @@ pub trait Source: Send + Sync {
     /// answers come in the order of the places, which decides the last bits of sums. `None` if the series are to be
     /// selected instead.
     fn evaluate(&self, request: &PartRequest<'_>) -> Result<Option<Vec<PartAnswer>>, SourceError> {
+        let _ = request;
+        Ok(None)
+    }
+
+    /// Fits series to their history, evaluated with [`EvalOptions::fixed_order`]. `None` if the engine is to do that, all
+    /// at once.
+    fn fits(&self, request: &FitRequest<'_>) -> Result<Option<Fits>, EvalError> {
         let _ = request;
         Ok(None)
     }

@@ -2,6 +2,7 @@
 //! cache needs both to reuse results for other ranges.
 
 use quorate_series::{MatchOp, Matcher};
+use quorate_statistics::history::{DAY, HOUR, LAG, POINT_MS, WEEK};
 
 use crate::ast::functions::Results;
 use crate::ast::{
@@ -176,8 +177,13 @@ fn called(call: &Call, lookback_ms: i64) -> Option<Looks> {
     for argument in &call.args {
         all = all.and(looks(argument, lookback_ms)?);
     }
+    if call.func.has_baseline() {
+        // A history that reaches the end of the retention begins at the next full day.
+        let past = Reach::of((WEEK + HOUR + LAG + DAY) as i64 * POINT_MS, 0);
+        all.reach = all.reach.map(|reach| reach.within(past));
+    }
     match call.func.facts.results {
-        Results::Each { .. } => Some(all.nameless()),
+        Results::Each { .. } | Results::Compared => Some(all.nameless()),
         Results::One => Some(all.in_order(true)),
         Results::Relabelled => Some(all.in_order(false)),
         Results::Gathered => all.in_order.then(|| all.in_order(false)),
@@ -240,6 +246,7 @@ mod tests {
             of("max_over_time(rate(x[2m] offset 1m)[1h:30s] offset 5m)"),
             Some((-4080, -360))
         );
+        assert_eq!(of("anomaly_score(x offset 1m)"), Some((-697_560, -60)));
         assert_eq!(of("topk(scalar(y offset 1d), x)"), Some((-86_700, 0)));
         assert_eq!(
             of("histogram_quantile(0.9, sum by (le) (rate(x_bucket[5m]))) or vector(0)"),

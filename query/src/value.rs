@@ -26,6 +26,9 @@ pub struct EvalOptions<'a> {
     pub delayed_name_removal: bool,
     /// Lets `rate` and similar functions use start timestamps, and `start_timestamp` return them, where they are known.
     pub use_start_timestamps: bool,
+    /// Aggregate series one by one in the order of their labels, so that the last bits depend neither on where they are
+    /// stored nor on the other steps. A query that compares series with their past always does.
+    pub fixed_order: bool,
     /// The most steps of the query and of each subquery in it.
     pub max_steps: u64,
     /// The most threads that compute columns of series at a time; results don't depend on it.
@@ -43,6 +46,7 @@ impl Default for EvalOptions<'_> {
             max_memory_bytes: 1 << 30,
             delayed_name_removal: false,
             use_start_timestamps: false,
+            fixed_order: false,
             max_steps: 1_000_000,
             threads: 1,
             abort: &|| None,

@@ -1,1 +1,37 @@
 //! Baselines, forecasts, clustering and correlation, as pure functions of columns of numbers.
+//!
+//! Results are the same to the last bit on every machine: only the operations that IEEE 754 defines exactly are used.
+
+pub mod band;
+pub mod correlation;
+pub mod fit;
+pub mod history;
+pub mod outliers;
+mod quantile;
+pub mod trend;
+
+/// Scores are cut off at this size, so that a departure from a past without any variation has a finite one.
+pub const MAX_SCORE: f64 = 1e6;
+
+/// Larger values count as missing, because sums of them could overflow.
+const MAX_VALUE: f64 = 1e300;
+
+/// Whether statistics can be computed from a value. NaN and infinities count as missing.
+pub fn is_usable(value: f64) -> bool {
+    value.abs() <= MAX_VALUE
+}
+
+/// A deviation in units of its limit, which may be zero.
+fn score(deviation: f64, limit: f64) -> f64 {
+    match deviation == 0.0 {
+        true => 0.0,
+        false => (deviation / limit).clamp(-MAX_SCORE, MAX_SCORE),
+    }
+}
+
+/// A permutation of numbers that looks random: the finalizer of SplitMix64.
+pub fn scattered(number: u64) -> u64 {
+    let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    number ^ (number >> 31)
+}

@@ -11,8 +11,8 @@ mod table;
 use crate::ast::ValueType;
 
 pub(crate) use evaluation::{
-    Adjustment, DatePart, Evaluation, HistogramFunction, NumberFunction, ScalarFunction, VectorFunction,
-    WindowFunction,
+    Adjustment, BaselineFunction, Comparison, DatePart, Evaluation, HistogramFunction, NumberFunction,
+    ScalarFunction, VectorFunction, WindowFunction,
 };
 pub use facts::{Facts, HistogramUse, Results, SelectorUse, StartTimeUse, TimeUse};
 pub use table::FUNCTIONS;
@@ -45,6 +45,21 @@ pub struct FunctionSpec {
     pub facts: Facts,
     /// Which code evaluates it.
     pub(crate) evaluation: Evaluation,
+}
+
+impl FunctionSpec {
+    /// Whether it evaluates its first argument over the past week by itself.
+    pub fn has_baseline(&self) -> bool {
+        matches!(self.evaluation, Evaluation::Baseline(_))
+    }
+
+    /// Whether it is Quorate's own, which Prometheus doesn't know.
+    pub fn is_extension(&self) -> bool {
+        matches!(
+            self.evaluation,
+            Evaluation::Baseline(_) | Evaluation::Comparison(_)
+        )
+    }
 }
 
 /// The function with this name, which is case-sensitive.

@@ -5,7 +5,7 @@ use quorate_series::Labels;
 use super::context::Context;
 use super::format::shortest;
 use super::labelset::metric_name;
-use crate::ast::{AggregateOp, Span};
+use crate::ast::{AggregateOp, Call, Span};
 use crate::parse::quote;
 
 /// The suffixes of counters' names.
@@ -42,6 +42,25 @@ pub(super) fn possible_non_counter(ctx: &Context<'_>, name: &str, span: Span) {
             format!("metric might not be a counter, name does not end in _total/_sum/_count/_bucket: {name}");
         ctx.info(message, span);
     }
+}
+
+/// Adds an info about a counter whose total is scored instead of its rate.
+pub(super) fn possible_counter(ctx: &Context<'_>, call: &Call, name: &str) {
+    if COUNTER_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
+        let (function, name) = (call.func.name, quote(name.as_bytes()));
+        ctx.info(
+            format!("metric might be a counter, apply rate before {function}: {name}"),
+            call.span,
+        );
+    }
+}
+
+/// What [`left_out`] says of native histograms.
+pub(super) const HISTOGRAMS: &str = "native histograms; apply histogram_quantile or histogram_count first";
+
+/// Adds an info about the input that a function has no result for.
+pub(super) fn left_out(ctx: &Context<'_>, call: &Call, what: &str) {
+    ctx.info(format!("{} has no result for {what}", call.func.name), call.span);
 }
 
 /// Warns of windows in which samples count what others have counted already.

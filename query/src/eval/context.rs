@@ -13,7 +13,8 @@ use super::plan::parts::{self, Part};
 use super::plan::{self, Grouped, address};
 use super::repeat_cache::RepeatCache;
 use super::vector::Vector;
-use crate::ast::{At, DurationValue, Expr, Span, VectorSelector};
+use crate::ast::functions::FunctionSpec;
+use crate::ast::{At, DurationValue, Expr, GroupInput, Span, VectorSelector};
 use crate::parse::DurationContext;
 use crate::source::Source;
 use crate::value::{Annotation, EvalError, EvalOptions, EvalStats};
@@ -49,6 +50,8 @@ pub(super) struct Context<'q> {
     pub(super) end_ms: i64,
     /// Distance of the whole query's steps, milliseconds; 0 for an instant query.
     pub(super) step_ms: i64,
+    /// See [`EvalOptions::fixed_order`].
+    pub(super) fixed_order: bool,
     pub(super) memory: Arc<Memory>,
     /// The results of expressions that occur several times in the query.
     pub(super) repeated: RepeatCache<'q>,
@@ -75,11 +78,18 @@ impl<'q> Context<'q> {
         (start_ms, end_ms, step_ms): (i64, i64, i64),
         repeats: Repeats,
     ) -> Context<'q> {
-        let parts = if source.evaluates_parts() {
+        let fixed_order = options.fixed_order || expr.calls(FunctionSpec::has_baseline);
+        let mut parts = if source.evaluates_parts() {
             parts::by_expression(expr)
         } else {
             HashMap::new()
         };
+        if fixed_order {
+            parts.retain(|_, part| {
+                part.aggregate()
+                    .is_none_or(|sum| sum.op.spec().input == GroupInput::AnyOrder)
+            });
+        }
         let repeated = match repeats {
             Repeats::Cache => RepeatCache::of(expr, &parts),
             Repeats::Evaluate => RepeatCache::default(),
@@ -94,6 +104,7 @@ impl<'q> Context<'q> {
             start_ms,
             end_ms,
             step_ms,
+            fixed_order,
             memory: Arc::new(Memory::new(
                 options.max_memory_bytes,
                 options.max_samples,
@@ -109,6 +120,25 @@ impl<'q> Context<'q> {
             histograms_read: AtomicBool::new(false),
             warnings: Annotations::default(),
             infos: Annotations::default(),
+        }
+    }
+
+    /// The evaluation of another expression within the limits of this one. The source only knows the parts of the query,
+    /// so nothing is pushed down.
+    pub(super) fn within<'a>(&'a self, expr: &'a Expr) -> Context<'a> {
+        let times = (self.start_ms, self.end_ms, self.step_ms);
+        Context {
+            fixed_order: self.fixed_order,
+            memory: Arc::clone(&self.memory),
+            parts: HashMap::new(),
+            ..Context::new(
+                self.dispatcher,
+                self.source,
+                self.options,
+                expr,
+                times,
+                Repeats::Evaluate,
+            )
         }
     }
 

@@ -57,6 +57,22 @@ impl<'q> Vector<'q> {
         self.columns.next(out)
     }
 
+    /// The series in the order of their labels. Unless they come in that order, all are held in memory.
+    #[inline(never)]
+    pub(super) fn sorted(mut self, memory: &'q Memory, steps: usize) -> Result<Vector<'q>, EvalError> {
+        if self.labels.is_sorted() {
+            return Ok(self);
+        }
+        let (mut all, mut column) = (Vec::new(), Column::new(memory, steps)?);
+        for labels in std::mem::take(&mut self.labels) {
+            self.next(&mut column)?;
+            all.push((labels, Packed::of(memory, &column)?));
+        }
+        all.sort_by(|a, b| a.0.cmp(&b.0));
+        let (labels, columns) = all.into_iter().unzip();
+        Vector::new(memory, labels, Ready::new(columns))
+    }
+
     /// Takes the labels away from the columns.
     pub(super) fn split(self) -> (Vec<Labels>, Unlabelled<'q>) {
         (

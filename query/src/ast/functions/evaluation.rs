@@ -14,6 +14,10 @@ pub(crate) enum Evaluation {
     Date(DatePart),
     /// The samples in a window of one series.
     Window(WindowFunction),
+    /// Each series and its own past.
+    Baseline(BaselineFunction),
+    /// The windows of several series.
+    Comparison(Comparison),
     /// Whole vectors.
     Vector(VectorFunction),
     /// Anything from which it makes a scalar.
@@ -109,6 +113,24 @@ pub(crate) enum WindowFunction {
     TsOfLastOverTime,
     TsOfMaxOverTime,
     TsOfMinOverTime,
+}
+
+/// See `eval::functions::baseline`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum BaselineFunction {
+    Expected,
+    Forecast,
+    Lower,
+    Score,
+    Upper,
+}
+
+/// See `eval::functions`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Comparison {
+    Correlation,
+    Covariance,
+    Outliers,
 }
 
 /// See `eval::functions`.

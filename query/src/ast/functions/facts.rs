@@ -31,6 +31,9 @@ pub enum Results {
         /// Whether the metric's name stays, because the value is one of its samples.
         keeps_name: bool,
     },
+    /// One for each series of its first argument, without its name. It depends on other series or on the series' past,
+    /// and is evaluated by the node that has the query.
+    Compared,
     /// A single one, or a scalar, whatever the order of its argument's series.
     One,
     /// Those of its argument with other labels, by which some may become one.

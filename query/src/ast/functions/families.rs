@@ -162,6 +162,17 @@ pub(super) const OF_ALL: Facts = Facts {
     expects_counters: false,
 };
 
+/// A value for each series, from a comparison with other series or with its past.
+pub(super) const COMPARING: Facts = Facts {
+    results: Results::Compared,
+    time: TimeUse::Nothing,
+    histograms: HistogramUse::AsResult,
+    selectors: SelectorUse::Samples,
+    boundaries: &[],
+    start_times: StartTimeUse::Never,
+    expects_counters: false,
+};
+
 /// `time`.
 pub(super) const TIME: Facts = Facts {
     results: Results::One,

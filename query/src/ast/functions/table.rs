@@ -1,8 +1,8 @@
 //! The table of all functions.
 
 use super::evaluation::{
-    Adjustment::*, DatePart::*, Evaluation, Evaluation::*, HistogramFunction::*, NumberFunction::*,
-    ScalarFunction::*, VectorFunction::*, WindowFunction::*,
+    Adjustment::*, BaselineFunction::*, Comparison::*, DatePart::*, Evaluation, Evaluation::*,
+    HistogramFunction::*, NumberFunction::*, ScalarFunction::*, VectorFunction::*, WindowFunction::*,
 };
 use super::families::*;
 use super::{Facts, FunctionSpec, Variadic, Variadic::*};
@@ -48,6 +48,10 @@ pub static FUNCTIONS: &[FunctionSpec] = &[
     stable("absent_over_time", &[M], Fixed, OF_ALL, Vector(AbsentOverTime)),
     stable("acos", &[V], Fixed, EACH_SERIES, Number(Acos)),
     stable("acosh", &[V], Fixed, EACH_SERIES, Number(Acosh)),
+    stable("anomaly_expected", &[V], Fixed, COMPARING, Baseline(Expected)),
+    stable("anomaly_lower", &[V], Fixed, COMPARING, Baseline(Lower)),
+    stable("anomaly_score", &[V], Fixed, COMPARING, Baseline(Score)),
+    stable("anomaly_upper", &[V], Fixed, COMPARING, Baseline(Upper)),
     stable("asin", &[V], Fixed, EACH_SERIES, Number(Asin)),
     stable("asinh", &[V], Fixed, EACH_SERIES, Number(Asinh)),
     stable("atan", &[V], Fixed, EACH_SERIES, Number(Atan)),
@@ -58,9 +62,11 @@ pub static FUNCTIONS: &[FunctionSpec] = &[
     stable("clamp", &[V, S, S], Fixed, EACH_SERIES, Adjustment(Clamp)),
     stable("clamp_max", &[V, S], Fixed, EACH_SERIES, Adjustment(ClampMax)),
     stable("clamp_min", &[V, S], Fixed, EACH_SERIES, Adjustment(ClampMin)),
+    stable("correlation_over_time", &[M, M], Fixed, COMPARING, Comparison(Correlation)),
     stable("cos", &[V], Fixed, EACH_SERIES, Number(Cos)),
     stable("cosh", &[V], Fixed, EACH_SERIES, Number(Cosh)),
     stable("count_over_time", &[M], Fixed, EACH_SERIES, Window(CountOverTime)),
+    stable("covariance_over_time", &[M, M], Fixed, COMPARING, Comparison(Covariance)),
     stable("day_of_month", &[V], UpTo(1), AT_STEP, Date(DayOfMonth)),
     stable("day_of_week", &[V], UpTo(1), AT_STEP, Date(DayOfWeek)),
     stable("day_of_year", &[V], UpTo(1), AT_STEP, Date(DayOfYear)),
@@ -73,6 +79,7 @@ pub static FUNCTIONS: &[FunctionSpec] = &[
     stable("exp", &[V], Fixed, EACH_SERIES, Number(Exp)),
     experimental("first_over_time", &[M], Fixed, CHOICE, Window(FirstOverTime)),
     stable("floor", &[V], Fixed, EACH_SERIES, Number(Floor)),
+    stable("forecast", &[V, S], Fixed, COMPARING, Baseline(Forecast)),
     stable("histogram_avg", &[V], Fixed, OF_TOTALS, Histogram(Avg)),
     stable("histogram_count", &[V], Fixed, OF_TOTALS, Histogram(Count)),
     stable("histogram_fraction", &[S, S, V], Fixed, ANY_HISTOGRAM, Vector(HistogramFraction)),
@@ -99,6 +106,7 @@ pub static FUNCTIONS: &[FunctionSpec] = &[
     stable("min_over_time", &[M], Fixed, EACH_SERIES, Window(MinOverTime)),
     stable("minute", &[V], UpTo(1), AT_STEP, Date(Minute)),
     stable("month", &[V], UpTo(1), AT_STEP, Date(Month)),
+    stable("outlier_score", &[M], Fixed, COMPARING, Comparison(Outliers)),
     stable("pi", &[], Fixed, OF_ALL, Scalar(Pi)),
     stable("predict_linear", &[M, S], Fixed, AT_STEP, Window(PredictLinear)),
     stable("present_over_time", &[M], Fixed, EACH_SERIES, Window(PresentOverTime)),

@@ -19,7 +19,7 @@ use super::labelset::{only, without_and_nameless};
 use super::scalar::{self, Scalar};
 use super::select::{Take, instant};
 use super::vector::Vector;
-use crate::ast::{AggregateExpr, AggregateOp, Expr, Grouping};
+use crate::ast::{AggregateExpr, AggregateOp, Expr, GroupInput, Grouping};
 use crate::value::EvalError;
 
 pub(super) use partial::{fold_part, merge_parts};
@@ -60,7 +60,11 @@ pub(super) fn evaluate<'q>(
         .map(|param| scalar::evaluate(ctx, param, grid))
         .transpose()?;
     let span = expr.expr.without_parens().span();
-    let input = Grouped::new(ctx.vector(&expr.expr, grid)?, &expr.grouping);
+    let mut input = ctx.vector(&expr.expr, grid)?;
+    if ctx.fixed_order && expr.op.spec().input != GroupInput::AnyOrder {
+        input = input.sorted(&ctx.memory, grid.count)?;
+    }
+    let input = Grouped::new(input, &expr.grouping);
     match expr.op {
         Op::Sum => fold::evaluate::<fold::Summed>(ctx, input, grid, span),
         Op::Avg => fold::evaluate::<fold::Averaged>(ctx, input, grid, span),

@@ -1,7 +1,9 @@
 //! Functions that give vectors, except those over windows.
 
 mod absent;
+mod baseline;
 mod buckets;
+mod compare;
 mod dates;
 mod histogram;
 mod info;
@@ -12,6 +14,7 @@ mod natural_order;
 mod sort;
 
 use quorate_series::Histogram;
+use quorate_statistics::correlation::Moments;
 
 use super::column::{Cell, Column};
 use super::context::Context;
@@ -21,7 +24,7 @@ use super::relabel::nameless;
 use super::scalar;
 use super::select::{self, Take};
 use super::vector::{Mapped, Vector};
-use crate::ast::functions::{Evaluation, VectorFunction};
+use crate::ast::functions::{Comparison, Evaluation, VectorFunction};
 use crate::ast::{Call, Expr};
 use crate::value::EvalError;
 
@@ -36,6 +39,14 @@ pub(super) fn call<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Resu
         }
         Evaluation::Date(part) => dates::evaluate(ctx, args.first(), grid, part),
         Evaluation::Window(function) => range::call(ctx, call, grid, function),
+        Evaluation::Baseline(function) => baseline::evaluate(ctx, call, grid, function),
+        Evaluation::Comparison(Comparison::Outliers) => compare::outliers(ctx, call, grid),
+        Evaluation::Comparison(Comparison::Covariance) => {
+            compare::pairs(ctx, call, grid, Moments::covariance)
+        }
+        Evaluation::Comparison(Comparison::Correlation) => {
+            compare::pairs(ctx, call, grid, Moments::correlation)
+        }
         Evaluation::Vector(function) => of_vector(ctx, call, grid, function),
         Evaluation::Scalar(_) => Err(EvalError::Execution("expected an instant vector".to_owned())),
     }

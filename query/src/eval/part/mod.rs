@@ -40,6 +40,7 @@ pub fn eval_part(
         max_memory_bytes: spec.max_memory_bytes,
         delayed_name_removal: spec.delayed_name_removal,
         use_start_timestamps: spec.use_start_timestamps,
+        fixed_order: false,
         max_steps: spec.max_steps,
         // The sources already work in parallel.
         threads: 1,

@@ -67,6 +67,8 @@ fn evaluated_in(expr: &Expr) -> Vec<&Expr> {
     let mut operands = expr.children();
     if let Expr::Call(call) = expr {
         match call.func.facts.selectors {
+            // Its arguments are evaluated at times of its own.
+            _ if call.func.has_baseline() => operands.clear(),
             SelectorUse::Samples => {}
             SelectorUse::Times => {
                 operands.retain(|operand| !matches!(operand.without_parens(), Expr::VectorSelector(_)))
@@ -86,6 +88,7 @@ impl Numbers {
                 let steps = format!("{steps} {:?}", (&node.range, &node.step, &node.offset, node.at));
                 self.number(steps)
             }
+            Expr::Call(call) if call.func.has_baseline() => self.number(format!("{steps} baseline")),
             _ => steps,
         };
         let operands: Vec<usize> = expr

@@ -1,0 +1,92 @@
+//! Covariance and correlation of two series whose samples may have different times.
+
+/// Samples in ascending order of time.
+#[derive(Clone, Copy, Debug)]
+pub struct Samples<'a> {
+    /// Milliseconds.
+    pub times_ms: &'a [i64],
+    /// One for each time.
+    pub values: &'a [f64],
+    /// The time that all others are taken relative to.
+    pub origin_ms: i64,
+}
+
+impl Samples<'_> {
+    /// The time of a sample relative to the origin.
+    pub(crate) fn time_ms(&self, at: usize) -> Option<i64> {
+        Some(self.times_ms.get(at)?.saturating_sub(self.origin_ms))
+    }
+
+    /// The value at a time that is after the sample before `next`, and not after `next`.
+    fn interpolated(&self, next: usize, time_ms: i64) -> Option<f64> {
+        let (next_ms, value) = (self.time_ms(next)?, self.values[next]);
+        if next_ms == time_ms {
+            return Some(value);
+        }
+        let before = next.checked_sub(1)?;
+        let share = next_ms.abs_diff(time_ms) as f64 / next_ms.abs_diff(self.time_ms(before)?) as f64;
+        Some(value + (self.values[before] - value) * share)
+    }
+}
+
+/// The second central moments of pairs of values.
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+pub struct Moments {
+    count: f64,
+    means: (f64, f64),
+    squares: (f64, f64),
+    products: f64,
+}
+
+impl Moments {
+    /// Pairs the series at each time at which one has a sample and the other has one too, or one on either side to
+    /// interpolate between. `None` if that gives fewer than two pairs.
+    pub fn of(a: Samples<'_>, b: Samples<'_>) -> Option<Moments> {
+        let (mut moments, mut next_a, mut next_b) = (Moments::default(), 0, 0);
+        // Small variations of large values keep their digits if the first value is subtracted.
+        let first = (*a.values.first()?, *b.values.first()?);
+        while let Some((a_ms, b_ms)) = a.time_ms(next_a).zip(b.time_ms(next_b)) {
+            let time_ms = a_ms.min(b_ms);
+            if let Some((a, b)) = a
+                .interpolated(next_a, time_ms)
+                .zip(b.interpolated(next_b, time_ms))
+            {
+                moments.add(a - first.0, b - first.1);
+            }
+            next_a += usize::from(a_ms == time_ms);
+            next_b += usize::from(b_ms == time_ms);
+        }
+        (moments.count >= 2.0).then_some(moments)
+    }
+
+    /// Welford's update.
+    fn add(&mut self, a: f64, b: f64) {
+        let (from_a, from_b) = (a - self.means.0, b - self.means.1);
+        let weight = self.count / (self.count + 1.0);
+        self.count += 1.0;
+        self.means = (
+            self.means.0 + from_a / self.count,
+            self.means.1 + from_b / self.count,
+        );
+        self.squares.0 += from_a * from_a * weight;
+        self.squares.1 += from_b * from_b * weight;
+        self.products += from_a * from_b * weight;
+    }
+
+    /// The population covariance.
+    pub fn covariance(&self) -> f64 {
+        self.products / self.count
+    }
+
+    /// Pearson's coefficient. It is NaN if a series is constant, or if its variance overflows.
+    pub fn correlation(&self) -> f64 {
+        let spread = match self.squares.0 * self.squares.1 {
+            product if product.is_normal() => product.sqrt(),
+            _ => self.squares.0.sqrt() * self.squares.1.sqrt(),
+        };
+        match spread.is_normal() {
+            true => (self.products / spread).clamp(-1.0, 1.0),
+            false => f64::NAN,
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! What is kept of a series' history.
+
+use crate::band::Band;
+use crate::history::{History, WEEK, held};
+use crate::trend::Trend;
+
+/// What a history is fitted for.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Model {
+    /// See [`Band`].
+    Band,
+    /// See [`Trend`].
+    Trend,
+}
+
+/// A fitted [`Model`].
+#[derive(Clone, PartialEq, Debug)]
+pub enum Fitted {
+    /// What is usual.
+    Band(Band),
+    /// How the series goes on.
+    Trend(Trend),
+}
+
+/// A model of one series for one hour.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Fit {
+    /// The model.
+    pub fitted: Fitted,
+    hold: usize,
+}
+
+impl Fit {
+    /// Fits the [`WEEK`] of values before the point `end`, in which NaN marks a gap. `None` if there is too little
+    /// history, or if `week` has another length.
+    pub fn new(model: Model, week: &[f64], end: i64) -> Option<Fit> {
+        let history = History::new(<&[f64; WEEK]>::try_from(week).ok()?, end)?;
+        let fitted = match model {
+            Model::Band => Fitted::Band(Band::of(&history)),
+            Model::Trend => Fitted::Trend(Trend::of(&history)),
+        };
+        let hold = history.hold;
+        Some(Fit { fitted, hold })
+    }
+
+    /// The value of a sparse series between two of its samples, given the values of the `recent` points. A series with a
+    /// value at nearly every point has none: its gaps are real.
+    pub fn between_samples(&self, recent: &[f64]) -> Option<f64> {
+        held(recent, self.hold).filter(|_| self.hold > 1)
+    }
+}

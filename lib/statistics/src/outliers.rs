@@ -1,0 +1,137 @@
+//! Which series are unlike the others.
+//!
+//! As in DBSCAN, a series belongs to a cluster if enough others are within a radius of it. The radius isn't given: it is
+//! taken from the spread of the nearest cluster, so tight and loose clusters can exist side by side. The score is the
+//! distance at which a series has enough neighbors, in units of that radius.
+
+use crate::correlation::Samples;
+use crate::quantile::{median, nth, present};
+use crate::{is_usable, scattered};
+
+/// A window is divided into this many parts.
+const PARTS: usize = 16;
+/// The most series that each is compared with. Beyond it they are a sample, which keeps the cost linear.
+pub const MAX_PEERS: usize = 256;
+/// The fewest series among which one can be the odd one.
+pub const MIN_SERIES: usize = 3;
+/// A cluster has more than one in this many series.
+const CLUSTER_ONE_IN: usize = 20;
+/// The radius in units of a cluster's spread.
+const RADIUS: f64 = 3.0;
+/// The least radius as a share of the size of the cluster's values.
+const MIN_SHARE: f64 = 0.05;
+
+/// The means of a series in the parts of a window; NaN where it has no sample.
+#[derive(Clone, Copy, Debug)]
+pub struct Shape([f64; PARTS]);
+
+impl Shape {
+    /// The shape of the samples in the `range_ms` before their origin. `None` if none is usable.
+    pub fn of(samples: Samples<'_>, range_ms: i64) -> Option<Shape> {
+        let (mut sums, mut counts) = ([0.0; PARTS], [0.0; PARTS]);
+        let parts_per_ms = PARTS as f64 / range_ms as f64;
+        for (at, value) in samples
+            .values
+            .iter()
+            .enumerate()
+            .filter(|(_, value)| is_usable(**value))
+        {
+            let part = ((-(samples.time_ms(at)? as f64) * parts_per_ms) as usize).min(PARTS - 1);
+            sums[part] += value;
+            counts[part] += 1.0;
+        }
+        let mut means: [f64; PARTS] = std::array::from_fn(|part| sums[part] / counts[part]);
+        // Series with few samples that are scraped at different instants would otherwise have no part in common.
+        let known: Vec<usize> = (0..PARTS).filter(|part| is_usable(means[*part])).collect();
+        for pair in known.windows(2) {
+            let (first, slope) = (
+                means[pair[0]],
+                (means[pair[1]] - means[pair[0]]) / (pair[1] - pair[0]) as f64,
+            );
+            (pair[0] + 1..pair[1]).for_each(|part| means[part] = first + slope * (part - pair[0]) as f64);
+        }
+        (!known.is_empty()).then_some(Shape(means))
+    }
+
+    fn parts(&self) -> usize {
+        self.0.iter().filter(|mean| !mean.is_nan()).count()
+    }
+
+    fn size(&self) -> f64 {
+        median(&mut present(self.0.iter().map(|mean| mean.abs())))
+    }
+
+    /// The mean absolute difference in the parts that both have, or else the difference of the medians.
+    fn distance(&self, other: &Shape) -> f64 {
+        let (mut sum, mut count) = (0.0, 0u32);
+        for (a, b) in self.0.iter().zip(&other.0) {
+            let difference = (a - b).abs();
+            sum += difference.max(0.0);
+            count += u32::from(!difference.is_nan());
+        }
+        let middle = |shape: &Shape| median(&mut present(shape.0.into_iter()));
+        match count {
+            0 => (middle(self) - middle(other)).abs(),
+            _ => sum / f64::from(count),
+        }
+    }
+}
+
+/// Where a series has enough neighbors for a cluster.
+#[derive(Clone, Copy)]
+struct Reach {
+    distance: f64,
+    /// The peer at that distance. It is in the nearest cluster, even if some outliers are closer.
+    peer: usize,
+    /// The spread of the series' own cluster.
+    spread: f64,
+}
+
+/// A score for each shape, which is above 1 for an outlier. A shape that covers less than half as much of the window as
+/// most do has none, and none has one if fewer than [`MIN_SERIES`] are left.
+pub fn scores(shapes: &[Shape]) -> Vec<Option<f64>> {
+    let usual_parts = median(&mut present(shapes.iter().map(|shape| shape.parts() as f64)));
+    let is_compared = |series: &usize| 2.0 * shapes[*series].parts() as f64 >= usual_parts;
+    let mut peers: Vec<usize> = (0..shapes.len()).filter(is_compared).collect();
+    if peers.len() < MIN_SERIES {
+        return vec![None; shapes.len()];
+    }
+    if peers.len() > MAX_PEERS {
+        // Every nth series would be no fair sample, because labels repeat with a period.
+        peers.sort_unstable_by_key(|series| scattered(*series as u64));
+        peers.truncate(MAX_PEERS);
+    }
+    let reach = |series: usize| is_compared(&series).then(|| reach(shapes, series, &peers));
+    let reaches: Vec<Option<Reach>> = (0..shapes.len()).map(reach).collect();
+    let usual = median(&mut present(reaches.iter().flatten().map(|reach| reach.distance)));
+    let score = |reach: &Option<Reach>| {
+        let Reach { distance, peer, .. } = (*reach)?;
+        let radius = RADIUS * reaches[peer]?.spread.max(usual);
+        Some(crate::score(
+            distance,
+            radius.max(MIN_SHARE * shapes[peer].size()),
+        ))
+    };
+    reaches.iter().map(score).collect()
+}
+
+fn reach(shapes: &[Shape], series: usize, peers: &[usize]) -> Reach {
+    let half = (peers.len() - 1) / 2;
+    let neighbors = (peers.len() / CLUSTER_ONE_IN).max(if peers.len() < 6 { 1 } else { 2 });
+    let wide = (peers.len() / 4).max(half.min(neighbors + 2));
+    let others = peers.iter().filter(|peer| **peer != series);
+    let mut others: Vec<(f64, usize)> = others
+        .map(|peer| (shapes[series].distance(&shapes[*peer]), *peer))
+        .collect();
+    let by_distance = |a: &(f64, usize), b: &(f64, usize)| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1));
+    let (distance, peer) = *others.select_nth_unstable_by(neighbors - 1, by_distance).1;
+    // Series that differ only in their level are close to their neighbors in a wide cluster, so its spread is measured
+    // over a quarter of all series. That could reach into the next cluster, so it is bounded.
+    let mut distances: Vec<f64> = others.into_iter().map(|(distance, _)| distance).collect();
+    let spread = nth(&mut distances, wide - 1).min(RADIUS * distance);
+    Reach {
+        distance,
+        peer,
+        spread,
+    }
+}
