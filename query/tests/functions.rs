@@ -185,6 +185,7 @@ fn functions_of_each_series_give_the_same_series_by_series() {
                 assert!(!named.is_empty(), "{}", func.name);
                 assert!(named.iter().all(|named| *named == keeps_name), "{}", func.name);
             }
+            Results::Compared => assert!(!named.contains(&true), "{}", func.name),
             _ => assert!(!is_same, "{}", func.name),
         }
     }

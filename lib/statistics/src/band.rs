@@ -3,7 +3,7 @@
 //! The *core* of the band spans the level of the last day and the daily pattern of the week, so a value is unusual only if
 //! it is far from both. A *limit* is added on either side, which follows from how far the series has left the core before.
 
-use crate::history::{HOUR, History, Profile, level, of_day, point_at};
+use crate::history::{HOUR, History, Profile, WEEK, level, of_day, point_at};
 use crate::quantile::{median, present, quantile};
 
 /// The daily pattern has a value for each quarter of an hour.
@@ -13,6 +13,8 @@ const WIDTH: usize = Profile::<PARTS>::WIDTH;
 const SHIFT_PARTS: usize = HOUR / WIDTH;
 /// A deviation counts for the limit if it lasted this many points, as it must for an alert with `for: 15m`.
 const LASTING: usize = 3;
+/// The last points don't count for the limit, so that an incident doesn't become usual before it has become the level.
+const UNSETTLED: usize = 12 * HOUR;
 /// The share of the week in which lasting deviations count as usual. It leaves out 50 minutes, so that one short incident
 /// doesn't hide the next.
 const USUAL_SHARE: f64 = 0.995;
@@ -51,7 +53,7 @@ impl Band {
         let deviations: Vec<f64> = values
             .map(|(at, value)| beyond(*value, cores[part(at)]))
             .collect();
-        let mut lasting = present(deviations.windows(LASTING).map(lasting));
+        let mut lasting = present(deviations[..WEEK - UNSETTLED].windows(LASTING).map(lasting));
         let margin = MARGIN
             * if history.hold > LASTING {
                 SPARSE_MARGIN

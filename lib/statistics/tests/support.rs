@@ -1,0 +1,26 @@
+//! Series as functions of the point.
+
+use quorate_statistics::fit::{Fit, Model};
+use quorate_statistics::history::{DAY, POINT_MS, WEEK, end_at};
+use quorate_statistics::scattered;
+
+/// The points of a day.
+pub(crate) const D: i64 = DAY as i64;
+
+/// Roughly normal noise with a standard deviation of 1.
+pub(crate) fn noise(seed: i64) -> f64 {
+    let uniform =
+        |part: u64| scattered((seed as u64).wrapping_mul(3).wrapping_add(part)) as f64 / u64::MAX as f64;
+    2.0 * (uniform(1) + uniform(2) + uniform(3) - 1.5)
+}
+
+/// A daily cycle between -1 and 1.
+pub(crate) fn cycle(point: i64) -> f64 {
+    (point as f64 / D as f64 * std::f64::consts::TAU).sin()
+}
+
+/// The fit that applies at a point.
+pub(crate) fn fit(model: Model, series: impl Fn(i64) -> f64, point: i64) -> Option<Fit> {
+    let end = end_at(point * POINT_MS);
+    Fit::new(model, &Vec::from_iter((end - WEEK as i64..end).map(series)), end)
+}
