@@ -190,6 +190,7 @@ pub(crate) fn reader_options(config: &Config, budget: &Arc<MemoryBudget>) -> Rea
         max_samples: config.read.max_samples,
         max_concurrent: config.read.max_concurrent,
         push_down: config.read.push_down,
+        fit_cache_bytes: config.read.fit_cache_bytes.0,
     }
 }
 

@@ -83,11 +83,11 @@ fn results_depend_neither_on_placement_nor_on_steps() {
     fleet(&mut whole);
     fleet(&mut places);
     let plain =
-        |source: &dyn Source| Vec::from_iter((1..30).map(|hour| values(source, "stddev(m)", hour * HOUR_MS)));
+        |source: &dyn Source| Vec::from_iter((1..30).map(|hour| values(source, "avg(m)", hour * HOUR_MS)));
     assert_ne!(plain(&whole), plain(&places), "elsewhere the last bits differ");
     for query in [
         "anomaly_score(m{job=\"a\"})",
-        "anomaly_score(stddev(m))",
+        "anomaly_score(avg(m))",
         "anomaly_upper(avg(n or m)) - anomaly_lower(avg(n or m))",
         "sum(m) - anomaly_expected(sum(m))",
         "forecast(sum by (job) (m offset 7m), time() / 100)",
@@ -178,7 +178,7 @@ fn what_has_no_score_has_an_info() {
 
 #[test]
 fn only_a_sparse_series_has_a_score_between_its_samples() {
-    let source = loaded("load 1h\n  hourly 10x49 20\nload 5m\n  dense 10x599 20");
+    let source = loaded("load 1h\n  hourly 10x49 20\n\nload 5m\n  dense 10x599 20");
     for (minutes, hourly, dense) in [(1, 1, 1), (6, 1, 0), (59, 1, 0), (61, 0, 0)] {
         let scores = |query| values(&source, query, NOW_MS + minutes * MINUTE_MS);
         assert_eq!(

@@ -311,6 +311,9 @@ section! {
         /// The size of the query cache, which keeps the steps of range queries until their input changes.
         /// Cached results are never stale. 0 turns the cache off.
         pub cache_bytes: ByteSize = ByteSize::mib(64),
+        /// The size of the fit cache, which keeps what `forecast` and the anomaly functions have learned about
+        /// each series. A rule needs about 1.2 KiB for each series, and fails if there is no room.
+        pub fit_cache_bytes: ByteSize = ByteSize::mib(128),
         /// How far back an instant selector looks for a sample.
         pub lookback: Duration = Duration::from_secs(300),
         /// The PromQL features to enable, by the names of Prometheus's `--enable-feature`, separated by

@@ -176,6 +176,10 @@ pub struct Lease {
 }
 
 impl Lease {
+    pub(crate) fn purpose(&self) -> Purpose {
+        self.purpose
+    }
+
     /// Makes the lease at least `bytes` large. Blocks while other queries have the memory.
     pub fn grow_to(&self, bytes: u64) -> Result<(), ApiError> {
         self.grow(bytes, QueryMemory::admits)

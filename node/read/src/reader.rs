@@ -19,6 +19,7 @@ use quorate_storage::{Changed, SelectLimits};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::extras::{ExtrasQuery, FoundExtras};
+use super::fits::FitCache;
 use super::freshness::Freshness;
 use super::local::{self, LocalCursor, Selection};
 use super::memory::{Purpose, QueryMemory};
@@ -46,6 +47,8 @@ pub struct ReaderOptions {
     pub max_concurrent: u32,
     /// Whether to push parts of queries down to the replicas when not every shard is local.
     pub push_down: bool,
+    /// The size of the fit cache in bytes.
+    pub fit_cache_bytes: u64,
 }
 
 /// Reads shards, wherever their replicas are.
@@ -61,6 +64,7 @@ pub struct Reader {
     /// deadlock.
     part_slots: Arc<Semaphore>,
     received_bytes: Counter,
+    fits: FitCache,
 }
 
 impl Reader {
@@ -82,6 +86,7 @@ impl Reader {
             indexes,
             freshness,
             router,
+            fits: FitCache::new(options.fit_cache_bytes),
             options,
             part_slots,
             received_bytes: Counter::default(),
@@ -90,6 +95,7 @@ impl Reader {
 
     pub(super) fn register(&self, registry: &mut Registry) {
         self.router.register(registry);
+        self.fits.register(registry);
         registry.register(
             "quorate_read_received_bytes",
             "Bytes of series and partial results that other nodes sent for queries of this node",
@@ -120,6 +126,11 @@ impl Reader {
     /// The memory of all queries.
     pub fn memory(&self) -> &Arc<QueryMemory> {
         &self.options.memory
+    }
+
+    /// The fits of series to their history.
+    pub(super) fn fits(&self) -> &FitCache {
+        &self.fits
     }
 
     /// Bounds of one selection.

@@ -1,5 +1,6 @@
 //! Gives the query engine the shards as one source.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,15 +8,20 @@ use futures_util::future::try_join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_api::{ApiError, ParsedQuery};
 use quorate_cluster::View;
+use quorate_query::ast::Expr;
+use quorate_query::eval_range;
 use quorate_query::part::{PartAnswer, PartRequest, PartSpec};
-use quorate_query::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError, cursors_bytes};
-use quorate_query::value::Abort;
+use quorate_query::source::{
+    FitRequest, Fits, Reservation, SelectRequest, SeriesCursor, Source, SourceError, cursors_bytes,
+};
+use quorate_query::value::{self, Abort, EvalError, EvalOptions};
 use quorate_series::Matcher;
 use quorate_storage::Changed;
 use tokio::runtime::Handle;
 
 use super::activity::aborted;
 use super::cache::{Changing, Places};
+use super::fits::{Asker, Stored};
 use super::memory::{Lease, Purpose};
 use super::parts::Part;
 use super::pinning::shards_of;
@@ -96,6 +102,70 @@ impl Changing for ClusterSource {
     }
 }
 
+impl Stored for ClusterSource {
+    fn shards(&self, expr: &Expr) -> Vec<u32> {
+        let session = &self.session;
+        let of = |matchers| shards_of(&self.view.ring, session.shards(), &session.tenant, matchers);
+        Vec::from_iter(expr.reads().into_iter().flat_map(of).collect::<BTreeSet<u32>>())
+    }
+
+    fn changes(&self, since: &[(u32, u64)], window_ms: (i64, i64)) -> Result<Vec<Changed>, EvalError> {
+        let ask = async |since: &(u32, u64)| {
+            let changed = match self.session.is_missing(since.0) {
+                true => Ok(None),
+                false => self
+                    .reader
+                    .changed_since(&self.session, *since, window_ms)
+                    .await
+                    .map(Some),
+            };
+            // All samples of a missing shard count as changed.
+            let missing = || Changed {
+                applied: 0,
+                cut_ms: i64::MIN,
+                stretches: vec![window_ms],
+            };
+            self.session
+                .or_missing(since.0, changed)
+                .map(|changed| changed.unwrap_or_else(missing))
+        };
+        let changes = self.runtime.block_on(try_join_all(since.iter().map(ask)));
+        changes.map_err(|error| EvalError::Source(SourceError::new(error)))
+    }
+
+    fn applied(&self, shards: &[u32]) -> Option<Vec<(u32, u64)>> {
+        let applied = self.session.applied();
+        let of =
+            |shard: &u32| (!self.session.is_missing(*shard)).then(|| Some((*shard, *applied.get(shard)?)))?;
+        shards.iter().map(of).collect()
+    }
+
+    fn range(
+        &self,
+        expr: &Expr,
+        times: (i64, i64, i64),
+        options: &EvalOptions<'_>,
+    ) -> Result<value::Evaluated, EvalError> {
+        // Other nodes find a part by its place in the text of the query, so this is a query of its own.
+        let query = self.query.as_ref().filter(|_| self.evaluates_parts());
+        let query = query.and_then(|query| ParsedQuery::parse(expr.to_string(), query.features).ok());
+        let source = ClusterSource {
+            reader: self.reader.clone(),
+            session: self.session.clone(),
+            view: self.view.clone(),
+            memory: self.memory.clone(),
+            runtime: self.runtime.clone(),
+            query: query.map(Arc::new),
+        };
+        let expr = source.query.as_ref().map_or(expr, |query| &query.expr);
+        eval_range(expr, &source, times, options)
+    }
+
+    fn reserve(&self, bytes: u64) -> Result<(), EvalError> {
+        self.memory.reserve(bytes).map_err(EvalError::Source)
+    }
+}
+
 impl Source for ClusterSource {
     fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
         let (mut all, mut bytes) = (Vec::new(), 0);
@@ -114,6 +184,16 @@ impl Source for ClusterSource {
 
     fn reservation(&self) -> Option<Arc<dyn Reservation>> {
         Some(self.memory.clone())
+    }
+
+    fn fits(&self, request: &FitRequest<'_>) -> Result<Option<Fits>, EvalError> {
+        let asker = Asker {
+            tenant: &self.session.tenant,
+            ring_epoch: self.view.ring.epoch(),
+            is_rule: self.memory.purpose() == Purpose::Rule,
+            deadline: self.session.deadline,
+        };
+        self.reader.fits().fits(self, asker, request).map(Some)
     }
 
     fn evaluates_parts(&self) -> bool {

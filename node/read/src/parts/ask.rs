@@ -6,10 +6,11 @@ use quorate_cluster::Peers;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::EvaluatePartRequest;
 use quorate_proto::internal::peer_client::PeerClient;
+use quorate_query::ast::functions::FunctionSpec;
 use quorate_query::part::PartAnswer;
 use tonic::{Code, Response};
 
-use super::{Part, message};
+use super::{Part, VERSION, VERSION_WITH_EXTENSIONS, message};
 use crate::ask::{Head, ask_replica};
 use crate::columns::Unpacker;
 use crate::routing::Target;
@@ -25,6 +26,10 @@ pub(crate) async fn at_node(
 ) -> Result<Option<PartAnswer>, ApiError> {
     let features = part.query.features.names();
     let node = target.node;
+    let version = match part.query.expr.calls(FunctionSpec::is_extension) {
+        true => VERSION_WITH_EXTENSIONS,
+        false => VERSION,
+    };
     let question = |head: Head| EvaluatePartRequest {
         shard: head.shard,
         tenant: head.tenant,
@@ -33,6 +38,7 @@ pub(crate) async fn at_node(
         max_staleness_ms: head.max_staleness_ms,
         query: part.query.text.clone(),
         features: features.into_iter().map(str::to_owned).collect(),
+        version,
         ..message::request(&part.spec)
     };
     let call = |mut client: PeerClient<_>, request| async move {

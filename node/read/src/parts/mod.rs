@@ -22,6 +22,8 @@ pub(super) use ask::at_node;
 /// The version of how parts are described and answered: the numbering of expressions, the states of aggregations, which
 /// labels remain, and how functions use start timestamps. A node with another version sends samples instead.
 pub(super) const VERSION: u32 = 3;
+/// The version of a query that calls Quorate's own functions, which a node that knows only [`VERSION`] can't parse.
+pub(super) const VERSION_WITH_EXTENSIONS: u32 = 4;
 
 /// What a number of an answer takes with its step.
 const BYTES_PER_NUMBER: u64 = 12;

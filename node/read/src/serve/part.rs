@@ -14,7 +14,7 @@ use tonic::Status;
 
 use crate::ask::level_asked;
 use crate::parts::message::{self, Writer};
-use crate::parts::{VERSION, answer};
+use crate::parts::{VERSION, VERSION_WITH_EXTENSIONS, answer};
 use crate::reader::Reader;
 
 /// Answers a peer that asks for a part, in messages of bounded size.
@@ -38,7 +38,8 @@ async fn serve(
 ) -> Result<(), ApiError> {
     let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
     let names: Vec<&str> = request.features.iter().map(String::as_str).collect();
-    let (true, Ok(features)) = (request.version == VERSION, Features::from_names(&names)) else {
+    let is_known = matches!(request.version, VERSION | VERSION_WITH_EXTENSIONS);
+    let (true, Ok(features)) = (is_known, Features::from_names(&names)) else {
         let _ = out.send(Ok(gather())).await;
         return Ok(());
     };

@@ -1,0 +1,146 @@
+//! Restricts an expression to some of its series, so that their history can be read without that of the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_query::ast::functions::{Results, SelectorUse};
+use quorate_query::ast::{Expr, Grouping};
+use quorate_series::{Labels, MatchOp, Matcher};
+
+/// A longer list of label values is left out, which reads more series than needed and changes no result.
+const MAX_PATTERN_BYTES: usize = 32 << 10;
+/// The most labels that series are told apart by. Each of them adds a matcher to every selector.
+const MAX_LABELS: usize = 16;
+
+/// Tells the series of an expression apart by the labels that their inputs have too.
+pub(super) struct Splitter<'a> {
+    expr: &'a Expr,
+    names: Vec<&'a str>,
+}
+
+impl<'a> Splitter<'a> {
+    pub(super) fn new(expr: &'a Expr, series: impl Iterator<Item = &'a Labels>) -> Splitter<'a> {
+        let names: BTreeSet<&str> = series.flatten().map(|(name, _)| name).collect();
+        let names = names.into_iter().filter(|name| separates(expr, name));
+        Splitter {
+            expr,
+            names: names.take(MAX_LABELS).collect(),
+        }
+    }
+
+    /// The numbers of some series, in groups that can only be evaluated together.
+    pub(super) fn groups(&self, series: &[Labels], numbers: impl Iterator<Item = usize>) -> Vec<Vec<usize>> {
+        let mut groups: BTreeMap<Vec<Option<&str>>, Vec<usize>> = BTreeMap::new();
+        for number in numbers {
+            let values = self.names.iter().map(|name| series[number].get(name));
+            groups.entry(values.collect()).or_default().push(number);
+        }
+        groups.into_values().collect()
+    }
+
+    /// An expression that gives these series the same values, and gives few other series.
+    pub(super) fn restricted(&self, series: &[Labels]) -> Expr {
+        let matcher = |name: &&str| {
+            let values: BTreeSet<&str> = series
+                .iter()
+                .map(|labels| labels.get(name).unwrap_or(""))
+                .collect();
+            let pattern = values.into_iter().map(literal).collect::<Vec<_>>().join("|");
+            (pattern.len() <= MAX_PATTERN_BYTES).then(|| Matcher::new(MatchOp::Re, name, &pattern).ok())?
+        };
+        let matchers: Vec<Matcher> = self.names.iter().filter_map(matcher).collect();
+        let mut expr = self.expr.clone();
+        let mut left = vec![&mut expr];
+        while let Some(next) = left.pop() {
+            let selector = match next {
+                Expr::VectorSelector(selector) => selector.as_mut(),
+                Expr::MatrixSelector(matrix) => &mut matrix.selector,
+                other => {
+                    left.extend(other.children_mut());
+                    continue;
+                }
+            };
+            selector.matchers.splice(0..0, matchers.iter().cloned());
+        }
+        expr
+    }
+}
+
+/// A regular expression that matches the text alone.
+fn literal(text: &str) -> String {
+    let escape = |character: char| r"\.+*?()|[]{}^$".contains(character).then_some('\\');
+    text.chars()
+        .flat_map(|character| escape(character).into_iter().chain([character]))
+        .collect()
+}
+
+/// Whether each series of the expression depends only on stored series that have the same value of this label.
+fn separates(expr: &Expr, name: &str) -> bool {
+    let is_in = |names: &[String]| names.iter().any(|other| other == name);
+    let writes = |label: Option<&Expr>| matches!(label.map(Expr::without_parens), Some(Expr::String(label)) if label.value == name.as_bytes());
+    expr.descendants().all(|inner| match inner {
+        Expr::Aggregate(aggregate) if writes(aggregate.param.as_ref()) => false,
+        Expr::Aggregate(aggregate) => match &aggregate.grouping {
+            Grouping::By(names) => is_in(names),
+            Grouping::Without(names) => !is_in(names),
+        },
+        Expr::Binary(binary) => binary
+            .matching
+            .as_ref()
+            .is_none_or(|matching| matching.on == is_in(&matching.labels)),
+        Expr::Call(call) if call.func.facts.selectors == SelectorUse::LookUp => false,
+        Expr::Call(call) => match call.func.facts.results {
+            Results::Each { .. } | Results::Sorted => true,
+            Results::Relabelled => !writes(call.args.get(1)),
+            Results::Gathered => name != "le" && !writes(call.args.get(1)),
+            Results::One | Results::Compared => inner.selectors().next().is_none(),
+        },
+        _ => true,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_query::{Features, parse_with};
+
+    use super::*;
+
+    #[test]
+    fn selectors_get_the_labels_that_pass_through() {
+        let series = [
+            Labels::from_pairs([("a", "x.y"), ("b", "1")]).unwrap(),
+            Labels::from_pairs([("a", "z")]).unwrap(),
+        ];
+        let restricted = |query: &str| {
+            let expr = parse_with(query, Features::ALL).unwrap();
+            Splitter::new(&expr, series.iter()).restricted(&series)
+        };
+        assert_eq!(
+            restricted("rate(m[5m])").to_string(),
+            r#"rate(m{a=~"x\\.y|z",b=~"|1"}[5m])"#
+        );
+        for (query, expected) in [
+            ("m / n * time()", "a b"),
+            ("sum by (a) (m)", "a"),
+            ("topk without (a) (1, m)", "b"),
+            ("m / on (b) group_left (a) n", "b"),
+            ("m unless ignoring (b) n", "a"),
+            ("histogram_quantile(0.9, sum by (a, le) (m))", "a"),
+            ("label_replace(m, \"a\", \"$1\", \"b\", \"(.*)\")", "b"),
+            ("count_values without () (\"a\", m)", "b"),
+            ("m / scalar(n)", ""),
+            ("topk(1, m)", ""),
+            ("info(m)", ""),
+            ("outlier_score(m[1h])", ""),
+        ] {
+            let expr = restricted(query);
+            for selector in expr.selectors() {
+                let names = selector
+                    .matchers
+                    .iter()
+                    .map(Matcher::name)
+                    .filter(|name| *name != "__name__");
+                assert_eq!(names.collect::<Vec<_>>().join(" "), expected, "{query}");
+            }
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Reads the values of some series at the points of their history, a day at a time.
+
+use std::ops::Range;
+
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use quorate_query::ast::functions::SelectorUse;
+use quorate_query::ast::{DurationValue, Expr, VectorSelector};
+use quorate_query::parse::DurationContext;
+use quorate_query::source::FitRequest;
+use quorate_query::steps::Reach;
+use quorate_query::value::{EvalError, EvalOptions, Evaluated, Value};
+use quorate_series::Labels;
+use quorate_statistics::history::{DAY, HOUR, POINT_MS};
+use quorate_statistics::scattered;
+use quorate_storage::Changed;
+
+/// The samples that histories are read from.
+pub(crate) trait Stored {
+    /// The shards that an expression may read.
+    fn shards(&self, expr: &Expr) -> Vec<u32>;
+
+    /// The changes in some shards after an entry of each.
+    fn changes(&self, since: &[(u32, u64)], window_ms: (i64, i64)) -> Result<Vec<Changed>, EvalError>;
+
+    /// For each of these shards, an entry that all reads so far have seen. `None` if a shard is missing.
+    fn applied(&self, shards: &[u32]) -> Option<Vec<(u32, u64)>>;
+
+    /// Evaluates a range query.
+    fn range(
+        &self,
+        expr: &Expr,
+        times: (i64, i64, i64),
+        options: &EvalOptions<'_>,
+    ) -> Result<Evaluated, EvalError>;
+
+    /// Accounts for the memory of histories.
+    fn reserve(&self, bytes: u64) -> Result<(), EvalError>;
+}
+
+/// The values of some series at the same points; NaN where there is none.
+pub(super) struct Histories {
+    first: i64,
+    values: Vec<Vec<f64>>,
+    /// How many stored samples they were computed from.
+    pub(super) samples_read: u64,
+}
+
+impl Histories {
+    /// Evaluates `expr`, which has at least the ascending `series`. Points before `retained` stay empty.
+    pub(super) fn read(
+        stored: &dyn Stored,
+        request: &FitRequest<'_>,
+        (expr, series): (&Expr, &[Labels]),
+        points: Range<i64>,
+        retained: i64,
+    ) -> Result<Histories, EvalError> {
+        let count = (points.end - points.start) as usize;
+        stored.reserve((series.len() as u64).saturating_mul((count * size_of::<f64>()) as u64))?;
+        let mut histories = Histories {
+            first: points.start,
+            values: vec![vec![f64::NAN; count]; series.len()],
+            samples_read: 0,
+        };
+        let wanted = FitRequest { series, ..*request };
+        let options = EvalOptions {
+            fixed_order: true,
+            ..*request.options
+        };
+        let (mut first, mut slice) = (points.start.max(retained), DAY as i64);
+        while first < points.end {
+            // Storage keeps the samples of a day together.
+            let end = points.end.min(first - first.rem_euclid(slice) + slice);
+            match stored.range(expr, (first * POINT_MS, (end - 1) * POINT_MS, POINT_MS), &options) {
+                Ok(evaluated) => {
+                    histories.add(&wanted, evaluated);
+                    first = end;
+                }
+                Err(error) if is_too_large(&error) && slice > HOUR as i64 => slice /= 2,
+                Err(EvalError::Execution(error)) => {
+                    return Err(EvalError::Execution(format!(
+                        "in the history of the last week: {error}"
+                    )));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(histories)
+    }
+
+    fn add(&mut self, wanted: &FitRequest<'_>, evaluated: Evaluated) {
+        self.samples_read += evaluated.stats.samples_read;
+        let Value::Matrix(matrix) = evaluated.value else {
+            return;
+        };
+        for mut series in matrix {
+            let Some(number) = wanted.number_of(&series.labels) else {
+                continue;
+            };
+            for (at, _) in &series.histograms {
+                series.values[*at] = f64::NAN;
+            }
+            for (time_ms, value) in series.timestamps_ms.iter().zip(series.values) {
+                let known = &mut self.values[number][(time_ms / POINT_MS - self.first) as usize];
+                *known = known.max(value);
+            }
+        }
+    }
+
+    /// The values of one series at some points.
+    pub(super) fn of(&self, series: usize, points: Range<i64>) -> &[f64] {
+        &self.values[series][(points.start - self.first) as usize..(points.end - self.first) as usize]
+    }
+
+    /// A hash of the values of some series for each hour of the points.
+    pub(super) fn digests(&self, series: impl Iterator<Item = usize>, points: Range<i64>) -> Vec<u64> {
+        let mut digests = vec![0u64; (points.end - points.start) as usize / HOUR];
+        for series in series {
+            for (digest, hour) in digests
+                .iter_mut()
+                .zip(self.of(series, points.clone()).chunks(HOUR))
+            {
+                let bits = |value: &f64| if value.is_nan() { u64::MAX } else { value.to_bits() };
+                *digest = hour.iter().fold(*digest, |digest, value| {
+                    scattered(digest ^ bits(value)).wrapping_add(1)
+                });
+            }
+        }
+        digests
+    }
+}
+
+fn is_too_large(error: &EvalError) -> bool {
+    match error {
+        EvalError::Source(error) => error
+            .get::<ApiError>()
+            .is_some_and(|error| error.code == ErrorCode::QueryLimit),
+        other => matches!(other, EvalError::Limit { .. }),
+    }
+}
+
+/// The samples that one evaluation of an expression without `@` may look at.
+pub(super) fn reach(expr: &Expr, lookback_ms: i64) -> Reach {
+    let millis = |duration: Option<&DurationValue>| {
+        let context = DurationContext {
+            step_ms: 0,
+            range_ms: 0,
+        };
+        duration
+            .and_then(|duration| duration.resolve_ms(context).ok())
+            .unwrap_or(0)
+    };
+    let behind = |(oldest_ms, newest_ms): (i64, i64), range_ms: i64, offset_ms: i64| {
+        (
+            oldest_ms.saturating_sub(offset_ms).saturating_sub(range_ms),
+            newest_ms.saturating_sub(offset_ms),
+        )
+    };
+    let selected = |outer, selector: &VectorSelector, range_ms| {
+        let (oldest_ms, newest_ms) = behind(outer, range_ms, millis(selector.offset.as_ref()));
+        let outside_ms = if selector.boundary.is_some() {
+            lookback_ms
+        } else {
+            0
+        };
+        (
+            oldest_ms.saturating_sub(outside_ms),
+            newest_ms.saturating_add(outside_ms),
+        )
+    };
+    let (mut found, mut left) = (Vec::new(), vec![(expr, (0, 0))]);
+    while let Some((expr, mut outer)) = left.pop() {
+        match expr {
+            Expr::VectorSelector(selector) => found.push(selected(outer, selector, lookback_ms)),
+            Expr::MatrixSelector(matrix) => {
+                found.push(selected(outer, &matrix.selector, millis(Some(&matrix.range))))
+            }
+            Expr::Subquery(node) => {
+                outer = behind(outer, millis(Some(&node.range)), millis(node.offset.as_ref()))
+            }
+            Expr::Call(call) if call.func.facts.selectors == SelectorUse::LookUp => {
+                found.push(behind(outer, lookback_ms, 0));
+                found.extend(
+                    expr.selectors()
+                        .map(|selector| selected(outer, selector, lookback_ms)),
+                );
+            }
+            _ => {}
+        }
+        left.extend(expr.children().into_iter().map(|child| (child, outer)));
+    }
+    Reach {
+        oldest_ms: found.iter().map(|found| found.0).min().unwrap_or(0),
+        newest_ms: found.iter().map(|found| found.1).max().unwrap_or(0),
+    }
+}

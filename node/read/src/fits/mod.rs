@@ -1,0 +1,480 @@
+//! Fits series to their history for `anomaly_score` and `forecast`, in batches, and caches the fits.
+//!
+//! A fit applies for an hour. It is used only after the replicas have confirmed that the week before it is unchanged, so
+//! the cache never changes a result. Replicas know when samples changed but not whose, so those hours are read again and
+//! compared by a hash, and only fits whose input differs are dropped.
+//!
+//! A history ends well before its hour begins. A rule uses that time to fit the next hour, a few series at each evaluation.
+
+mod batch;
+mod history;
+mod store;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeSet, HashMap};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Instant;
+
+use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use quorate_query::source::{FitRequest, Fits, SourceError};
+use quorate_query::steps::Reach;
+use quorate_query::value::{Abort, EvalError};
+use quorate_series::Labels;
+use quorate_statistics::fit::Fit;
+use quorate_statistics::history::{DAY, HOUR, POINT_MS, WEEK};
+
+use batch::Splitter;
+use history::Histories;
+pub(crate) use history::Stored;
+use store::{Block, Entry, Key, Store, bytes_of};
+
+/// About how many stored samples one batch reads: some tens of milliseconds.
+const BATCH_SAMPLES: u64 = 8_000_000;
+/// The most values in the histories of one batch, unless its series can't be told apart: 8 MiB.
+const BATCH_VALUES: usize = 1 << 20;
+/// A query that spans more hours doesn't keep its fits. The query cache keeps its results.
+const MAX_QUERY_HOURS: usize = 2;
+/// When a rule begins to fit the next hour, after the end of that history, so that late samples have arrived.
+const AHEAD_FROM_MS: i64 = 3 * 60_000;
+/// The time over which it spreads those fits. It is done some minutes before they are needed.
+const AHEAD_OVER_MS: i64 = 32 * 60_000;
+/// The points of an hour and of a week.
+const HOUR_POINTS: i64 = HOUR as i64;
+const WEEK_POINTS: i64 = WEEK as i64;
+
+/// Who asks for fits.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Asker<'a> {
+    pub(super) tenant: &'a Arc<str>,
+    pub(super) ring_epoch: u64,
+    /// A rule asks again and again, so it is refused if its fits can't be kept.
+    pub(super) is_rule: bool,
+    pub(super) deadline: Instant,
+}
+
+/// The fits of this node's rules and queries.
+#[derive(Debug)]
+pub(super) struct FitCache {
+    store: Mutex<Store>,
+    max_bytes: u64,
+    hits: Counter,
+    fitted: Counter,
+    invalidated: Counter,
+    bytes: Gauge,
+}
+
+impl FitCache {
+    /// A cache that holds at most `max_bytes`.
+    pub(super) fn new(max_bytes: u64) -> FitCache {
+        FitCache {
+            store: Mutex::new(Store::new(max_bytes, Instant::now())),
+            max_bytes,
+            hits: Counter::default(),
+            fitted: Counter::default(),
+            invalidated: Counter::default(),
+            bytes: Gauge::default(),
+        }
+    }
+
+    pub(super) fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "quorate_fit_cache_hits",
+            "Fits for anomaly functions and forecasts that were taken from the fit cache",
+            self.hits.clone(),
+        );
+        registry.register(
+            "quorate_fits",
+            "Fits that were computed. A series that a rule watches needs one an hour",
+            self.fitted.clone(),
+        );
+        registry.register(
+            "quorate_fit_cache_invalidations",
+            "Cached fits that were dropped because samples of their history may have changed",
+            self.invalidated.clone(),
+        );
+        registry.register(
+            "quorate_fit_cache_bytes",
+            "Memory that the fit cache holds or has reserved for rules, which read.fit_cache_bytes limits",
+            self.bytes.clone(),
+        );
+    }
+
+    /// Answers as [`Source::fits`](quorate_query::Source::fits) does.
+    pub(super) fn fits(
+        &self,
+        stored: &dyn Stored,
+        asker: Asker<'_>,
+        request: &FitRequest<'_>,
+    ) -> Result<Fits, EvalError> {
+        let job = Job::new(self, stored, asker, request)?;
+        let next = request.ends[request.ends.len() - 1] + HOUR_POINTS;
+        if asker.is_rule {
+            job.pin(next)?;
+        }
+        // A rule leaves time for the rest of its expression, and goes on at its next evaluation.
+        let until = job.after_share_of_time(if asker.is_rule { 0.5 } else { 1.0 });
+        let hours = request.ends.iter().map(|end| job.load(*end, until));
+        let mut hours = hours.collect::<Result<Vec<_>, _>>()?;
+        self.hits
+            .inc_by(hours.iter().map(|hour| hour.known() as u64).sum());
+        match job.fit(&mut hours, 1.0, until) {
+            Err(error) if !is_timeout(&error) => return Err(error),
+            _ => {}
+        }
+        let known = hours.iter().map(Hour::known).min().unwrap_or(0);
+        if known < request.series.len() {
+            return Err(job.out_of_time(known));
+        }
+        if asker.is_rule
+            && let Err(error) = job.fit_ahead(next)
+        {
+            // The error is reported when these fits are needed, if it lasts.
+            tracing::debug!(%error, "can't fit the next hour ahead of time");
+        }
+        let fits = |hour: Hour| hour.fits.into_iter().map(Option::flatten).collect();
+        Ok(hours.into_iter().map(fits).collect())
+    }
+
+    fn change<T>(&self, change: impl FnOnce(&mut Store) -> T) -> T {
+        let mut store = self.store.lock();
+        let result = change(&mut store);
+        self.bytes.set(i64::try_from(store.bytes()).unwrap_or(i64::MAX));
+        result
+    }
+}
+
+fn is_timeout(error: &EvalError) -> bool {
+    match error {
+        EvalError::Source(error) => error
+            .get::<ApiError>()
+            .is_some_and(|error| error.code == ErrorCode::Timeout),
+        other => matches!(other, EvalError::Aborted(Abort::Timeout)),
+    }
+}
+
+fn refusal(message: String) -> EvalError {
+    EvalError::Source(SourceError::new(ApiError::new(ErrorCode::QueryLimit, message)))
+}
+
+/// The fits of a request for one hour.
+struct Hour {
+    key: Key,
+    blocks: Vec<Arc<Block>>,
+    /// For each series, its fit or that it has too little history, if that is known yet.
+    fits: Vec<Option<Option<Arc<Fit>>>>,
+}
+
+impl Hour {
+    fn known(&self) -> usize {
+        self.fits.iter().flatten().count()
+    }
+}
+
+/// The work on one request.
+struct Job<'a> {
+    cache: &'a FitCache,
+    stored: &'a dyn Stored,
+    asker: Asker<'a>,
+    request: &'a FitRequest<'a>,
+    text: Arc<str>,
+    shards: Vec<u32>,
+    reach: Reach,
+    /// The first point of any history. It is a full day, so that the retention doesn't change fits all the time.
+    retained: i64,
+    is_cached: bool,
+}
+
+impl<'a> Job<'a> {
+    fn new(
+        cache: &'a FitCache,
+        stored: &'a dyn Stored,
+        asker: Asker<'a>,
+        request: &'a FitRequest<'a>,
+    ) -> Result<Job<'a>, EvalError> {
+        let shards = stored.shards(request.expr);
+        let reach = history::reach(request.expr, request.options.lookback_ms);
+        let from_start: Vec<(u32, u64)> = shards.iter().map(|shard| (*shard, 0)).collect();
+        let cuts = stored
+            .changes(&from_start, (1, 0))?
+            .into_iter()
+            .map(|changed| changed.cut_ms);
+        let oldest_ms = cuts.max().unwrap_or(i64::MIN).saturating_sub(reach.oldest_ms);
+        Ok(Job {
+            cache,
+            stored,
+            asker,
+            request,
+            text: request.expr.to_string().into(),
+            shards,
+            reach,
+            retained: (oldest_ms.div_euclid(DAY as i64 * POINT_MS) + 1) * DAY as i64,
+            is_cached: asker.is_rule || request.ends.len() <= MAX_QUERY_HOURS,
+        })
+    }
+
+    fn key(&self, end: i64) -> Key {
+        Key {
+            tenant: self.asker.tenant.clone(),
+            expr: self.text.clone(),
+            model: self.request.model,
+            lookback_ms: self.request.options.lookback_ms,
+            ring_epoch: self.asker.ring_epoch,
+            first: self.retained.max(end - WEEK_POINTS),
+            end,
+        }
+    }
+
+    fn after_share_of_time(&self, share: f64) -> Instant {
+        let now = Instant::now();
+        now + self.asker.deadline.saturating_duration_since(now).mul_f64(share)
+    }
+
+    /// Reserves room for a rule's fits and for those of the `next` hour, before any work is done.
+    fn pin(&self, next: i64) -> Result<(), EvalError> {
+        let ends = self.request.ends;
+        let keys: Vec<Key> = ends.iter().chain([&next]).map(|end| self.key(*end)).collect();
+        let bytes = bytes_of(self.request.series);
+        let has_room = self.cache.change(|store| {
+            store.unpin(&self.key(ends[0] - HOUR_POINTS));
+            // The retention may have moved on by a day.
+            let earlier = |key: &Key| Key {
+                first: (self.retained - DAY as i64).max(key.end - WEEK_POINTS),
+                ..key.clone()
+            };
+            keys.iter()
+                .filter(|key| key.first == self.retained)
+                .for_each(|key| store.unpin(&earlier(key)));
+            store.pin(&keys, bytes, Instant::now())
+        });
+        has_room
+            .then_some(())
+            .ok_or_else(|| self.no_room(bytes * keys.len() as u64))
+    }
+
+    fn no_room(&self, bytes: u64) -> EvalError {
+        refusal(format!(
+            "the fits of {} series need {bytes} bytes, for which this tenant has no room in \
+             read.fit_cache_bytes={}; raise that limit, or watch fewer series",
+            self.request.series.len(),
+            self.cache.max_bytes
+        ))
+    }
+
+    fn out_of_time(&self, known: usize) -> EvalError {
+        let advice = match self.is_cached && known > 0 {
+            true => {
+                "the next evaluation continues with the others, if read.fit_cache_bytes has room for them"
+            }
+            false => "ask for fewer series or a shorter range, or store the argument with a recording rule",
+        };
+        refusal(format!(
+            "only {known} of {} series were fitted to their history in the time that read.timeout or the rule's \
+             interval allows; {advice}",
+            self.request.series.len()
+        ))
+    }
+
+    /// The cached fits for an hour that are still valid. Those that can't be checked in time count as invalid.
+    fn load(&self, end: i64, until: Instant) -> Result<Hour, EvalError> {
+        let mut hour = Hour {
+            key: self.key(end),
+            blocks: Vec::new(),
+            fits: vec![None; self.request.series.len()],
+        };
+        let entry = self
+            .is_cached
+            .then(|| self.cache.store.lock().get(&hour.key))
+            .flatten();
+        let Some(entry) = entry.filter(|entry| entry.applied.iter().map(|(shard, _)| shard).eq(&self.shards))
+        else {
+            return Ok(hour);
+        };
+        let changed = self.changed(&entry, &hour.key)?;
+        for block in entry.blocks {
+            match changed.is_empty()
+                || (Instant::now() < until && self.is_unchanged(&block, end, &changed)?)
+            {
+                true => hour.blocks.push(block),
+                false => _ = self.cache.invalidated.inc_by(block.series.len() as u64),
+            }
+        }
+        let cached = hour
+            .blocks
+            .iter()
+            .flat_map(|block| block.series.iter().zip(&block.fits));
+        let cached: HashMap<&Labels, &Option<Arc<Fit>>> = cached.collect();
+        for (fit, labels) in hour.fits.iter_mut().zip(self.request.series) {
+            *fit = cached.get(labels).map(|fit| (*fit).clone());
+        }
+        self.keep(&hour)?;
+        Ok(hour)
+    }
+
+    /// The hours of an entry's week whose values may have changed, as runs of their numbers.
+    fn changed(&self, entry: &Entry, key: &Key) -> Result<Vec<Range<usize>>, EvalError> {
+        let Reach { oldest_ms, newest_ms } = self.reach;
+        let window_ms = (
+            key.first.saturating_mul(POINT_MS).saturating_add(oldest_ms),
+            ((key.end - 1) * POINT_MS).saturating_add(newest_ms),
+        );
+        let hour_of = |time_ms: i64| {
+            let point = time_ms.div_euclid(POINT_MS) - (key.end - WEEK_POINTS);
+            point.clamp(0, WEEK_POINTS - 1) as usize / HOUR
+        };
+        let mut hours = BTreeSet::new();
+        for ((_, applied), mut changed) in entry
+            .applied
+            .iter()
+            .zip(self.stored.changes(&entry.applied, window_ms)?)
+        {
+            // A replica that is behind can't tell.
+            if changed.applied < *applied {
+                changed.stretches = vec![window_ms];
+            }
+            for (first_ms, last_ms) in changed.stretches {
+                hours.extend(
+                    hour_of(first_ms.saturating_sub(newest_ms))..=hour_of(last_ms.saturating_sub(oldest_ms)),
+                );
+            }
+        }
+        let hours = Vec::from_iter(hours);
+        let runs = hours.chunk_by(|before, hour| before + 1 == *hour);
+        Ok(runs.map(|run| run[0]..run[0] + run.len()).collect())
+    }
+
+    fn is_unchanged(&self, block: &Block, end: i64, hours: &[Range<usize>]) -> Result<bool, EvalError> {
+        let expr = Splitter::new(self.request.expr, block.series.iter()).restricted(&block.series);
+        let point = |hour: usize| end - WEEK_POINTS + (hour * HOUR) as i64;
+        for run in hours {
+            let points = point(run.start)..point(run.end);
+            let read = Histories::read(
+                self.stored,
+                self.request,
+                (&expr, &block.series),
+                points.clone(),
+                self.retained,
+            )?;
+            if read.digests(0..block.series.len(), points) != block.digests[run.clone()] {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Stores the fits of an hour, unless a shard was missing from their histories.
+    fn keep(&self, hour: &Hour) -> Result<(), EvalError> {
+        let Some(applied) = self.stored.applied(&self.shards) else {
+            return Ok(());
+        };
+        let (blocks, is_rule) = (hour.blocks.clone(), self.asker.is_rule);
+        let bytes = blocks.iter().map(|block| bytes_of(&block.series)).sum();
+        let entry = Entry { applied, blocks };
+        match self
+            .cache
+            .change(|store| store.put(&hour.key, entry, bytes, is_rule, Instant::now()))
+        {
+            false if is_rule => Err(self.no_room(bytes)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Fits the share of the hour before `end` that is due by now.
+    fn fit_ahead(&self, end: i64) -> Result<(), EvalError> {
+        let since_ms = self.request.last_ms - end * POINT_MS - AHEAD_FROM_MS;
+        if since_ms <= 0 {
+            return Ok(());
+        }
+        let until = self.after_share_of_time(0.25);
+        let share = (since_ms as f64 / AHEAD_OVER_MS as f64).min(1.0);
+        self.fit(&mut [self.load(end, until)?], share, until)
+    }
+
+    /// Fits missing series in batches, until this share of all series is known or the time is up.
+    fn fit(&self, hours: &mut [Hour], share: f64, until: Instant) -> Result<(), EvalError> {
+        let series = self.request.series;
+        let is_missing = |number: &usize| hours.iter().any(|hour| hour.fits[*number].is_none());
+        let missing: Vec<usize> = (0..series.len()).filter(is_missing).collect();
+        let mut due = share * series.len() as f64 - (series.len() - missing.len()) as f64;
+        if due <= 0.0 {
+            return Ok(());
+        }
+        let splitter = Splitter::new(self.request.expr, missing.iter().map(|number| &series[*number]));
+        let mut groups = splitter
+            .groups(series, missing.into_iter())
+            .into_iter()
+            .peekable();
+        // A group is fitted when this share of it is due, so that the single groups of many rules don't all come at once.
+        let turn =
+            BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.text) as f64 / u64::MAX as f64;
+        let points = (hours[hours.len() - 1].key.end - hours[0].key.end) as usize + WEEK;
+        let mut size = 1;
+        while Instant::now() < until {
+            let mut batch = Vec::new();
+            while let Some(group) =
+                groups.next_if(|group| batch.len() < size && group.len() as f64 * turn <= due)
+            {
+                due -= group.len() as f64;
+                batch.extend(group);
+            }
+            if batch.is_empty() {
+                break;
+            }
+            batch.sort_unstable();
+            let samples = self.fit_batch(&splitter, &batch, hours)?;
+            let affordable = (BATCH_SAMPLES * batch.len() as u64 / samples.max(1)) as usize;
+            size = affordable.min(4 * batch.len()).min(BATCH_VALUES / points).max(1);
+        }
+        Ok(())
+    }
+
+    /// Fits the series of these numbers for the hours that lack them. Returns how many samples it read.
+    fn fit_batch(
+        &self,
+        splitter: &Splitter<'_>,
+        batch: &[usize],
+        hours: &mut [Hour],
+    ) -> Result<u64, EvalError> {
+        let series: Vec<Labels> = batch
+            .iter()
+            .map(|number| self.request.series[*number].clone())
+            .collect();
+        let lacks = |hour: &&mut Hour| batch.iter().any(|number| hour.fits[*number].is_none());
+        let hours: Vec<&mut Hour> = hours.iter_mut().filter(lacks).collect();
+        let points = hours[0].key.end - WEEK_POINTS..hours[hours.len() - 1].key.end;
+        let expr = splitter.restricted(&series);
+        let read = Histories::read(self.stored, self.request, (&expr, &series), points, self.retained)?;
+        for hour in hours {
+            let week = hour.key.end - WEEK_POINTS..hour.key.end;
+            let missing: Vec<usize> = (0..batch.len())
+                .filter(|at| hour.fits[batch[*at]].is_none())
+                .collect();
+            let mut fits = Vec::with_capacity(missing.len());
+            for at in &missing {
+                if let Some(abort) = (self.request.options.abort)() {
+                    return Err(EvalError::Aborted(abort));
+                }
+                let fit = Fit::new(self.request.model, read.of(*at, week.clone()), week.end).map(Arc::new);
+                hour.fits[batch[*at]] = Some(fit.clone());
+                fits.push(fit);
+            }
+            self.cache.fitted.inc_by(fits.len() as u64);
+            if self.is_cached {
+                hour.blocks.push(Arc::new(Block {
+                    series: missing.iter().map(|at| series[*at].clone()).collect(),
+                    fits,
+                    digests: read.digests(missing.into_iter(), week),
+                }));
+                self.keep(hour)?;
+            }
+        }
+        Ok(read.samples_read)
+    }
+}

@@ -1,0 +1,238 @@
+//! The storage of fits, within a limit of bytes that tenants share fairly.
+//!
+//! A tenant may use room that others leave free. When the room is needed, only tenants that have more than an equal share
+//! lose fits. The fits of a rule are *pinned*: they make way for nothing but the rules of a tenant within its share.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_query::source::FIT_BYTES;
+use quorate_series::Labels;
+use quorate_statistics::fit::{Fit, Model};
+use quorate_statistics::history::{HOUR, WEEK};
+
+/// Fits that weren't used for this long are dropped.
+const IDLE: Duration = Duration::from_secs(15 * 60);
+/// How often they are looked for.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+/// About what a block takes besides its series, and an entry besides its blocks and its expression.
+const OVERHEAD_BYTES: usize = 256 + WEEK / HOUR * size_of::<u64>();
+
+/// Everything that a fit depends on, except for the series and its samples.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Key {
+    pub(super) tenant: Arc<str>,
+    pub(super) expr: Arc<str>,
+    pub(super) model: Model,
+    pub(super) lookback_ms: i64,
+    pub(super) ring_epoch: u64,
+    /// The first point of the history that is within the retention.
+    pub(super) first: i64,
+    /// The point after its last.
+    pub(super) end: i64,
+}
+
+/// Series that were fitted together.
+#[derive(Debug)]
+pub(super) struct Block {
+    /// Ascending.
+    pub(super) series: Vec<Labels>,
+    pub(super) fits: Vec<Option<Arc<Fit>>>,
+    /// A hash of their values for each hour of the week.
+    pub(super) digests: Vec<u64>,
+}
+
+/// The fits of one expression for one hour.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Entry {
+    /// For each shard, the entry of its log up to which all changes are in the fits.
+    pub(super) applied: Vec<(u32, u64)>,
+    pub(super) blocks: Vec<Arc<Block>>,
+}
+
+/// About what the fits of these series take.
+pub(super) fn bytes_of(series: &[Labels]) -> u64 {
+    let each = |labels: &Labels| FIT_BYTES + size_of::<Labels>() + 16 + labels.as_bytes().len();
+    (OVERHEAD_BYTES + series.iter().map(each).sum::<usize>()) as u64
+}
+
+#[derive(Debug)]
+struct Slot {
+    entry: Entry,
+    bytes: u64,
+    used: Instant,
+    is_pinned: bool,
+}
+
+/// Entries by key.
+#[derive(Debug)]
+pub(super) struct Store {
+    slots: HashMap<Key, Slot>,
+    bytes: u64,
+    max_bytes: u64,
+    swept: Instant,
+}
+
+impl Store {
+    pub(super) fn new(max_bytes: u64, now: Instant) -> Store {
+        Store {
+            slots: HashMap::new(),
+            bytes: 0,
+            max_bytes,
+            swept: now,
+        }
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    pub(super) fn get(&self, key: &Key) -> Option<Entry> {
+        self.slots.get(key).map(|slot| slot.entry.clone())
+    }
+
+    /// Lets other fits replace those of an hour that a rule has left behind.
+    pub(super) fn unpin(&mut self, key: &Key) {
+        if let Some(slot) = self.slots.get_mut(key) {
+            slot.is_pinned = false;
+        }
+    }
+
+    /// Reserves room for a rule, for all of the keys or for none.
+    pub(super) fn pin(&mut self, keys: &[Key], bytes: u64, now: Instant) -> bool {
+        self.resize(keys, bytes, true, now)
+    }
+
+    /// Stores an entry of this size if there is room, and returns whether there was.
+    pub(super) fn put(&mut self, key: &Key, entry: Entry, bytes: u64, is_rule: bool, now: Instant) -> bool {
+        let has_room = self.resize(std::slice::from_ref(key), bytes, is_rule, now);
+        if let Some(slot) = self.slots.get_mut(key).filter(|_| has_room) {
+            slot.entry = entry;
+        }
+        has_room
+    }
+
+    /// Makes the slots of some keys of one tenant and expression at least this large.
+    fn resize(&mut self, keys: &[Key], bytes: u64, is_rule: bool, now: Instant) -> bool {
+        if now.duration_since(self.swept) >= SWEEP_INTERVAL {
+            self.slots.retain(|_, slot| now.duration_since(slot.used) < IDLE);
+            self.bytes = self.slots.values().map(|slot| slot.bytes).sum();
+            self.swept = now;
+        }
+        let bytes = bytes + (OVERHEAD_BYTES + keys[0].expr.len()) as u64;
+        let growth = |key: &Key| bytes.saturating_sub(self.slots.get(key).map_or(0, |slot| slot.bytes));
+        let growth: u64 = keys.iter().map(growth).sum();
+        let Some(victims) = self.victims(keys, growth, is_rule) else {
+            return false;
+        };
+        for key in victims {
+            self.bytes -= self.slots.remove(&key).map_or(0, |slot| slot.bytes);
+        }
+        for key in keys {
+            let slot = self.slots.entry(key.clone()).or_insert_with(|| Slot {
+                entry: Entry::default(),
+                bytes: 0,
+                used: now,
+                is_pinned: false,
+            });
+            slot.bytes = slot.bytes.max(bytes);
+            slot.used = now;
+            slot.is_pinned |= is_rule;
+        }
+        self.bytes += growth;
+        true
+    }
+
+    /// The slots that must go so that those of `keys` can grow. `None` if too few may go.
+    fn victims(&self, keys: &[Key], growth: u64, is_rule: bool) -> Option<Vec<Key>> {
+        let mut excess = (self.bytes + growth).saturating_sub(self.max_bytes);
+        if excess == 0 {
+            return Some(Vec::new());
+        }
+        let tenant = &*keys[0].tenant;
+        let mut held = HashMap::from([(tenant, growth)]);
+        for (key, slot) in &self.slots {
+            *held.entry(&key.tenant).or_default() += slot.bytes;
+        }
+        let share = self.max_bytes / held.len() as u64;
+        let mut candidates: Vec<_> = self.slots.iter().filter(|(key, _)| !keys.contains(key)).collect();
+        candidates.sort_by_key(|(key, slot)| (slot.is_pinned, held[&*key.tenant] <= share, slot.used));
+        let mut victims = Vec::new();
+        for (key, slot) in candidates {
+            let (is_own, is_over) = (*key.tenant == *tenant, held[&*key.tenant] > share);
+            let may_go = match slot.is_pinned {
+                true => is_rule && is_over && held[tenant] <= share,
+                false => is_own || is_over,
+            };
+            if may_go && excess > 0 {
+                excess = excess.saturating_sub(slot.bytes);
+                held.entry(&key.tenant).and_modify(|held| *held -= slot.bytes);
+                victims.push(key.clone());
+            }
+        }
+        (excess == 0).then_some(victims)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const UNIT: u64 = 1 << 20;
+
+    fn key(tenant: &str, end: i64) -> Key {
+        Key {
+            tenant: tenant.into(),
+            expr: "".into(),
+            model: Model::Band,
+            lookback_ms: 1,
+            ring_epoch: 1,
+            first: 0,
+            end,
+        }
+    }
+
+    /// Stores entries of one unit each, and returns how many found room.
+    fn fill(store: &mut Store, tenant: &str, ends: std::ops::Range<i64>, is_rule: bool) -> usize {
+        let (bytes, now) = (UNIT - OVERHEAD_BYTES as u64, store.swept);
+        ends.filter(|end| store.put(&key(tenant, *end), Entry::default(), bytes, is_rule, now))
+            .count()
+    }
+
+    fn held(store: &Store, tenant: &str) -> usize {
+        store.slots.keys().filter(|key| &*key.tenant == tenant).count()
+    }
+
+    #[test]
+    fn a_tenant_keeps_its_share() {
+        for is_rule in [false, true] {
+            let mut store = Store::new(10 * UNIT, Instant::now());
+            assert_eq!(fill(&mut store, "a", 0..10, is_rule), 10);
+            assert_eq!(
+                fill(&mut store, "b", 0..20, is_rule),
+                if is_rule { 5 } else { 20 }
+            );
+            assert_eq!(
+                (held(&store, "a"), held(&store, "b"), store.bytes()),
+                (5, 5, 10 * UNIT)
+            );
+        }
+    }
+
+    #[test]
+    fn rules_keep_their_fits_while_they_use_them() {
+        let mut store = Store::new(2 * UNIT, Instant::now());
+        assert_eq!(fill(&mut store, "a", 0..3, true), 2);
+        assert_eq!(
+            fill(&mut store, "a", 3..4, false) + fill(&mut store, "b", 0..1, false),
+            0
+        );
+        store.unpin(&key("a", 0));
+        assert_eq!(fill(&mut store, "a", 2..3, true), 1);
+        let (both, now) = ([key("a", 8), key("a", 9)], store.swept);
+        assert!(!store.pin(&both, UNIT / 2, now));
+        assert!(store.pin(&both, UNIT / 2, now + IDLE));
+        assert_eq!(held(&store, "a"), 2);
+    }
+}
