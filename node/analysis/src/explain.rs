@@ -1,21 +1,61 @@
-//! PLACEHOLDER
+//! Says why the values of an expression are usual or unusual.
+
+use std::sync::Arc;
 
 use quorate_analysis_api::explain::{ExplainParams, Explanations};
-use quorate_analysis_api::{AnalysisApi, NoAnalysis};
-use quorate_api::{ApiError, Caller};
+use quorate_analysis_api::explanation;
+use quorate_api::{ApiError, Caller, InstantParams, QueryApi, parsing};
 use quorate_context::Context;
+use quorate_proto::ErrorCode;
+use quorate_query::Value;
 
-/// PLACEHOLDER
-pub struct Explainer;
+/// Explains values with the caller's own limits, as one query.
+pub struct Explainer {
+    query: Arc<dyn QueryApi>,
+}
 
 impl Explainer {
-    /// PLACEHOLDER
-    pub fn new(_: &Context) -> Explainer {
-        Explainer
+    /// An explainer over the node's read path.
+    pub fn new(context: &Context) -> Explainer {
+        Explainer {
+            query: context.query.clone(),
+        }
     }
 
-    /// PLACEHOLDER
+    /// Gives each series of an expression its score and a sentence.
     pub async fn explain(&self, caller: Caller, params: ExplainParams) -> Result<Explanations, ApiError> {
-        NoAnalysis.explain(caller, params).await
+        let ExplainParams {
+            query,
+            time_ms,
+            limit,
+            read,
+        } = params;
+        let instant = InstantParams {
+            query: parsing::parse(parsing::is_quick(&query), move || explanation::query(&query)).await?,
+            time_ms,
+            lookback_ms: None,
+            read,
+        };
+        let answer = self.query.instant(caller, instant).await?;
+        // Sorting many series takes too long for an async worker.
+        let explain = move || {
+            let _memory = answer.memory;
+            let Value::Vector(samples) = answer.value else {
+                return Err(ApiError::new(
+                    ErrorCode::Internal,
+                    "the query returned no instant vector",
+                ));
+            };
+            let samples = samples
+                .into_iter()
+                .map(|one| (one.labels, one.histogram.is_none().then_some(one.value)));
+            Ok(explanation::explanations(
+                samples,
+                answer.warnings.into_iter().chain(answer.infos),
+                limit,
+            ))
+        };
+        let explained = tokio::task::spawn_blocking(explain).await;
+        explained.map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
     }
 }

@@ -5,14 +5,17 @@ use std::collections::BTreeMap;
 use quorate_api::ReadOptions;
 use serde::{Deserialize, Serialize};
 
+/// How many series are explained if the request doesn't say.
+pub const DEFAULT_LIMIT: usize = 20;
+
 /// What is to be explained.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ExplainParams {
-    /// PromQL: an instant vector, or a call of an `anomaly_` function on one.
+    /// PromQL: an instant vector, or an expression that calls `anomaly_` functions on one.
     pub query: String,
     /// Unix milliseconds.
     pub time_ms: i64,
-    /// The most series to explain.
+    /// The most series to explain; 0 is all.
     pub limit: usize,
     /// What to read.
     pub read: ReadOptions,

@@ -3,6 +3,7 @@
 pub mod advise;
 pub mod diagnose;
 pub mod explain;
+pub mod explanation;
 
 use futures_util::future::{BoxFuture, ready};
 use quorate_api::{ApiError, Caller};

@@ -1,0 +1,228 @@
+//! Explains values with one PromQL query, so the scores are those of `anomaly_score`. Nodes and `quorate explain` both run it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use quorate_query::ast::{Expr, ValueType};
+use quorate_query::{Features, check_height, parse_with};
+use quorate_series::Labels;
+
+use crate::explain::{Explanation, Explanations};
+
+/// The label that says which function a series of the query comes from.
+const FUNCTION_LABEL: &str = "__explained__";
+const FUNCTIONS: [&str; 4] = [
+    "anomaly_score",
+    "anomaly_expected",
+    "anomaly_lower",
+    "anomaly_upper",
+];
+
+/// The query for an instant vector, or for an expression that calls anomaly functions on one.
+pub fn query(text: &str) -> Result<String, ApiError> {
+    let bad = |message: String| ApiError::new(ErrorCode::BadData, message);
+    let expr = parse_with(text, Features::ALL).map_err(|error| bad(error.to_string()))?;
+    check_height(&expr).map_err(|error| bad(error.to_string()))?;
+    let mut arguments = expr.descendants().filter_map(|inner| match inner {
+        Expr::Call(call) if FUNCTIONS.contains(&call.func.name) => {
+            call.args.first().map(Expr::without_parens)
+        }
+        _ => None,
+    });
+    let subject = arguments.next().unwrap_or(&expr);
+    if subject.value_type() != ValueType::Vector {
+        let found = subject.value_type().documented();
+        return Err(bad(format!(
+            "only an instant vector can be explained, and this is a {found}"
+        )));
+    }
+    let subject = subject.to_string();
+    if let Some(other) = arguments.map(Expr::to_string).find(|other| *other != subject) {
+        return Err(bad(format!(
+            "it scores both {subject} and {other}; explain one of them at a time"
+        )));
+    }
+    let marked =
+        |name| format!("label_replace({name}({subject}), \"{FUNCTION_LABEL}\", \"{name}\", \"\", \"\")");
+    Ok(format!("({subject}) or {}", FUNCTIONS.map(marked).join(" or ")))
+}
+
+/// What the query returned for one series.
+#[derive(Default)]
+struct Found {
+    /// With the metric's name, if the series has a value now.
+    labels: Option<Labels>,
+    value: Option<f64>,
+    /// In the order of [`FUNCTIONS`].
+    results: [Option<f64>; 4],
+}
+
+/// Reads the result of [`query`]: its samples, with `None` for a native histogram, and its warnings and infos.
+pub fn explanations(
+    samples: impl Iterator<Item = (Labels, Option<f64>)>,
+    notes: impl Iterator<Item = String>,
+    limit: usize,
+) -> Explanations {
+    let mut all: BTreeMap<Labels, Found> = BTreeMap::new();
+    let dropped = ["__name__", "__type__", "__unit__", FUNCTION_LABEL].map(str::as_bytes);
+    for (labels, value) in samples {
+        let found = all
+            .entry(labels.filter(|name| !dropped.contains(&name)))
+            .or_default();
+        match FUNCTIONS
+            .iter()
+            .position(|name| labels.get(FUNCTION_LABEL) == Some(name))
+        {
+            Some(function) => found.results[function] = value,
+            None => (found.labels, found.value) = (Some(labels), value),
+        }
+    }
+    let mut all = Vec::from_iter(all);
+    let size = |found: &Found| found.results[0].map_or(-1.0, f64::abs);
+    all.sort_by(|a, b| size(&b.1).total_cmp(&size(&a.1)));
+    let explain = |(labels, found): &(Labels, Found)| {
+        let labels = found.labels.as_ref().unwrap_or(labels).iter();
+        Explanation {
+            metric: labels
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .collect(),
+            score: found.results[0],
+            sentence: sentence(found),
+        }
+    };
+    // The functions of the band repeat the notes of the score.
+    let notes = notes.filter(|note| !FUNCTIONS[1..].iter().any(|name| note.contains(name)));
+    Explanations {
+        series: all
+            .iter()
+            .take(if limit == 0 { usize::MAX } else { limit })
+            .map(explain)
+            .collect(),
+        total: all.len(),
+        warnings: Vec::from_iter(notes.map(without_position).collect::<BTreeSet<_>>()),
+    }
+}
+
+/// A note without its position, which is in a query that the user didn't write.
+fn without_position(mut note: String) -> String {
+    if let Some(at) = note.rfind(" (").filter(|_| note.starts_with("PromQL ")) {
+        note.truncate(at);
+    }
+    note
+}
+
+fn sentence(found: &Found) -> String {
+    if found.labels.is_some() && found.value.is_none() {
+        return "There is no score, because it is a native histogram; apply histogram_quantile or histogram_count first.".into();
+    }
+    let [score, Some(expected), Some(lower), Some(upper)] = found.results else {
+        return "There is no score, because the series has less than a day of history with 12 values.".into();
+    };
+    let Some(score) = score else {
+        return "There is no score, because the value is NaN.".into();
+    };
+    let value = found.value.map_or("The last sample".into(), rounded);
+    let verdict = match score {
+        score if score > 1.0 => "unusually high",
+        score if score < -1.0 => "unusually low",
+        _ => "usual",
+    };
+    let (expected, band) = (rounded(expected), [lower, upper].map(rounded));
+    match lower == upper {
+        true => format!("{value} is {verdict}: the series has been {expected} nearly all the time."),
+        false => format!(
+            "{value} is {verdict}: about {expected} is expected at this time of day, and the last days make {} to {} usual.",
+            band[0], band[1]
+        ),
+    }
+}
+
+/// Four significant digits.
+fn rounded(value: f64) -> String {
+    let value: f64 = format!("{value:.3e}").parse().unwrap_or(value);
+    match value == 0.0 || (1e-4..1e7).contains(&value.abs()) {
+        true => value.to_string(),
+        false => format!("{value:e}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_query::promqltest::{Memory, Settings, run_script};
+    use quorate_query::{EvalOptions, Value, eval_instant, parse};
+
+    use super::*;
+
+    #[test]
+    fn each_series_gets_a_sentence() {
+        let script = r#"load 5m
+            m_total{case="low"} 100x599 50
+            m_total{case="nan"} 1x599 NaN
+            m_total{case="native"} {{count:1 sum:1}}x600
+            m_total{case="usual"} 100x599 101.00001
+            m_total{case="young"} _x500 1x100
+            m_total{case="zero"} 0x599 3e9"#;
+        let mut memory = Memory::default();
+        run_script(script, &mut memory, &Settings::default()).unwrap();
+        let query = query("abs(anomaly_score(m_total)) > 1 # A comment.").unwrap();
+        let evaluated = eval_instant(
+            &parse(&query).unwrap(),
+            &memory,
+            180_000_000,
+            &EvalOptions::default(),
+        )
+        .unwrap();
+        let Value::Vector(samples) = evaluated.value else {
+            panic!("no vector")
+        };
+        let samples = samples
+            .into_iter()
+            .map(|one| (one.labels, one.histogram.is_none().then_some(one.value)));
+        let notes = || evaluated.infos.iter().map(|info| info.render(&query));
+        let found = explanations(samples.clone(), notes(), 0);
+        let expected = [
+            (
+                Some(1e6),
+                "3e9 is unusually high: the series has been 0 nearly all the time.",
+            ),
+            (
+                Some(-25.0),
+                "50 is unusually low: about 100 is expected at this time of day, and the last days make 98 to 102",
+            ),
+            (Some((101.00001 - 100.0) / 2.0), "101 is usual"),
+            (None, "NaN"),
+            (None, "native histogram"),
+            (None, "less than a day"),
+        ];
+        assert_eq!(found.series.len(), expected.len());
+        for (one, (score, words)) in found.series.iter().zip(expected) {
+            assert!(one.score == score && one.sentence.contains(words), "{one:?}");
+        }
+        assert!(
+            found
+                .warnings
+                .iter()
+                .any(|note| note.ends_with("anomaly_score: \"m_total\"")),
+            "{found:?}"
+        );
+        let first = explanations(samples, notes(), 1);
+        assert_eq!((first.series.as_slice(), first.total), (&found.series[..1], 6));
+    }
+
+    #[test]
+    fn there_is_one_subject() {
+        assert_eq!(
+            query("x > anomaly_upper((x)) or x < anomaly_lower(x)"),
+            query("x")
+        );
+        for (text, reason) in [
+            ("anomaly_score(x) > anomaly_score(y)", "both x and y"),
+            ("x[5m]", "range vector"),
+            ("x +", "parse error"),
+            (&["x"; 5000].join("+"), "nested too deeply"),
+        ] {
+            assert!(query(text).unwrap_err().message.contains(reason), "{reason}");
+        }
+    }
+}
