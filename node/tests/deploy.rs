@@ -269,7 +269,7 @@ fn prometheus_takes_the_example() {
 /// The name and the `runbook_url` of each standard alert.
 fn runbook_urls() -> Vec<(String, String)> {
     let mut found = Vec::new();
-    for file in ["quorate.yml", "hosts.yml", "watchdog.yml"] {
+    for file in ["quorate.yml", "hosts.yml", "forecasts.yml", "watchdog.yml"] {
         let file: Value = serde_saphyr::from_str(&text(&format!("rules/{file}"))).unwrap();
         let groups = file["groups"].as_array().unwrap();
         for rule in groups.iter().flat_map(|group| group["rules"].as_array().unwrap()) {
@@ -309,12 +309,13 @@ fn the_rules_pass_their_tests() {
     let checked = quorate(&[
         "rules",
         "check",
+        &path("forecasts.yml"),
         &path("hosts.yml"),
         &path("quorate.yml"),
         &path("watchdog.yml"),
     ]);
     assert!(checked.status.success(), "{}", said(&checked));
-    let tested = quorate(&["rules", "test", &path("tests.yml")]);
+    let tested = quorate(&["rules", "test", &path("tests.yml"), &path("forecasts_tests.yml")]);
     assert!(tested.status.success(), "{}", said(&tested));
 }
 

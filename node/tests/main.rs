@@ -5,6 +5,7 @@
 mod access;
 mod addresses;
 mod alerts;
+mod anomalies;
 mod backup;
 mod clients;
 mod commands;
