@@ -2,6 +2,7 @@
 
 use crate::call::{AttemptLimit, Client};
 use crate::error::ClientError;
+use crate::query::ReadLevel;
 use quorate_proto::v1;
 use std::collections::HashMap;
 
@@ -37,6 +38,26 @@ impl Client {
         apply_config_files(ApplyConfigFilesRequest) -> ApplyConfigResponse;
         find_routes(FindRoutesRequest) -> FindRoutesResponse;
         render_template(RenderTemplateRequest) -> RenderTemplateResponse;
+    }
+
+    /// The series that changed with an alert, with an expression, or at a time, as the JSON of the HTTP API's `data`.
+    pub async fn diagnose(
+        &self,
+        request: &v1::DiagnoseRequest,
+        read: ReadLevel,
+    ) -> Result<String, ClientError> {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
+            let message = v1::DiagnoseRequest {
+                read: Some(read.to_proto(attempt.timeout)),
+                ..request.clone()
+            };
+            let reply = attempt
+                .alerts()
+                .diagnose(self.request(message, Some(attempt.timeout)))
+                .await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner().json)
+        })
+        .await
     }
 
     /// Atomically replaces the rule groups of several namespaces.

@@ -12,7 +12,7 @@ use serde_json::Value;
 /// A server that takes every POST, and keeps what it was told.
 pub(crate) struct Hook {
     pub(crate) address: String,
-    told: Arc<Mutex<Vec<Value>>>,
+    pub(crate) told: Arc<Mutex<Vec<Value>>>,
     /// How many requests it refuses first.
     refuses: Arc<Mutex<u32>>,
 }
@@ -87,14 +87,14 @@ fn serve(connection: TcpStream, told: &Mutex<Vec<Value>>, refuses: &Mutex<u32>) 
 }
 
 /// A command to the first node.
-fn at(cluster: &Cluster, arguments: &[&str]) -> Output {
+pub(crate) fn at(cluster: &Cluster, arguments: &[&str]) -> Output {
     let mut command = quorate();
     command.args(arguments).args(["--endpoint", cluster.grpc(0)]);
     command.output().unwrap()
 }
 
 /// What a command prints. It must succeed.
-fn printed(output: &Output) -> String {
+pub(crate) fn printed(output: &Output) -> String {
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{error}");
     String::from_utf8(output.stdout.clone()).unwrap()
@@ -116,7 +116,7 @@ const RULES: &str = "groups:\n- name: disks\n  interval: 1s\n  rules:\n  - recor
                      expr: min(disk_free)\n  - alert: DiskFull\n    expr: disk_free < 10\n    labels: {severity: page}\n    \
                      annotations: {summary: '{{ $labels.disk }} has {{ $value }} left'}\n";
 
-fn apply(cluster: &Cluster, dir: &Path, name: &str, text: &str, command: &[&str]) -> String {
+pub(crate) fn apply(cluster: &Cluster, dir: &Path, name: &str, text: &str, command: &[&str]) -> String {
     let file = dir.join(name);
     std::fs::write(&file, text).unwrap();
     let mut arguments = command.to_vec();

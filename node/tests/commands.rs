@@ -48,6 +48,7 @@ const ONLY_PARSED: &[(&str, &str)] = &[
         "needs a cluster that other machines reach",
     ),
     ("quorate cert", "makes folders, once"),
+    ("quorate diagnose Slow", "needs an alert; diagnose.rs runs it"),
     ("quorate alerts test", "tells a receiver"),
     (
         "quorate import --prometheus-tsdb",

@@ -10,6 +10,7 @@ mod backup;
 mod clients;
 mod commands;
 mod deploy;
+mod diagnose;
 mod disk_space;
 mod extras;
 mod grpc;

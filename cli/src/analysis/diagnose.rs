@@ -1,10 +1,204 @@
-//! PLACEHOLDER
+//! `quorate diagnose`: the series that changed with an alert, with an expression, or at a time.
 
-/// PLACEHOLDER
-#[derive(Debug, clap::Args)]
-pub struct DiagnoseArgs {}
+use std::time::Duration;
 
-/// PLACEHOLDER
-pub async fn run(_: DiagnoseArgs) -> anyhow::Result<()> {
+use anyhow::Context as _;
+use clap::{ArgGroup, Args};
+use quorate_analysis_api::diagnose::{Change, DEFAULT_LIMIT, Diagnosis, MAX_LIMIT, Presence};
+use quorate_client::DiagnoseRequest;
+use quorate_series::show_duration_ms;
+
+use crate::connect::{ConnectArgs, ReadArgs, needs_newer_node, parse_duration};
+use crate::print::{self, one_line};
+use crate::table::{self, show_rounded};
+use crate::time::{millis, parse_time, show_second};
+
+/// The most characters of a chart.
+const CHART_WIDTH: usize = 16;
+const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
+
+/// Flags of `quorate diagnose`.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("subject").args(["alert", "query", "at"]).required(true).multiple(true))]
+pub struct DiagnoseArgs {
+    /// An active or recently resolved alert: its name, or a selector such as 'DiskFull{instance="db1"}'.
+    #[arg(conflicts_with_all = ["query", "at"])]
+    alert: Option<String>,
+    /// Compare with this expression instead of an alert.
+    #[arg(long, allow_hyphen_values = true, value_name = "EXPR")]
+    query: Option<String>,
+    /// About when the change began: RFC 3339, Unix seconds, or relative, such as now-1h. Default with --query: now.
+    #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
+    at: Option<i64>,
+    /// How much is compared before that time. The default follows the data.
+    #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
+    before: Option<Duration>,
+    /// How much is compared after that time. The default follows the data.
+    #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
+    after: Option<Duration>,
+    /// Compare only the series that match this selector. It may be repeated.
+    #[arg(long = "match", value_name = "SELECTOR")]
+    matches: Vec<String>,
+    /// The maximum number of changes.
+    #[arg(long, default_value_t = DEFAULT_LIMIT as u32, value_parser = clap::value_parser!(u32).range(1..=MAX_LIMIT as i64))]
+    limit: u32,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    read: ReadArgs,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// Runs `quorate diagnose`.
+pub async fn run(args: DiagnoseArgs) -> anyhow::Result<()> {
+    let request = DiagnoseRequest {
+        alert: args.alert,
+        query: args.query,
+        time_ms: args.at,
+        before_ms: args.before.map(millis),
+        after_ms: args.after.map(millis),
+        r#match: args.matches,
+        limit: args.limit,
+        read: None,
+    };
+    let json = args
+        .connect
+        .client()
+        .await?
+        .diagnose(&request, args.read.level())
+        .await;
+    let json = json.map_err(|error| needs_newer_node(error, "diagnose"))?;
+    if args.json {
+        return print::line(json);
+    }
+    let diagnosis: Diagnosis = serde_json::from_str(&json)
+        .context("can't read the diagnosis; the node may be newer than this program")?;
+    print::line(describe(&diagnosis, request.alert.is_some()))?;
+    print::warnings(&diagnosis.warnings);
     Ok(())
+}
+
+fn describe(diagnosis: &Diagnosis, is_alert: bool) -> String {
+    let [start, end, time] =
+        [diagnosis.start, diagnosis.end, diagnosis.time].map(|seconds| show_second((seconds * 1e3) as i64));
+    let mut text = match is_alert {
+        true => format!("The alert became active at {time}."),
+        false => format!("Onsets are relative to {time}."),
+    };
+    text += &format!(
+        "\n{} series were compared from {start} to {end}.\n\n",
+        diagnosis.compared
+    );
+    if let Some(subject) = &diagnosis.subject {
+        let [series, change, _, onset, chart] = cells(subject, diagnosis.time);
+        text += &format!("{series}\n{change}, onset {onset}  {chart}\n\n");
+    }
+    let when = if diagnosis.subject.is_some() {
+        "with it"
+    } else {
+        "then"
+    };
+    if diagnosis.changes.is_empty() {
+        return format!("{text}No series changed {when}.");
+    }
+    let mut table = table::table(
+        [
+            &format!("changed {when}"),
+            "before → after",
+            "correlation",
+            "onset",
+            "chart",
+        ],
+        &[2, 3],
+    );
+    // Only the queries wrap.
+    for column in table.column_iter_mut().skip(1) {
+        column.set_constraint(comfy_table::ColumnConstraint::ContentWidth);
+    }
+    table.add_rows(
+        diagnosis
+            .changes
+            .iter()
+            .map(|change| cells(change, diagnosis.time)),
+    );
+    format!("{text}{table}")
+}
+
+fn cells(change: &Change, time: f64) -> [String; 5] {
+    let mut series = one_line(&change.query);
+    if change.similar_count > 0 {
+        series += &format!(" (and {} similar)", change.similar_count);
+    }
+    let what = match change.presence {
+        Some(Presence::Appeared) => "appeared".to_owned(),
+        Some(Presence::Vanished) => "vanished".to_owned(),
+        None => format!("{} → {}", show_rounded(change.before), show_rounded(change.after)),
+    };
+    let seconds = (change.onset - time).round();
+    let sign = if seconds < 0.0 { '-' } else { '+' };
+    let onset = format!("{sign}{}", show_duration_ms((seconds.abs() * 1e3) as u64));
+    [
+        series,
+        what,
+        format!("{:+.2}", change.correlation),
+        onset,
+        chart(&change.values),
+    ]
+}
+
+/// A bar for the mean of each stretch of points, or a space if it has no values.
+fn chart(values: &[Option<f64>]) -> String {
+    let mean = |stretch: &[Option<f64>]| {
+        let count = stretch.iter().flatten().count();
+        (count > 0).then(|| stretch.iter().flatten().sum::<f64>() / count as f64)
+    };
+    let width = CHART_WIDTH.min(values.len());
+    let stretch = |at: usize| &values[at * values.len() / width..(at + 1) * values.len() / width];
+    let means: Vec<Option<f64>> = (0..width).map(stretch).map(mean).collect();
+    let low = means.iter().flatten().copied().fold(f64::INFINITY, f64::min);
+    let high = means.iter().flatten().copied().fold(f64::NEG_INFINITY, f64::max);
+    // A constant series gives NaN, which becomes the lowest bar.
+    let bar =
+        |mean: f64| BARS[(((mean - low) / (high - low) * BARS.len() as f64) as usize).min(BARS.len() - 1)];
+    means.into_iter().map(|mean| mean.map_or(' ', bar)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_analysis_api::diagnose::Kind;
+
+    use super::*;
+
+    #[test]
+    fn a_line_has_the_change_its_onset_and_a_chart_and_no_control_characters() {
+        let change = Change {
+            metric: Default::default(),
+            query: "x{a=\"\u{1b}[2J\"}".to_owned(),
+            kind: Kind::Other,
+            presence: None,
+            correlation: -0.987,
+            before: 25.0,
+            after: 2.0,
+            onset: 910.0,
+            values: vec![Some(25.0), None, Some(14.0), Some(2.0)],
+            similar_count: 3,
+            similar: Vec::new(),
+        };
+        assert_eq!(
+            cells(&change, 1_000.0),
+            [
+                "x{a=\"\\u001b[2J\"} (and 3 similar)",
+                "25 → 2",
+                "-0.99",
+                "-1m 30s",
+                "█ ▅▁"
+            ]
+        );
+        assert_eq!(
+            (chart(&[]), chart(&[Some(1.0); 100])),
+            (String::new(), "▁".repeat(CHART_WIDTH))
+        );
+    }
 }

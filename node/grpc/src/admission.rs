@@ -35,7 +35,8 @@ fn need(path: &str) -> Option<Need> {
         ) => Need::Cluster(Role::Admin),
         (
             "quorate.v1.Alerts",
-            "ListRules" | "ListAlerts" | "ListSilences" | "ListAlertEvents" | "SearchRules" | "SearchAlerts",
+            "ListRules" | "ListAlerts" | "ListSilences" | "ListAlertEvents" | "SearchRules" | "SearchAlerts"
+            | "Diagnose",
         ) => Need::Tenant(Role::Read),
         (
             "quorate.v1.Alerts",

@@ -18,6 +18,11 @@ struct Attempt {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct OfOutcome {
+    outcome: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct OfTenant {
     tenant: String,
 }
@@ -34,6 +39,7 @@ pub struct RulerMetrics {
     delay_seconds: Counter<f64, AtomicU64>,
     pub(crate) sending: Gauge,
     attempts: Family<Attempt, Counter>,
+    diagnoses: Family<OfOutcome, Counter>,
     pub(crate) not_stored: Counter,
     pub(crate) not_routed: Counter,
     pub(crate) broken_templates: Counter,
@@ -85,6 +91,10 @@ impl RulerMetrics {
             outcome: if is_delivered { "delivered" } else { "failed" },
         };
         self.attempts.get_or_create(&attempt).inc();
+    }
+
+    pub(crate) fn diagnosis(&self, outcome: &'static str) {
+        self.diagnoses.get_or_create(&OfOutcome { outcome }).inc();
     }
 
     /// Adds them to the metrics of the process.
@@ -158,6 +168,15 @@ impl RulerMetrics {
             "quorate_notification_attempts",
             "Attempts to deliver notifications, by kind of receiver and outcome",
             self.attempts.clone(),
+        );
+        // They begin at 0, so that `increase` sees the first failure.
+        for outcome in ["included", "failed", "skipped"] {
+            self.diagnoses.get_or_create(&OfOutcome { outcome }).inc_by(0);
+        }
+        registry.register(
+            "quorate_notification_diagnoses",
+            "Attempts to deliver notifications that asked for a diagnosis, by outcome: included, failed or skipped",
+            self.diagnoses.clone(),
         );
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -12,11 +12,12 @@ use quorate_alerting::rules::RuleGroup;
 use quorate_cluster::groups::{GroupClient, Replicas};
 use quorate_cluster::{CurrentView, Peers};
 use quorate_proto::DEFAULT_TENANT;
-use quorate_ruler_api::RulerRequest;
+use quorate_ruler_api::{AlertDiagnoser, RulerRequest};
 use quorate_runtime::Clock;
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::backend::{LocalReplica, Notifier};
+use crate::diagnoses::Diagnoses;
 use crate::group::RULES_TABLE;
 use crate::message::Call;
 use crate::metrics::RulerMetrics;
@@ -74,6 +75,7 @@ pub struct Ruler {
     pub(crate) sending: Mutex<HashSet<(Arc<str>, String)>>,
     pub(crate) large_answers: Semaphore,
     pub(crate) notifier: Arc<dyn Notifier>,
+    pub(crate) diagnoses: Diagnoses,
     pub(crate) client: GroupClient,
     pub(crate) metrics: RulerMetrics,
 }
@@ -100,8 +102,15 @@ impl Ruler {
             inbox: Mutex::new(Some(inbox)),
             sending: Mutex::default(),
             large_answers: Semaphore::new(MAX_LARGE_ANSWERS),
+            diagnoses: Diagnoses::default(),
             metrics: RulerMetrics::default(),
         }
+    }
+
+    /// Sets what fills in the annotation `diagnosis` of notifications. The reference is weak, because the diagnoser holds
+    /// the ruler to look up alerts.
+    pub fn diagnose_with(&self, diagnoser: Weak<dyn AlertDiagnoser>) {
+        self.diagnoses.set_diagnoser(diagnoser);
     }
 
     /// Its metrics.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use quorate_analysis::Analyzer;
+use quorate_analysis::{Analyzer, Diagnoser};
 use quorate_backup::Backups;
 use quorate_backup::recovery::Recovery;
 use quorate_clean::Cleaner;
@@ -62,7 +62,8 @@ impl Features {
         own_spans::start(&context);
         let scraping = quorate_scrape_service::start(&context);
         let ruler = start_ruler(&context, groups, paths, &scraping, cells.http_scheme);
-        let diagnoser = Arc::new(quorate_analysis::Diagnoser::new(&context));
+        let diagnoser = Arc::new(Diagnoser::new(&context, ruler.clone()));
+        ruler.diagnose_with(Arc::<Diagnoser>::downgrade(&diagnoser));
         let cleaner = quorate_clean_service::start(&context);
         // Only pushed samples are cleaned.
         let cleaned = context.with_write(cleaner.clone());

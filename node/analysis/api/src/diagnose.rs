@@ -2,8 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use quorate_api::ReadOptions;
+use quorate_api::{ApiError, ReadOptions};
+use quorate_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
+
+/// How many changes are returned unless a request says otherwise.
+pub const DEFAULT_LIMIT: usize = 10;
+/// The most changes that a request may ask for.
+pub const MAX_LIMIT: usize = 100;
 
 /// What is to be diagnosed.
 #[derive(Debug, Clone, PartialEq)]
@@ -12,6 +18,12 @@ pub struct DiagnoseParams {
     pub subject: Subject,
     /// The most changes to return.
     pub limit: usize,
+    /// How far the compared range begins before the subject's time, in milliseconds. `None` follows the data.
+    pub before_ms: Option<i64>,
+    /// How far it ends after that time, in milliseconds. `None` follows the data.
+    pub after_ms: Option<i64>,
+    /// PromQL selectors; a series is compared if it matches any. Empty: all series.
+    pub matches: Vec<String>,
     /// What to read.
     pub read: ReadOptions,
 }
@@ -19,7 +31,7 @@ pub struct DiagnoseParams {
 /// What the other series are compared with.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Subject {
-    /// An active alert, by its name or by a selector over its labels.
+    /// An active or recently resolved alert, by its name or by a selector over its labels.
     Alert(String),
     /// An expression around a time.
     Query {
@@ -30,6 +42,28 @@ pub enum Subject {
     },
     /// Nothing but a time in Unix milliseconds: which series changed then?
     Time(i64),
+}
+
+impl Subject {
+    /// The subject of a request with these parameters. A query without a time is diagnosed at `now_ms`.
+    pub fn of(
+        alert: Option<String>,
+        query: Option<String>,
+        time_ms: Option<i64>,
+        now_ms: i64,
+    ) -> Result<Subject, ApiError> {
+        let refuse = |message| Err(ApiError::new(ErrorCode::BadData, message));
+        match (alert, query, time_ms) {
+            (Some(alert), None, None) => Ok(Subject::Alert(alert)),
+            (Some(_), _, _) => refuse("an alert has its own expression and time; leave out query and time"),
+            (None, Some(query), _) => Ok(Subject::Query {
+                query,
+                time_ms: time_ms.unwrap_or(now_ms),
+            }),
+            (None, None, Some(time_ms)) => Ok(Subject::Time(time_ms)),
+            (None, None, None) => refuse("give an alert, a query or a time"),
+        }
+    }
 }
 
 /// The series that changed with the subject. Times are Unix seconds.
@@ -64,11 +98,14 @@ pub struct Change {
     pub query: String,
     /// What it measures.
     pub kind: Kind,
+    /// Set if what changed is whether the series exists. Its values are then 1 and 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub presence: Option<Presence>,
     /// From -1 to 1, with the subject; for a bare time, with a step at its onset.
     pub correlation: f64,
     /// The mean before the onset.
     pub before: f64,
-    /// The mean from the onset on.
+    /// The mean from the onset on, for as long as the change lasted.
     pub after: f64,
     /// When it changed.
     pub onset: f64,
@@ -78,6 +115,16 @@ pub struct Change {
     pub similar_count: usize,
     /// The queries of the first of them.
     pub similar: Vec<String>,
+}
+
+/// How the existence of a series changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Presence {
+    /// It began at the onset.
+    Appeared,
+    /// It ended at the onset.
+    Vanished,
 }
 
 /// What a series measures, judged by its name and labels.

@@ -1,21 +1,330 @@
-//! PLACEHOLDER
+//! Ranks a tenant's series by how they changed with an alert, with an expression, or at a time.
+//!
+//! The subject is evaluated first, and its change decides the compared range (`subject`). All series in that range are
+//! then streamed (`scan`), turned into rates, quantiles and levels (`measure`), scored (`score`) and folded (`rank`).
 
-use quorate_analysis_api::diagnose::{DiagnoseParams, Diagnosis};
-use quorate_analysis_api::{AnalysisApi, NoAnalysis};
-use quorate_api::{ApiError, Caller};
+mod alert;
+mod expression;
+mod grid;
+mod histograms;
+mod meaning;
+mod measure;
+mod rank;
+mod request;
+mod scan;
+mod score;
+mod shape;
+mod signal;
+mod subject;
+mod summary;
+#[cfg(test)]
+mod tests;
+mod turns;
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use quorate_analysis_api::diagnose::{DiagnoseParams, Diagnosis, MAX_LIMIT, Subject};
+use quorate_api::{ApiError, Caller, QueryApi, ReadOptions, parsing};
 use quorate_context::Context;
+use quorate_proto::ErrorCode;
+use quorate_query::ast::ValueType;
+use quorate_query::{Features, check_height, parse_with};
+use quorate_ruler_api::{AlertDiagnoser, RulerApi};
+use quorate_runtime::Clock;
+use quorate_series::{Labels, MatchOp, Matcher};
 
-/// PLACEHOLDER
-pub struct Diagnoser;
+use alert::Sought;
+use expression::Quantity;
+use grid::{Grid, MAX_POINTS, seconds};
+use request::Request;
+use scan::{ScanLimits, Selection};
+use score::Scorer;
+use subject::{DEFAULT_INTERVAL_MS, Wanted};
+use turns::Turns;
+
+/// The most series that one diagnosis compares.
+const MAX_SERIES: usize = 250_000;
+/// The most threads that compare them. More would only wait for the one that reads.
+const MAX_THREADS: usize = 4;
+/// The longest `before` and `after`.
+const MAX_REACH_DAYS: i64 = 7;
+/// The most selectors in `match[]`.
+const MAX_SELECTORS: usize = 16;
+/// How far the clock of a client may be ahead.
+const MAX_AHEAD_MS: i64 = 60_000;
+
+/// Finds what changed with an alert.
+pub struct Diagnoser {
+    query: Arc<dyn QueryApi>,
+    ruler: Arc<dyn RulerApi>,
+    clock: Arc<dyn Clock>,
+    features: Features,
+    lookback_ms: i64,
+    limits: ScanLimits,
+    turns: Turns,
+}
+
+/// What a diagnosis is about, once its text is read.
+enum Topic {
+    Alert(Sought),
+    Expression(Vec<Quantity>, i64),
+    Time(i64),
+}
+
+/// The other parameters of a diagnosis.
+#[derive(Default)]
+struct Options {
+    limit: usize,
+    before_ms: Option<i64>,
+    after_ms: Option<i64>,
+    matches: Vec<String>,
+    read: ReadOptions,
+}
+
+fn bad(message: impl Into<String>) -> ApiError {
+    ApiError::new(ErrorCode::BadData, message)
+}
 
 impl Diagnoser {
-    /// PLACEHOLDER
-    pub fn new(_: &Context) -> Diagnoser {
-        Diagnoser
+    /// Creates the diagnoser of a node, which looks up alerts at `ruler`.
+    pub fn new(context: &Context, ruler: Arc<dyn RulerApi>) -> Diagnoser {
+        let (read, cores) = (
+            &context.config.read,
+            std::thread::available_parallelism().map_or(1, usize::from),
+        );
+        Diagnoser {
+            query: context.query.clone(),
+            ruler,
+            clock: context.clock.clone(),
+            features: context.config.query_features(),
+            lookback_ms: read.lookback.as_millis().try_into().unwrap_or(i64::MAX),
+            limits: ScanLimits {
+                max_series: MAX_SERIES,
+                threads: cores
+                    .min(read.max_threads_per_query as usize)
+                    .clamp(1, MAX_THREADS),
+            },
+            turns: Turns::new(),
+        }
     }
 
-    /// PLACEHOLDER
+    /// Ranks the series that changed with the subject. Dropping the future stops the work.
     pub async fn diagnose(&self, caller: Caller, params: DiagnoseParams) -> Result<Diagnosis, ApiError> {
-        NoAnalysis.diagnose(caller, params).await
+        check(&params)?;
+        let DiagnoseParams {
+            subject,
+            limit,
+            before_ms,
+            after_ms,
+            matches,
+            read,
+        } = params;
+        let topic = match subject {
+            Subject::Alert(text) => Topic::Alert(Sought::parse(text).await?),
+            Subject::Query { query, time_ms } => {
+                Topic::Expression(self.quantities(query).await?, self.checked_time(time_ms)?)
+            }
+            Subject::Time(time_ms) => Topic::Time(self.checked_time(time_ms)?),
+        };
+        self.run_in_turn(
+            caller,
+            topic,
+            Options {
+                limit,
+                before_ms,
+                after_ms,
+                matches,
+                read,
+            },
+        )
+        .await
     }
+
+    async fn run_in_turn(
+        &self,
+        caller: Caller,
+        topic: Topic,
+        params: Options,
+    ) -> Result<Diagnosis, ApiError> {
+        let deadline = caller.deadline;
+        let work = async {
+            let _turn = self.turns.take(&caller.tenant).await?;
+            self.run(caller, topic, params).await
+        };
+        tokio::time::timeout_at(deadline.into(), work).await.unwrap_or_else(|_| {
+            let message = "the diagnosis timed out; compare fewer series with match[], or a shorter range with before and after";
+            Err(ApiError::new(ErrorCode::Timeout, message))
+        })
+    }
+
+    async fn run(&self, caller: Caller, topic: Topic, params: Options) -> Result<Diagnosis, ApiError> {
+        let sets = candidate_sets(params.matches).await?;
+        let request = Request {
+            query: self.query.clone(),
+            caller,
+            read: params.read,
+            now_ms: self.clock.now_ms(),
+            lookback_ms: self.lookback_ms,
+            before_ms: params.before_ms,
+            after_ms: params.after_ms,
+        };
+        let mut warnings = Vec::new();
+        let has_subject = !matches!(topic, Topic::Time(_));
+        let wanted = self.wanted(&request, topic, &mut warnings).await?;
+        let (time_ms, alert_labels) = (wanted.time_ms, wanted.labels.clone());
+        let (subject, grid) = match subject::find(&request, wanted, &mut warnings).await? {
+            Some((subject, grid)) => (Some(subject), grid),
+            None => (None, grid_around(&request, &sets, time_ms).await?),
+        };
+        if has_subject && subject.is_none() {
+            warnings.push("the subject has no series that changed around its time, so these are the series that changed at that time".to_owned());
+        }
+        let near = subject
+            .as_ref()
+            .map(|subject| subject.fixed.clone())
+            .or(alert_labels);
+        let selection = Selection {
+            sets,
+            near: near.unwrap_or_default(),
+            limit: params.limit,
+        };
+        let scorer = Scorer {
+            grid,
+            time_ms,
+            subject,
+        };
+        let scanned = scan::scan(&request, scorer, selection, self.limits, &mut warnings).await?;
+        Ok(Diagnosis {
+            start: seconds(grid.start_ms),
+            end: seconds(grid.end_ms()),
+            step: seconds(grid.step_ms),
+            time: seconds(time_ms),
+            subject: scanned.subject,
+            changes: scanned.changes,
+            compared: scanned.compared,
+            warnings,
+        })
+    }
+
+    async fn wanted(
+        &self,
+        request: &Request,
+        topic: Topic,
+        warnings: &mut Vec<String>,
+    ) -> Result<Wanted, ApiError> {
+        let (quantities, labels, time_ms) = match topic {
+            Topic::Expression(quantities, time_ms) => (quantities, None, time_ms),
+            Topic::Time(time_ms) => (Vec::new(), None, time_ms),
+            Topic::Alert(sought) => {
+                let alert = alert::find(request, &*self.ruler, sought, warnings).await?;
+                let quantities = match alert.expr {
+                    Some(expr) => self.quantities(expr).await?,
+                    None => Vec::new(),
+                };
+                (
+                    quantities,
+                    Some(alert.labels),
+                    alert.active_at_ms.clamp(0, request.now_ms),
+                )
+            }
+        };
+        Ok(Wanted {
+            quantities,
+            labels,
+            time_ms,
+        })
+    }
+
+    async fn quantities(&self, query: String) -> Result<Vec<Quantity>, ApiError> {
+        let features = self.features;
+        parsing::parse(parsing::is_quick(&query), move || {
+            let invalid = |why: String| bad(format!("invalid parameter \"query\": {why}"));
+            let expr = parse_with(&query, features).map_err(|error| invalid(error.to_string()))?;
+            check_height(&expr).map_err(|error| invalid(error.to_string()))?;
+            match expr.value_type() {
+                ValueType::Vector | ValueType::Scalar => Ok(expression::quantities(&expr)),
+                other => Err(invalid(format!(
+                    "expected an instant vector, found a {}",
+                    other.documented()
+                ))),
+            }
+        })
+        .await
+    }
+
+    fn checked_time(&self, time_ms: i64) -> Result<i64, ApiError> {
+        let now_ms = self.clock.now_ms();
+        match (0..=now_ms + MAX_AHEAD_MS).contains(&time_ms) {
+            true => Ok(time_ms.min(now_ms)),
+            false => Err(bad("the time of a diagnosis must be between 1970 and now")),
+        }
+    }
+}
+
+impl AlertDiagnoser for Diagnoser {
+    fn summarize(&self, caller: Caller, labels: Labels) -> BoxFuture<'_, Result<String, ApiError>> {
+        Box::pin(async move {
+            let params = Options {
+                limit: summary::CHANGES,
+                ..Options::default()
+            };
+            let diagnosis = self
+                .run_in_turn(caller, Topic::Alert(Sought::Notified(labels)), params)
+                .await?;
+            Ok(summary::summary(&diagnosis))
+        })
+    }
+}
+
+fn check(params: &DiagnoseParams) -> Result<(), ApiError> {
+    let max_ms = MAX_REACH_DAYS * 86_400_000;
+    if !(1..=MAX_LIMIT).contains(&params.limit) {
+        return Err(bad(format!("limit must be from 1 to {MAX_LIMIT}")));
+    }
+    if params
+        .before_ms
+        .is_some_and(|before_ms| !(1..=max_ms).contains(&before_ms))
+    {
+        return Err(bad(format!(
+            "before must be more than 0 and at most {MAX_REACH_DAYS}d"
+        )));
+    }
+    if params
+        .after_ms
+        .is_some_and(|after_ms| !(0..=max_ms).contains(&after_ms))
+    {
+        return Err(bad(format!("after must be from 0 to {MAX_REACH_DAYS}d")));
+    }
+    if params.matches.len() > MAX_SELECTORS {
+        return Err(bad(format!(
+            "a diagnosis takes at most {MAX_SELECTORS} selectors in match[]"
+        )));
+    }
+    if params.read.partial_response {
+        return Err(bad("a diagnosis needs all shards; leave out partial_response"));
+    }
+    Ok(())
+}
+
+async fn candidate_sets(matches: Vec<String>) -> Result<Vec<Vec<Matcher>>, ApiError> {
+    if matches.is_empty() {
+        return Ok(vec![vec![signal::matcher(MatchOp::Ne, meaning::NAME, "")]]);
+    }
+    let invalid = |error: ApiError| {
+        ApiError::new(
+            error.code,
+            format!("invalid parameter \"match[]\": {}", error.message),
+        )
+    };
+    parsing::parse_matches(matches).await.map_err(invalid)
+}
+
+/// The grid for a bare time: 160 samples before it, but at least ten minutes, and a quarter of that after it.
+async fn grid_around(request: &Request, sets: &[Vec<Matcher>], time_ms: i64) -> Result<Grid, ApiError> {
+    let intervals = request.intervals(sets, time_ms).await?;
+    let interval_ms = intervals.map_or(DEFAULT_INTERVAL_MS, |intervals| intervals.short_ms);
+    let before_ms = (160 * interval_ms).clamp(600_000, subject::longest_before_ms(interval_ms));
+    let (start_ms, end_ms) = request.range_ms(time_ms, before_ms, before_ms / 4);
+    Ok(Grid::covering(start_ms, end_ms, interval_ms, MAX_POINTS))
 }

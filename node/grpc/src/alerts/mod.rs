@@ -1,5 +1,6 @@
 //! `quorate.v1.Alerts`: rules, alerts, silences and the notification configuration.
 
+mod diagnose;
 mod rules;
 mod search;
 
@@ -166,6 +167,13 @@ fn unexpected() -> ApiError {
 
 #[tonic::async_trait]
 impl Alerts for AlertsService {
+    async fn diagnose(
+        &self,
+        request: Request<v1::DiagnoseRequest>,
+    ) -> Result<Response<v1::DiagnoseResponse>, Status> {
+        diagnose::diagnose(&self.0, request).await.map(Response::new)
+    }
+
     type SearchRulesStream = Stream<v1::SearchRulesResponse>;
     type SearchAlertsStream = Stream<v1::SearchAlertsResponse>;
 

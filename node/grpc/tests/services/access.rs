@@ -64,6 +64,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Alerts/ApplyRuleFiles", Scope("rules@a")),
     ("/quorate.v1.Alerts/SearchRules", Scope("read@a")),
     ("/quorate.v1.Alerts/SearchAlerts", Scope("read@a")),
+    ("/quorate.v1.Alerts/Diagnose", Scope("read@a")),
     ("/quorate.v1.Alerts/ApplyConfigFiles", Scope("rules@a")),
     ("/quorate.v1.Alerts/FindRoutes", Scope("rules@a")),
     ("/quorate.v1.Alerts/RenderTemplate", Scope("rules@a")),

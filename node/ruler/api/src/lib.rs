@@ -3,9 +3,11 @@
 //! It is separate from `quorate_api` so that the write path and the read path don't depend on `quorate_alerting`.
 
 pub mod alert_preview;
+mod diagnoser;
 mod external_alerting;
 mod requests;
 
+pub use diagnoser::AlertDiagnoser;
 pub use external_alerting::{AlertLabeling, ExternalAlerting, NoExternalAlerting, RuleAlerts};
 pub use requests::{
     LoadedGroup, LoadedRule, NotifySource, RulerApi, RulerRequest, RulerResponse, Tested, ToldAlert,

@@ -119,13 +119,15 @@ impl Sending {
         let interval_ms = self.config.routes.get(self.notification.route)?.group_interval_ms;
         let usual = Duration::from_millis(interval_ms.unsigned_abs()).clamp(ATTEMPT.0, ATTEMPT.1);
         let timeout = integration.timeout().unwrap_or(usual);
-        let attempt = once(
-            &leadership.ruler,
-            &self.config,
-            integration,
-            &self.notification,
-            timeout,
-        );
+        let attempt = async {
+            let (ruler, tenant) = (&leadership.ruler, &self.turn.key.0);
+            let diagnosed = ruler
+                .diagnoses
+                .fill_in(tenant, &self.notification, &ruler.metrics)
+                .await;
+            let notification = diagnosed.as_ref().unwrap_or(&self.notification);
+            once(ruler, &self.config, integration, notification, timeout).await
+        };
         tokio::select! {
             biased;
             () = lease_ends(leadership, confirmed) => Some(Outcome {

@@ -1,0 +1,244 @@
+//! Finds the alert that a request means: an active one of a rule, one that was sent from elsewhere, or a resolved one.
+
+use futures_util::TryStreamExt as _;
+use quorate_api::{ApiError, parsing};
+use quorate_proto::ErrorCode;
+use quorate_ruler_api::{LoadedGroup, RulerApi, RulerRequest, RulerResponse};
+use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
+
+use super::meaning::NAME;
+use super::request::{Request, blocking};
+use super::signal::{matcher, selector};
+
+const ALERT_NAME: &str = "alertname";
+/// How long after its end an alert is still found.
+const HISTORY_HOURS: i64 = 24;
+/// The most other alerts that a message names.
+const MAX_NAMED: usize = 3;
+
+/// Which alert is meant.
+#[derive(Clone)]
+pub(super) enum Sought {
+    /// The one that these matchers select.
+    Matching(Vec<Matcher>),
+    /// The one that a notification has with these labels. Relabeling may have added and removed some.
+    Notified(Labels),
+}
+
+/// An alert, and where it comes from.
+pub(super) struct Alert {
+    /// Its labels, without those that its rule sets.
+    pub(super) labels: Labels,
+    pub(super) active_at_ms: i64,
+    /// `None` if no rule of the tenant makes it.
+    pub(super) expr: Option<String>,
+}
+
+/// An alert that may be meant. The least one is taken.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Choice {
+    order: (bool, i64),
+    labels: Labels,
+    active_at_ms: i64,
+    /// The places of its group and of its rule.
+    rule: Option<(usize, usize)>,
+}
+
+impl Sought {
+    /// Reads an alert's name, or a selector over its labels.
+    pub(super) async fn parse(text: String) -> Result<Sought, ApiError> {
+        if !text.contains('{') {
+            return Ok(Sought::Matching(vec![matcher(MatchOp::Eq, ALERT_NAME, &text)]));
+        }
+        let sets = parsing::parse_matches(vec![text]).await.map_err(|error| {
+            let message = format!(
+                "the alert is neither a name nor a selector such as DiskFull{{job=\"db\"}}: {}",
+                error.message
+            );
+            ApiError::new(error.code, message)
+        })?;
+        let rename = |old: Matcher| match (old.name(), old.op()) {
+            (NAME, MatchOp::Eq) => matcher(MatchOp::Eq, ALERT_NAME, old.value()),
+            _ => old,
+        };
+        Ok(Sought::Matching(sets.into_iter().flatten().map(rename).collect()))
+    }
+
+    fn selects(&self, labels: &Labels) -> bool {
+        match self {
+            Sought::Matching(matchers) => matchers
+                .iter()
+                .all(|matcher| matcher.matches(labels.get(matcher.name()).unwrap_or_default())),
+            Sought::Notified(notified) => labels
+                .iter()
+                .all(|(name, value)| notified.get(name).is_none_or(|other| other == value)),
+        }
+    }
+}
+
+/// The alert that is meant. Of several, it is the firing one that began first, or the resolved one that began last.
+pub(super) async fn find(
+    request: &Request,
+    ruler: &dyn RulerApi,
+    sought: Sought,
+    warnings: &mut Vec<String>,
+) -> Result<Alert, ApiError> {
+    let groups = match ruler
+        .ask(request.caller.tenant.clone(), RulerRequest::Rules)
+        .await?
+    {
+        RulerResponse::Rules(groups) => groups,
+        _ => Vec::new(),
+    };
+    let for_thread = sought.clone();
+    let (mut choices, groups) = blocking(move || (active(&groups, &for_thread), groups)).await?;
+    if choices.is_empty() {
+        choices = received(request, ruler, &sought).await?;
+    }
+    if let (true, Sought::Matching(matchers)) = (choices.is_empty(), &sought) {
+        choices = resolved(request, matchers, &groups).await?;
+        warnings.push("the alert has resolved; this is its last occurrence".to_owned());
+    }
+    let count = choices.len();
+    if count > MAX_NAMED {
+        choices.select_nth_unstable(MAX_NAMED);
+        choices.truncate(MAX_NAMED + 1);
+    }
+    choices.sort();
+    let Some((chosen, others)) = choices.split_first() else {
+        return Err(not_found(&groups));
+    };
+    if count > 1 {
+        let others: Vec<String> = others.iter().map(|other| alert_selector(&other.labels)).collect();
+        let (chosen, others) = (alert_selector(&chosen.labels), others.join(" or "));
+        warnings.push(format!(
+            "{count} alerts match, and this is {chosen}; for another one, give its labels, such as {others}"
+        ));
+    }
+    let mut labels = LabelsBuilder::from(&chosen.labels);
+    let expr = chosen.rule.map(|(group, rule)| {
+        let group = &groups[group].group;
+        for name in group.labels.keys().chain(group.rules[rule].labels.keys()) {
+            labels.del(name);
+        }
+        group.rules[rule].expr.clone()
+    });
+    Ok(Alert {
+        labels: labels.del(ALERT_NAME).build(),
+        active_at_ms: chosen.active_at_ms,
+        expr,
+    })
+}
+
+fn active(groups: &[LoadedGroup], sought: &Sought) -> Vec<Choice> {
+    let mut choices = Vec::new();
+    for (group_at, group) in groups.iter().enumerate() {
+        for (rule_at, rule) in group.rules.iter().enumerate().take(group.group.rules.len()) {
+            let selected = rule.alerts.iter().filter(|alert| sought.selects(&alert.labels));
+            choices.extend(selected.map(|alert| Choice {
+                order: (alert.fired_at_ms == 0, alert.active_at_ms),
+                labels: alert.labels.clone(),
+                active_at_ms: alert.active_at_ms,
+                rule: Some((group_at, rule_at)),
+            }));
+        }
+    }
+    choices
+}
+
+/// The firing alerts that were sent to the Alertmanager API.
+async fn received(request: &Request, ruler: &dyn RulerApi, sought: &Sought) -> Result<Vec<Choice>, ApiError> {
+    let RulerResponse::Alerts(alerts) = ruler
+        .ask(request.caller.tenant.clone(), RulerRequest::Alerts)
+        .await?
+    else {
+        return Ok(Vec::new());
+    };
+    let alerts = alerts.into_iter().map(|told| told.alert);
+    let firing = alerts.filter(|alert| !alert.is_resolved(request.now_ms) && sought.selects(&alert.labels));
+    let choices = firing.map(|alert| Choice {
+        order: (false, alert.starts_at_ms),
+        labels: alert.labels,
+        active_at_ms: alert.starts_at_ms,
+        rule: None,
+    });
+    Ok(choices.collect())
+}
+
+/// The alerts in `ALERTS_FOR_STATE`, whose value is the time at which the alert became active.
+async fn resolved(
+    request: &Request,
+    matchers: &[Matcher],
+    groups: &[LoadedGroup],
+) -> Result<Vec<Choice>, ApiError> {
+    /// More resolved alerts are not looked at.
+    const MAX_RESOLVED: usize = 10_000;
+    let matchers = [matchers, &[matcher(MatchOp::Eq, NAME, "ALERTS_FOR_STATE")]].concat();
+    let mut parts = request.stream(
+        vec![matchers],
+        request.now_ms - HISTORY_HOURS * 3_600_000,
+        request.now_ms,
+    );
+    let mut choices = Vec::new();
+    while choices.len() < MAX_RESOLVED
+        && let Some(part) = parts.try_next().await?
+    {
+        for series in part.series {
+            let Some(active_at) = series.samples.values.iter().rfind(|value| !value.is_nan()) else {
+                continue;
+            };
+            let active_at_ms = ((active_at * 1e3) as i64).clamp(0, request.now_ms);
+            choices.push(Choice {
+                order: (false, -active_at_ms),
+                labels: LabelsBuilder::from(&series.labels).del(NAME).build(),
+                active_at_ms,
+                rule: None,
+            });
+        }
+    }
+    if let Some(chosen) = choices.iter_mut().min() {
+        chosen.rule = rule_of(&chosen.labels, groups);
+    }
+    Ok(choices)
+}
+
+/// The rule with the alert's name. Rules of one name differ in their labels, such as `severity`.
+fn rule_of(labels: &Labels, groups: &[LoadedGroup]) -> Option<(usize, usize)> {
+    groups.iter().enumerate().find_map(|(group_at, group)| {
+        let rule_at = group.group.rules.iter().position(|rule| {
+            let agrees = |(name, value): (&String, &String)| {
+                value.contains("{{") || labels.get(name).unwrap_or_default() == value
+            };
+            labels.get(ALERT_NAME) == Some(&rule.name) && rule.labels.iter().all(agrees)
+        });
+        Some((group_at, rule_at?))
+    })
+}
+
+/// What a user writes to name an alert.
+fn alert_selector(labels: &Labels) -> String {
+    let name = labels.get(ALERT_NAME).unwrap_or_default();
+    selector(
+        &LabelsBuilder::from(labels)
+            .set(NAME, name)
+            .del(ALERT_NAME)
+            .build(),
+    )
+}
+
+fn not_found(groups: &[LoadedGroup]) -> ApiError {
+    let rules = groups
+        .iter()
+        .flat_map(|group| group.group.rules.iter().zip(&group.rules));
+    let active = rules.filter(|(_, state)| !state.alerts.is_empty());
+    let names: Vec<String> = active
+        .map(|(rule, _)| format!("{:?}", rule.name))
+        .take(MAX_NAMED)
+        .collect();
+    let advice = match names.is_empty() {
+        true => "diagnose an expression or a time instead".to_owned(),
+        false => format!("among the active alerts are {}", names.join(", ")),
+    };
+    let message = format!("no such alert is active or was so in the last {HISTORY_HOURS} hours; {advice}");
+    ApiError::new(ErrorCode::NotFound, message)
+}

@@ -1,0 +1,149 @@
+//! Finds the quantity in an alerting expression. `x > 5` has no values before it fires, so `x` is what is compared.
+
+use quorate_analysis_api::diagnose::Kind;
+use quorate_query::ast::{DurationValue, Expr, ValueType};
+use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
+
+use super::meaning::{self, NAME};
+use super::signal::matcher;
+
+/// The most quantities of one expression that are tried.
+const MAX_QUANTITIES: usize = 4;
+/// A higher expression is not narrowed, because that recurses.
+const MAX_NARROWED_HEIGHT: usize = 32;
+
+/// An expression without its thresholds.
+#[derive(Debug, Clone)]
+pub(super) struct Quantity {
+    pub(super) expr: Expr,
+    /// Whether the alert is about the absence of `expr`, so that its series are counted.
+    pub(super) is_counted: bool,
+}
+
+/// The quantities that an expression compares or combines, from left to right.
+pub(super) fn quantities(expr: &Expr) -> Vec<Quantity> {
+    let (mut found, mut open) = (Vec::new(), vec![expr]);
+    while found.len() < MAX_QUANTITIES
+        && let Some(expr) = open.pop()
+    {
+        let expr = expr.without_parens();
+        let (expr, is_counted) = match (expr, call_of(expr)) {
+            (Expr::Binary(binary), _) if binary.op.is_comparison() || binary.op.is_set() => {
+                let sides = [&binary.rhs, &binary.lhs];
+                open.extend(sides.into_iter().filter(|side| side.selectors().next().is_some()));
+                continue;
+            }
+            (_, Some(("anomaly_score", inner))) => {
+                open.push(inner);
+                continue;
+            }
+            (_, Some(("abs", inner))) if matches!(call_of(inner), Some(("anomaly_score", _))) => {
+                open.push(inner);
+                continue;
+            }
+            (_, Some(("absent", inner))) => (inner.clone(), true),
+            (_, Some(("absent_over_time", Expr::MatrixSelector(range)))) => {
+                (Expr::VectorSelector(Box::new(range.selector.clone())), true)
+            }
+            _ => (expr.clone(), false),
+        };
+        found.push(Quantity { expr, is_counted });
+    }
+    found
+}
+
+/// The name and the first argument of a call.
+fn call_of(expr: &Expr) -> Option<(&str, &Expr)> {
+    match expr.without_parens() {
+        Expr::Call(call) => Some((call.func.name, call.args.first()?.without_parens())),
+        _ => None,
+    }
+}
+
+impl Quantity {
+    pub(super) fn query(&self) -> String {
+        match self.is_counted {
+            true => format!("count({}) or vector(0)", self.expr),
+            false => self.expr.to_string(),
+        }
+    }
+
+    /// What it measures. A ratio of errors to requests measures errors.
+    pub(super) fn kind(&self) -> Kind {
+        let kinds = self.expr.selectors().map(|selector| {
+            let positive = selector.matchers.iter().filter(|matcher| !matcher.is_negative());
+            meaning::kind(positive.map(|matcher| (matcher.name(), matcher.value())))
+        });
+        match self.is_counted {
+            true => Kind::Errors,
+            false => kinds.min().unwrap_or(Kind::Other),
+        }
+    }
+
+    /// Its longest range in milliseconds, or 0.
+    pub(super) fn window_ms(&self) -> i64 {
+        let ranges = self.expr.descendants().filter_map(|expr| match expr {
+            Expr::MatrixSelector(selector) => Some(&selector.range),
+            Expr::Subquery(subquery) => Some(&subquery.range),
+            _ => None,
+        });
+        let millis = |range: &DurationValue| match range {
+            DurationValue::Millis(millis) => *millis,
+            DurationValue::Expr(_) => 0,
+        };
+        ranges.map(millis).max().unwrap_or_default()
+    }
+
+    /// The labels of one of its series, and those that its first selector fixes.
+    pub(super) fn fixed_labels(&self, labels: &Labels) -> Labels {
+        let mut fixed = LabelsBuilder::new();
+        let matchers = self
+            .expr
+            .selectors()
+            .take(1)
+            .flat_map(|selector| &selector.matchers);
+        let equal = matchers.filter(|matcher| matcher.op() == MatchOp::Eq && !matcher.name().is_empty());
+        for (name, value) in equal
+            .map(|matcher| (matcher.name(), matcher.value()))
+            .chain(labels)
+        {
+            fixed.set(name, value);
+        }
+        fixed.build()
+    }
+
+    /// The quantity with `labels` in all of its selectors. Only an evaluation shows whether that gives the same series.
+    pub(super) fn narrowed(&self, labels: &Labels) -> Option<Quantity> {
+        if self.expr.height() > MAX_NARROWED_HEIGHT || self.expr.value_type() != ValueType::Vector {
+            return None;
+        }
+        let others = labels.iter().filter(|(name, _)| *name != NAME);
+        let matchers: Vec<Matcher> = others
+            .map(|(name, value)| matcher(MatchOp::Eq, name, value))
+            .collect();
+        let mut narrowed = self.clone();
+        narrow(&mut narrowed.expr, &matchers);
+        Some(narrowed)
+    }
+}
+
+fn narrow(expr: &mut Expr, more: &[Matcher]) {
+    let add = |matchers: &mut Vec<Matcher>| {
+        matchers.retain(|old| more.iter().all(|new| new.name() != old.name()));
+        matchers.extend_from_slice(more);
+    };
+    match expr {
+        Expr::Number(_) | Expr::String(_) => {}
+        Expr::VectorSelector(selector) => add(&mut selector.matchers),
+        Expr::MatrixSelector(range) => add(&mut range.selector.matchers),
+        Expr::Subquery(subquery) => narrow(&mut subquery.expr, more),
+        Expr::Aggregate(aggregate) => narrow(&mut aggregate.expr, more),
+        Expr::Call(call) => call.args.iter_mut().for_each(|arg| narrow(arg, more)),
+        Expr::Binary(binary) => {
+            narrow(&mut binary.lhs, more);
+            narrow(&mut binary.rhs, more);
+        }
+        Expr::Unary(unary) => narrow(&mut unary.expr, more),
+        Expr::Paren(paren) => narrow(&mut paren.expr, more),
+    }
+}

@@ -1,0 +1,127 @@
+//! Decides what is compared of a stored series: its level, its rate, its quantiles, or whether it exists.
+
+use std::collections::HashMap;
+
+use quorate_api::RawSeries;
+use quorate_series::{MetricType, SampleColumns};
+
+use super::grid::{self, Grid};
+use super::histograms::{self, Piece};
+use super::meaning::NAME;
+use super::shape;
+use super::signal::{Measure, Signal};
+
+/// The series that rules write about alerts. They change with every alert.
+const ALERT_SERIES: [&str; 2] = ["ALERTS", "ALERTS_FOR_STATE"];
+const COUNTER_SUFFIXES: [&str; 4] = ["_total", "_count", "_sum", "_bucket"];
+
+/// Turns series into signals.
+pub(super) struct Measurer {
+    pub(super) grid: Grid,
+    pub(super) lookback_ms: i64,
+    /// The types of metric families, as far as they are known.
+    pub(super) types: HashMap<String, MetricType>,
+}
+
+impl Measurer {
+    /// Whether a series is compared at all.
+    pub(super) fn takes(series: &RawSeries) -> bool {
+        let name = series.labels.get(NAME);
+        !series.samples.is_empty() && name.is_some_and(|name| !ALERT_SERIES.contains(&name))
+    }
+
+    /// Passes the signals of a series to `emit`. A series of a classic histogram or a summary is returned instead.
+    pub(super) fn measure(&self, series: &RawSeries, emit: &mut impl FnMut(Signal)) -> Option<Piece> {
+        let RawSeries { labels, samples } = series;
+        let interval_ms = grid::interval_ms(&samples.timestamps).unwrap_or(self.grid.step_ms);
+        let window_ms = self.grid.rate_window_ms(interval_ms);
+        // Pushed series end without a stale marker, so two missed samples count as the end.
+        let (level, hold_ms) = match interval_ms <= self.lookback_ms {
+            true => (Measure::Level, (interval_ms * 5 / 2).min(self.lookback_ms)),
+            false => (Measure::LastLevel(window_ms), window_ms),
+        };
+        let signal = |measure, values, resolution_ms| Signal {
+            labels: labels.clone(),
+            measure,
+            values,
+            resolution_ms,
+        };
+        let mut piece = None;
+        let has_gaps = if !samples.histograms.is_empty() {
+            histograms::native_signals(labels, samples, self.grid, window_ms)
+                .into_iter()
+                .for_each(&mut *emit);
+            true
+        } else if self.is_counter(labels.get(NAME)?, samples) {
+            let rates = self.grid.rates(samples, window_ms);
+            piece = Piece::of(labels, window_ms, &rates);
+            if piece.as_ref().is_some_and(|piece| !piece.is_count()) {
+                return piece;
+            }
+            if samples.timestamps.first()? - hold_ms > self.grid.start_ms {
+                emit(signal(
+                    Measure::RateOrZero(window_ms),
+                    shape::or_zero(&rates),
+                    window_ms,
+                ));
+            }
+            let has_gaps = rates.iter().any(|rate| rate.is_nan());
+            emit(signal(Measure::Rate(window_ms), rates, window_ms));
+            has_gaps
+        } else {
+            let levels = self.grid.levels(samples, hold_ms);
+            let has_gaps = levels.iter().any(|level| level.is_nan());
+            if !self.is_timestamp(samples) {
+                emit(signal(level, levels, interval_ms));
+            }
+            has_gaps
+        };
+        if has_gaps && level == Measure::Level {
+            emit(signal(
+                Measure::Presence,
+                self.grid.presence(samples, hold_ms),
+                interval_ms,
+            ));
+        }
+        piece
+    }
+
+    fn is_counter(&self, name: &str, samples: &SampleColumns) -> bool {
+        let family = COUNTER_SUFFIXES
+            .iter()
+            .find_map(|suffix| name.strip_suffix(suffix));
+        match (
+            self.types.get(name),
+            family.and_then(|family| self.types.get(family)),
+        ) {
+            (Some(MetricType::Counter), _) => return true,
+            (Some(_), _) => return false,
+            (None, Some(MetricType::Counter | MetricType::Histogram | MetricType::Summary)) => return true,
+            _ => {}
+        }
+        let (mut rises, mut resets, mut falls) = (0, 0, 0);
+        for pair in samples.values.windows(2) {
+            rises += usize::from(pair[1] > pair[0]);
+            resets += usize::from(pair[1] < pair[0] / 2.0);
+            falls += usize::from(pair[1] < pair[0]);
+        }
+        match family {
+            // Gauges have such names too, but they fall about as often as they rise.
+            Some(_) => falls == 0 || (falls == 1 && resets == 1) || falls * 5 <= rises,
+            None => falls == resets && falls <= 2 && rises * 4 >= samples.len() * 3,
+        }
+    }
+
+    /// Whether a series holds the time of something that happens again and again, in seconds or milliseconds.
+    fn is_timestamp(&self, samples: &SampleColumns) -> bool {
+        let range_ms = self.grid.read_from_ms() as f64..=self.grid.end_ms() as f64;
+        let is_recent = |value: &f64| range_ms.contains(value) || range_ms.contains(&(value * 1e3));
+        samples
+            .values
+            .iter()
+            .rfind(|value| !value.is_nan())
+            .is_some_and(is_recent)
+            && !samples.values.windows(2).any(|pair| pair[1] < pair[0])
+            && samples.values.windows(2).filter(|pair| pair[1] > pair[0]).count() > 1
+    }
+}

@@ -1,0 +1,209 @@
+//! Keeps the best candidates, folds those that say the same, and orders them so that the first lines differ.
+//!
+//! Series of different services are never folded: a caller changes just as the component that it calls does.
+
+use std::collections::HashMap;
+
+use quorate_analysis_api::diagnose::Change;
+use quorate_series::Labels;
+
+use super::grid::Grid;
+use super::meaning::{Component, NAME, Relation};
+use super::score::{Candidate, Reference};
+use super::shape::{self, Shift};
+use super::signal::Measure;
+
+/// Lines are folded and cut down when there are this many.
+const MAX_UNFOLDED: usize = 4_096;
+/// The most lines that are kept in all, of one service, and of one component.
+const MAX_KEPT: [usize; 3] = [1_000, 200, 50];
+/// A candidate is compared with this many of the best lines that it could be folded into.
+const MAX_TRIED: usize = 12;
+/// The most queries of folded series that a line lists.
+const MAX_SIMILAR: usize = 10;
+/// The correlation from which two series of one component and kind are one line.
+const ALIKE: f64 = 0.8;
+/// The correlation from which two series at about the same levels are duplicates.
+const DUPLICATE: f64 = 0.9;
+/// The weight of the component that the subject itself describes.
+const OWN_WEIGHT: f64 = 0.75;
+/// The weight for each line that a component has already.
+const COMPONENT_WEIGHT: f64 = 0.5;
+/// The weight for each line that another instance of a service has already.
+const SERVICE_WEIGHT: f64 = 0.85;
+
+/// The series that are folded into a line.
+#[derive(Default)]
+struct Folded {
+    count: usize,
+    first: Vec<(Labels, Measure)>,
+}
+
+impl Folded {
+    fn add(&mut self, line: Line) {
+        self.count += 1 + line.folded.count;
+        let head = (line.head.signal.labels, line.head.signal.measure);
+        let room = MAX_SIMILAR - self.first.len();
+        self.first
+            .extend([head].into_iter().chain(line.folded.first).take(room));
+    }
+
+    fn into_change(self, change: Change) -> Change {
+        Change {
+            similar_count: self.count,
+            similar: self
+                .first
+                .iter()
+                .map(|(labels, measure)| measure.query(labels))
+                .collect(),
+            ..change
+        }
+    }
+}
+
+struct Line {
+    head: Candidate,
+    folded: Folded,
+}
+
+/// The best candidates so far, in bounded memory.
+#[derive(Default)]
+pub(super) struct Ranking {
+    lines: Vec<Line>,
+    /// The duplicates of the subject.
+    copies: Folded,
+}
+
+impl Ranking {
+    pub(super) fn add(&mut self, head: Candidate, subject: Option<&Reference>) {
+        let is_copy = subject.is_some_and(|subject| {
+            head.component.relation(&subject.fixed) == Relation::Same
+                && is_duplicate(&head, &subject.shift, &subject.values)
+        });
+        let is_subject = head.signal.measure == Measure::Level
+            && subject.is_some_and(|subject| subject.labels == head.signal.labels);
+        let line = Line {
+            head,
+            folded: Folded::default(),
+        };
+        match (is_subject, is_copy) {
+            (true, _) => {}
+            (false, true) => self.copies.add(line),
+            (false, false) => self.lines.push(line),
+        }
+        if self.lines.len() >= MAX_UNFOLDED {
+            self.fold();
+        }
+    }
+
+    /// Forgets the candidates that `keep` refuses.
+    pub(super) fn retain(&mut self, keep: impl Fn(&Candidate) -> bool) {
+        self.lines.retain(|line| keep(&line.head));
+    }
+
+    fn fold(&mut self) {
+        let mut lines = std::mem::take(&mut self.lines);
+        lines.sort_by(|Line { head: a, .. }, Line { head: b, .. }| {
+            b.score
+                .total_cmp(&a.score)
+                .then_with(|| a.signal.labels.cmp(&b.signal.labels))
+        });
+        let mut of_service: HashMap<Labels, Vec<usize>> = HashMap::new();
+        let mut of_component: HashMap<Component, Vec<usize>> = HashMap::new();
+        for line in lines {
+            let head = &line.head;
+            let service = of_service.entry(head.component.service.clone()).or_default();
+            let component = of_component.entry(head.component.clone()).or_default();
+            let kept = |at: &usize| (*at, &self.lines[*at].head);
+            let alike = component
+                .iter()
+                .map(kept)
+                .filter(|(_, kept)| may_be_alike(head, kept));
+            let replicas = service
+                .iter()
+                .map(kept)
+                .filter(|(_, kept)| may_be_replicas(head, kept));
+            let into = (alike.take(MAX_TRIED).find(|(_, kept)| is_alike(head, kept)))
+                .or_else(|| {
+                    replicas
+                        .take(MAX_TRIED)
+                        .find(|(_, kept)| is_duplicate(head, &kept.shift, &kept.signal.values))
+                })
+                .map(|(at, _)| at);
+            let counts = [self.lines.len(), service.len(), component.len()];
+            if let Some(at) = into {
+                self.lines[at].folded.add(line);
+            } else if counts.iter().zip(MAX_KEPT).all(|(count, max)| *count < max) {
+                service.push(self.lines.len());
+                component.push(self.lines.len());
+                self.lines.push(line);
+            }
+        }
+    }
+
+    /// The subject with its duplicates, and the first `limit` changes.
+    pub(super) fn finish(
+        mut self,
+        subject: Option<&Reference>,
+        grid: Grid,
+        limit: usize,
+    ) -> (Option<Change>, Vec<Change>) {
+        self.fold();
+        let weigh = |line: Line| {
+            let is_own = subject
+                .is_some_and(|subject| line.head.component.relation(&subject.fixed) != Relation::Other);
+            (line.head.score * if is_own { OWN_WEIGHT } else { 1.0 }, line)
+        };
+        let mut left: Vec<(f64, Line)> = self.lines.into_iter().map(weigh).collect();
+        let mut changes = Vec::new();
+        while changes.len() < limit
+            && let Some(best) = (0..left.len()).min_by(|a, b| left[*b].0.total_cmp(&left[*a].0))
+        {
+            let (_, Line { head, folded }) = left.remove(best);
+            for (score, line) in &mut left {
+                if line.head.component == head.component {
+                    *score *= COMPONENT_WEIGHT;
+                } else if is_same_service(&line.head, &head) {
+                    *score *= SERVICE_WEIGHT;
+                }
+            }
+            changes.push(folded.into_change(head.change(grid)));
+        }
+        (
+            subject.map(|subject| self.copies.into_change(subject.change(grid))),
+            changes,
+        )
+    }
+}
+
+fn is_same_service(a: &Candidate, b: &Candidate) -> bool {
+    !a.component.service.is_empty() && a.component.service == b.component.service
+}
+
+/// Series that appear or vanish with a change of their component are folded into it, whatever they measure.
+fn may_be_alike(candidate: &Candidate, kept: &Candidate) -> bool {
+    candidate.kind == kept.kind || candidate.signal.measure == Measure::Presence
+}
+
+fn is_alike(a: &Candidate, b: &Candidate) -> bool {
+    shape::correlation(&a.signal.values, &b.signal.values)
+        .is_some_and(|correlation| correlation.abs() >= ALIKE)
+}
+
+fn may_be_replicas(a: &Candidate, b: &Candidate) -> bool {
+    a.signal.measure == b.signal.measure
+        && has_levels_of(&a.shift, &b.shift)
+        && is_same_service(a, b)
+        && a.signal.labels.get(NAME) == b.signal.labels.get(NAME)
+}
+
+fn has_levels_of(a: &Shift, b: &Shift) -> bool {
+    let is_near = |a: f64, b: f64| (a - b).abs() <= 0.25 * a.abs().max(b.abs());
+    is_near(a.before, b.before) && is_near(a.after - a.before, b.after - b.before)
+}
+
+fn is_duplicate(candidate: &Candidate, shift: &Shift, values: &[f64]) -> bool {
+    has_levels_of(&candidate.shift, shift)
+        && shape::correlation(&candidate.signal.values, values)
+            .is_some_and(|correlation| correlation >= DUPLICATE)
+}

@@ -1,0 +1,289 @@
+//! Streams the tenant's series past the scorer. One thread reads while others compare, and only the best are kept.
+
+use std::sync::Arc;
+
+use futures_util::stream::FuturesUnordered;
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use parking_lot::Mutex;
+use quorate_analysis_api::diagnose::Change;
+use quorate_api::{ApiError, MetadataParams, RawSeries};
+use quorate_proto::ErrorCode;
+use quorate_series::{Labels, MatchOp, Matcher, MetricType, show_time_ms};
+
+use super::histograms::{Families, MAX_FAMILY_BYTES};
+use super::meaning::NAME;
+use super::measure::Measurer;
+use super::rank::Ranking;
+use super::request::{Request, blocking};
+use super::score::{Candidate, Scorer};
+use super::signal::{Measure, Signal, matcher};
+
+/// The labels that make a series near to the subject, the most telling first.
+const NEAR: [&str; 5] = ["instance", "pod", "service", "job", "namespace"];
+/// How many histograms a thread takes at a time. A canceled diagnosis stops after that.
+const FAMILIES_PER_TASK: usize = 256;
+/// Series that begin this close to the first of all samples, or end this close to the last, are not changes.
+const EDGE_MS: i64 = 30_000;
+
+/// The bounds of a scan.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ScanLimits {
+    pub(super) max_series: usize,
+    pub(super) threads: usize,
+}
+
+/// Which series are compared, and how many changes are wanted.
+pub(super) struct Selection {
+    /// A series is compared if it passes all matchers of any set.
+    pub(super) sets: Vec<Vec<Matcher>>,
+    /// Series that share labels with these are compared first.
+    pub(super) near: Labels,
+    pub(super) limit: usize,
+}
+
+/// The result of a scan.
+pub(super) struct Scanned {
+    pub(super) subject: Option<Change>,
+    pub(super) changes: Vec<Change>,
+    pub(super) compared: usize,
+}
+
+/// What the threads of a scan share.
+struct Comparison {
+    measurer: Measurer,
+    scorer: Scorer,
+    families: Mutex<Families>,
+    ranking: Mutex<Ranking>,
+}
+
+/// What has been read.
+struct Progress {
+    compared: usize,
+    first_ms: i64,
+    last_ms: i64,
+}
+
+pub(super) async fn scan(
+    request: &Request,
+    scorer: Scorer,
+    selection: Selection,
+    limits: ScanLimits,
+    warnings: &mut Vec<String>,
+) -> Result<Scanned, ApiError> {
+    let params = MetadataParams {
+        family: None,
+        read: request.read,
+    };
+    let metadata = request
+        .query
+        .metadata(request.caller.clone(), params)
+        .await?
+        .value;
+    let types = metadata.into_iter().map(|(name, metadata)| (name, metadata.kind));
+    let comparison = Arc::new(Comparison {
+        measurer: Measurer {
+            grid: scorer.grid,
+            lookback_ms: request.lookback_ms,
+            types: types.filter(|(_, kind)| *kind != MetricType::Unknown).collect(),
+        },
+        scorer,
+        families: Mutex::new(Families::new(MAX_FAMILY_BYTES)),
+        ranking: Mutex::default(),
+    });
+    let progress = compare_series(request, &comparison, &selection, limits, warnings).await?;
+    compare_families(&comparison, limits.threads, warnings).await?;
+    let (compared, grid) = (progress.compared, comparison.scorer.grid);
+    let edge_ms = EDGE_MS.max(3 * grid.step_ms);
+    if compared == 0 {
+        warnings.push("no series has samples in the compared range".to_owned());
+    } else if progress.last_ms + edge_ms < grid.end_ms().min(comparison.scorer.time_ms) {
+        warnings.push(format!(
+            "no compared series has samples after {}",
+            show_time_ms(progress.last_ms)
+        ));
+    }
+    let (subject, changes) = blocking(move || {
+        let (mut ranking, subject) = (
+            std::mem::take(&mut *comparison.ranking.lock()),
+            comparison.scorer.subject.as_ref(),
+        );
+        // Without a subject the range may reach beyond the data, where all series seem to appear or to vanish.
+        ranking.retain(|candidate| {
+            let onset_ms = grid.time_ms(candidate.shift.during.start);
+            let is_at_edge = onset_ms - edge_ms <= progress.first_ms || onset_ms > progress.last_ms;
+            let is_of_presence = matches!(
+                candidate.signal.measure,
+                Measure::Presence | Measure::RateOrZero(_)
+            );
+            subject.is_some() || !(is_at_edge && is_of_presence)
+        });
+        ranking.finish(subject, grid, selection.limit)
+    })
+    .await?;
+    Ok(Scanned {
+        subject,
+        changes,
+        compared,
+    })
+}
+
+async fn compare_series(
+    request: &Request,
+    comparison: &Arc<Comparison>,
+    selection: &Selection,
+    limits: ScanLimits,
+    warnings: &mut Vec<String>,
+) -> Result<Progress, ApiError> {
+    let grid = comparison.scorer.grid;
+    let near: Vec<_> = NEAR
+        .iter()
+        .filter_map(|name| Some((*name, selection.near.get(name)?)))
+        .collect();
+    let mut parts = request.stream(
+        nearest_first(&selection.sets, &near),
+        grid.read_from_ms(),
+        grid.end_ms(),
+    );
+    let mut progress = Progress {
+        compared: 0,
+        first_ms: i64::MAX,
+        last_ms: i64::MIN,
+    };
+    let (mut tasks, mut left_out, mut next) = (FuturesUnordered::new(), None, None);
+    while left_out.is_none()
+        && let Some(part) = parts.next().await
+    {
+        let mut series = match part {
+            Ok(part) => part.series,
+            Err(error) if error.code == ErrorCode::QueryLimit && progress.compared > 0 => {
+                left_out = Some(error.message);
+                break;
+            }
+            Err(error) => return Err(error),
+        };
+        series.retain(Measurer::takes);
+        let room = limits.max_series - progress.compared;
+        if series.len() > room {
+            next = Some(series[room].labels.clone());
+            series.truncate(room);
+            left_out = Some("that is the limit of a diagnosis".to_owned());
+        }
+        progress.note(&series);
+        if tasks.len() >= limits.threads {
+            tasks.try_next().await?;
+        }
+        let comparison = comparison.clone();
+        tasks.push(blocking(move || comparison.compare(&series)));
+    }
+    drop(parts);
+    tasks.try_collect::<()>().await?;
+    if let Some(name) = next.as_ref().and_then(|next| next.get(NAME)) {
+        comparison.families.lock().cut_within(name);
+    }
+    if let Some(why) = left_out {
+        let near: Vec<String> = near
+            .iter()
+            .map(|(name, value)| format!("{name}={value:?}"))
+            .collect();
+        let order = match near.is_empty() {
+            true => String::new(),
+            false => format!(", first those with {}", near.join(", then ")),
+        };
+        let compared = progress.compared;
+        warnings.push(format!(
+            "only {compared} series were compared{order}: {why}; choose the series with match[]"
+        ));
+    }
+    Ok(progress)
+}
+
+async fn compare_families(
+    comparison: &Arc<Comparison>,
+    threads: usize,
+    warnings: &mut Vec<String>,
+) -> Result<(), ApiError> {
+    let (mut families, left_out) = {
+        let mut families = comparison.families.lock();
+        (families.take(), families.left_out)
+    };
+    if left_out > 0 {
+        let mib = MAX_FAMILY_BYTES >> 20;
+        warnings.push(format!("{left_out} series of histograms and summaries were left out, because a diagnosis holds at most {mib} MiB of them; choose the series with match[]"));
+    }
+    let mut tasks = FuturesUnordered::new();
+    while !families.is_empty() {
+        if tasks.len() >= threads {
+            tasks.try_next().await?;
+        }
+        let (batch, comparison) = (
+            families.split_off(families.len().saturating_sub(FAMILIES_PER_TASK)),
+            comparison.clone(),
+        );
+        tasks.push(blocking(move || {
+            let signals = batch
+                .into_iter()
+                .flat_map(|(labels, family)| family.signals(&labels));
+            comparison.keep(
+                signals
+                    .filter_map(|signal| comparison.scorer.score(signal))
+                    .collect(),
+            );
+        }));
+    }
+    tasks.try_collect().await
+}
+
+/// Splits the sets into disjoint ones: the series with the first of the `near` labels, those with the second, and so on,
+/// and then all others.
+fn nearest_first(sets: &[Vec<Matcher>], near: &[(&str, &str)]) -> Vec<Vec<Matcher>> {
+    let tiers = (0..=near.len()).map(|tier| {
+        let nearer = near[..tier]
+            .iter()
+            .map(|(name, value)| matcher(MatchOp::Ne, name, value));
+        nearer
+            .chain(
+                near.get(tier)
+                    .map(|(name, value)| matcher(MatchOp::Eq, name, value)),
+            )
+            .collect::<Vec<_>>()
+    });
+    tiers
+        .flat_map(|tier| sets.iter().map(move |set| [&set[..], &tier].concat()))
+        .collect()
+}
+
+impl Progress {
+    fn note(&mut self, series: &[RawSeries]) {
+        self.compared += series.len();
+        for timestamps in series.iter().map(|series| &series.samples.timestamps) {
+            self.first_ms = timestamps
+                .first()
+                .map_or(self.first_ms, |first| self.first_ms.min(*first));
+            self.last_ms = timestamps
+                .last()
+                .map_or(self.last_ms, |last| self.last_ms.max(*last));
+        }
+    }
+}
+
+impl Comparison {
+    fn compare(&self, series: &[RawSeries]) {
+        let mut candidates = Vec::new();
+        let mut score = |signal: Signal| candidates.extend(self.scorer.score(signal));
+        let pieces: Vec<_> = series
+            .iter()
+            .filter_map(|series| self.measurer.measure(series, &mut score))
+            .collect();
+        let mut families = self.families.lock();
+        pieces.into_iter().for_each(|piece| families.add(piece));
+        drop(families);
+        self.keep(candidates);
+    }
+
+    fn keep(&self, candidates: Vec<Candidate>) {
+        let mut ranking = self.ranking.lock();
+        for candidate in candidates {
+            ranking.add(candidate, self.scorer.subject.as_ref());
+        }
+    }
+}

@@ -1,0 +1,253 @@
+//! Finds the change in a series of points, and says how alike two series are. NaN stands for no value.
+
+use std::ops::Range;
+
+/// Fewer common points give no correlation.
+const MIN_POINTS: usize = 6;
+/// A change needs this many points before it.
+const MIN_BASELINE: usize = 3;
+/// The widths in points at which a change is looked for. With the wider ones, a small lasting shift beats an outlier.
+const WIDTHS: [usize; 3] = [1, 4, 16];
+/// A change lasts while the series deviates by this share of the change's height.
+const EDGE: f64 = 1.0 / 3.0;
+/// About this many points at the usual level end a change.
+const GAP_POINTS: f64 = 3.0;
+/// Differences below this share of a value are rounding errors.
+const PRECISION: f64 = 1e-9;
+
+/// A stretch in which a series left its usual level.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Shift {
+    /// The points from its onset until the series returned.
+    pub(super) during: Range<usize>,
+    /// The mean before it.
+    pub(super) before: f64,
+    /// The mean during it.
+    pub(super) after: f64,
+    /// The difference of the means, in units of what the series did by itself before. It may be infinite.
+    pub(super) surprise: f64,
+}
+
+impl Shift {
+    /// The largest shift near the point `anchor`. One that is `slack` points away counts a quarter.
+    pub(super) fn find(values: &[f64], anchor: usize, slack: usize) -> Option<Shift> {
+        let level = median(&values[..anchor.min(values.len())]).or_else(|| median(values))?;
+        let (peak, height) = peak(values, level, anchor, slack)?;
+        let excess = |value: &f64| (value - level) / height - EDGE;
+        let centre =
+            peak.max_by(|a, b| or_least(excess(&values[*a])).total_cmp(&or_least(excess(&values[*b]))))?;
+        let start = centre - reach(values[..centre].iter().rev().map(excess));
+        let end = centre + 1 + reach(values[centre + 1..].iter().map(excess));
+        // If the change fills most of the range, the median is its level, and what was found is the time before it.
+        let during = match present(&values[..start]).count() < MIN_BASELINE {
+            true => end..values.len(),
+            false => start..end,
+        };
+        let baseline = &values[..during.start];
+        let (before, after) = (mean(baseline)?, mean(&values[during.clone()])?);
+        let difference = after - before;
+        let is_change = difference.abs() > PRECISION * before.abs();
+        (is_change && present(baseline).count() >= MIN_BASELINE).then(|| Shift {
+            surprise: difference.abs() / noise(&baseline[..calm_len(baseline, difference)]),
+            during,
+            before,
+            after,
+        })
+    }
+
+    /// The correlation of the series with a rectangle of this shift's extent.
+    pub(super) fn fit(&self, values: &[f64]) -> f64 {
+        let step = (0..values.len()).map(|at| f64::from(self.during.contains(&at)));
+        pearson(values.iter().copied().zip(step)).unwrap_or_default()
+    }
+
+    /// The size of the change as a share of the larger mean, from 0 to 1.
+    pub(super) fn relative(&self) -> f64 {
+        ((self.after - self.before).abs() / self.after.abs().max(self.before.abs())).min(1.0)
+    }
+
+    /// The last point before this shift at which the series was clearly off its level for a while, if that is at least
+    /// `min_gap` points ago.
+    pub(super) fn previous(&self, values: &[f64], min_gap: usize) -> Option<usize> {
+        let baseline = &values[..self.during.start];
+        let level = median(baseline)?;
+        let deviations: Vec<f64> = baseline.iter().map(|value| (value - level).abs()).collect();
+        // Nine median deviations are six standard deviations of normal noise.
+        let threshold = (9.0 * median(&deviations)?).max((self.after - level).abs() / 10.0);
+        let searched = calm_len(baseline, self.after - level).checked_sub(min_gap)?;
+        let is_off = |run: &[f64]| run.iter().all(|deviation| *deviation > threshold);
+        Some(deviations[..searched].windows(3).rposition(is_off)? + 2)
+    }
+}
+
+/// The points that deviate most from `level`, and their mean deviation.
+fn peak(values: &[f64], level: f64, anchor: usize, slack: usize) -> Option<(Range<usize>, f64)> {
+    let mut sums = Vec::with_capacity(values.len() + 1);
+    let mut sum = 0.0;
+    sums.push(sum);
+    sums.extend(values.iter().map(|value| {
+        sum += if value.is_nan() { 0.0 } else { value - level };
+        sum
+    }));
+    let (mut best, mut found) = (0.0, None);
+    for width in WIDTHS {
+        let scale = (width as f64).sqrt().recip();
+        for (start, (first, last)) in sums.iter().zip(sums.iter().skip(width)).enumerate() {
+            let gain = (last - first).abs() * scale;
+            if gain <= best {
+                continue;
+            }
+            let distance = start
+                .saturating_sub(anchor)
+                .max(anchor.saturating_sub(start + width - 1));
+            let gain = gain * nearness(distance, slack).powi(2);
+            if gain > best {
+                (best, found) = (gain, Some(start..start + width));
+            }
+        }
+    }
+    let found = found?;
+    let height = mean(&values[found.clone()])? - level;
+    (height != 0.0).then_some((found, height))
+}
+
+/// 1 at no distance, and a half at `slack`.
+pub(super) fn nearness(distance: usize, slack: usize) -> f64 {
+    1.0 / (1.0 + (distance as f64 / slack.max(1) as f64).powi(2))
+}
+
+/// How many of the next points belong to a change: as many as give the largest sum of their excesses.
+fn reach(excesses: impl Iterator<Item = f64>) -> usize {
+    let (mut sum, mut best, mut reach) = (0.0, 0.0, 0);
+    for (at, excess) in excesses.enumerate().filter(|(_, excess)| !excess.is_nan()) {
+        sum += excess;
+        if sum > best {
+            (best, reach) = (sum, at + 1);
+        } else if best - sum > GAP_POINTS * EDGE {
+            break;
+        }
+    }
+    reach
+}
+
+/// The length of a baseline without the beginning of a gradual change in the direction of `difference`.
+fn calm_len(baseline: &[f64], difference: f64) -> usize {
+    let is_rising = |two: &&[f64]| (two[1] - two[0]) * difference > 0.0;
+    let rising = baseline.windows(2).rev().take_while(is_rising).count();
+    baseline.len() - rising.min(baseline.len() / 2)
+}
+
+/// The standard deviation, enlarged if successive points are much alike. A series that drifts or wanders ends up far
+/// from where it was without any event.
+fn noise(values: &[f64]) -> f64 {
+    let Some(mean) = mean(values) else {
+        return f64::INFINITY;
+    };
+    let (mut count, mut squares, mut products, mut previous) = (0.0, 0.0, 0.0, 0.0);
+    for deviation in present(values).map(|value| value - mean) {
+        count += 1.0;
+        squares += deviation * deviation;
+        products += deviation * previous;
+        previous = deviation;
+    }
+    if squares == 0.0 {
+        return 0.0;
+    }
+    // The variance of the mean of an autoregressive process grows by this factor. It is 3 for a rate, whose windows
+    // overlap by half, so only what is beyond 3 counts.
+    let autocorrelation = (products / squares).min(0.999);
+    let inflation = (1.0 + autocorrelation) / (1.0 - autocorrelation);
+    (squares / count * (inflation / 3.0).max(1.0)).sqrt()
+}
+
+/// Pearson's correlation over the points that both series have. `None` if they are few, or one is constant.
+pub(super) fn correlation(a: &[f64], b: &[f64]) -> Option<f64> {
+    pearson(a.iter().copied().zip(b.iter().copied()))
+}
+
+/// Whether the points lie on a sloping line, as those of a clock do.
+pub(super) fn is_straight(values: &[f64]) -> bool {
+    let over_time = values.iter().enumerate().map(|(at, value)| (at as f64, *value));
+    pearson(over_time).is_some_and(|correlation| correlation.abs() > 0.995)
+}
+
+fn pearson(pairs: impl Iterator<Item = (f64, f64)>) -> Option<f64> {
+    let mut pairs = pairs.filter(|(x, y)| !(x + y).is_nan());
+    // Sums are taken from the first pair, so that large values with small differences don't cancel.
+    let (x0, y0) = pairs.next()?;
+    let (mut count, mut sx, mut sy, mut sxx, mut syy, mut sxy) = (1, 0.0, 0.0, 0.0, 0.0, 0.0);
+    for (x, y) in pairs.map(|(x, y)| (x - x0, y - y0)) {
+        count += 1;
+        sx += x;
+        sy += y;
+        sxx += x * x;
+        syy += y * y;
+        sxy += x * y;
+    }
+    let n = count as f64;
+    let (spread_x, spread_y) = ((sxx - sx * sx / n).sqrt(), (syy - sy * sy / n).sqrt());
+    let varies = spread_x > PRECISION * x0.abs() && spread_y > PRECISION * y0.abs();
+    let correlation = (sxy - sx * sy / n) / spread_x / spread_y;
+    (count >= MIN_POINTS && varies).then(|| correlation.clamp(-1.0, 1.0))
+}
+
+/// At each point that has a value, the mean of the last `width` points.
+pub(super) fn smoothed(values: &[f64], width: usize) -> Vec<f64> {
+    let (mut sum, mut count) = (0.0, 0.0);
+    let means = values.iter().enumerate().map(|(at, value)| {
+        if let Some(old) = at
+            .checked_sub(width)
+            .map(|old| values[old])
+            .filter(|old| !old.is_nan())
+        {
+            (sum, count) = (sum - old, count - 1.0);
+        }
+        if value.is_nan() {
+            return f64::NAN;
+        }
+        (sum, count) = (sum + value, count + 1.0);
+        sum / count
+    });
+    means.collect()
+}
+
+/// Whether a series has different values.
+pub(super) fn varies(values: &[f64]) -> bool {
+    let mut values = present(values);
+    values
+        .next()
+        .is_some_and(|first| values.any(|value| (value - first).abs() > PRECISION * first.abs()))
+}
+
+/// The share of points that have a value.
+pub(super) fn coverage(values: &[f64]) -> f64 {
+    present(values).count() as f64 / values.len().max(1) as f64
+}
+
+/// The same values with 0 for the missing ones.
+pub(super) fn or_zero(values: &[f64]) -> Vec<f64> {
+    values
+        .iter()
+        .map(|value| if value.is_nan() { 0.0 } else { *value })
+        .collect()
+}
+
+fn or_least(value: f64) -> f64 {
+    if value.is_nan() { f64::NEG_INFINITY } else { value }
+}
+
+fn present(values: &[f64]) -> impl Iterator<Item = f64> {
+    values.iter().copied().filter(|value| !value.is_nan())
+}
+
+fn mean(values: &[f64]) -> Option<f64> {
+    let (count, sum) = present(values).fold((0, 0.0), |(count, sum), value| (count + 1, sum + value));
+    (count > 0).then(|| sum / f64::from(count))
+}
+
+fn median(values: &[f64]) -> Option<f64> {
+    let mut sorted = Vec::with_capacity(values.len());
+    sorted.extend(present(values));
+    let middle = sorted.len().checked_sub(1)? / 2;
+    Some(*sorted.select_nth_unstable_by(middle, f64::total_cmp).1)
+}

@@ -1,0 +1,31 @@
+//! `Diagnose`: the series that changed with an alert.
+
+use quorate_analysis_api::diagnose::{DEFAULT_LIMIT, DiagnoseParams, Subject};
+use quorate_proto::v1::{DiagnoseRequest, DiagnoseResponse};
+use tonic::{Request, Status};
+
+use crate::Frontend;
+use crate::query::QueryService;
+
+pub(super) async fn diagnose(
+    frontend: &Frontend,
+    request: Request<DiagnoseRequest>,
+) -> Result<DiagnoseResponse, Status> {
+    let queries = QueryService(frontend.clone());
+    let (_inside, _, caller, read) = queries.enter(&request, request.get_ref().read)?;
+    let asked = request.into_inner();
+    let params = DiagnoseParams {
+        subject: Subject::of(asked.alert, asked.query, asked.time_ms, frontend.clock.now_ms())?,
+        limit: match asked.limit {
+            0 => DEFAULT_LIMIT,
+            limit => limit as usize,
+        },
+        before_ms: asked.before_ms,
+        after_ms: asked.after_ms,
+        matches: asked.r#match,
+        read,
+    };
+    let diagnosis = frontend.apis()?.analysis.diagnose(caller, params).await?;
+    let json = serde_json::to_string(&diagnosis).map_err(|error| Status::internal(error.to_string()))?;
+    Ok(DiagnoseResponse { json })
+}

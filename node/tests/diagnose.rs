@@ -1,0 +1,115 @@
+//! What changed with an alert: in the command, in the API and in a notification.
+
+use quorate_proto::v1::Sample;
+use serde_json::Value;
+
+use crate::alerts::{Hook, apply, at, printed};
+use crate::support::{Cluster, data, get, now_ms, remote_write, series, wait_for};
+
+const RULES: &str = "groups:\n- name: shop\n  interval: 1s\n  rules:\n  - alert: SlowCheckout\n    \
+                     expr: latency_seconds{job=\"checkout\"} > 1\n    annotations: {diagnosis: auto}\n";
+const CULPRIT: &str = "rate(lock_wait_seconds_total{instance=\"1\",job=\"db\"}[38s])";
+
+/// Writes half an hour of 21 targets. In the last three minutes, the database waits for locks and the checkout is slow.
+fn write_incident(cluster: &Cluster) {
+    let end_ms = now_ms();
+    let target = |name: &str, job: &str, value: &dyn Fn(i64) -> f64| {
+        let samples = (-108..=12).map(|nth| Sample {
+            timestamp: end_ms + (nth - 12) * 15_000,
+            value: value(nth),
+        });
+        series(
+            &[("__name__", name), ("instance", "1"), ("job", job)],
+            samples.collect(),
+            Vec::new(),
+        )
+    };
+    let noise = |nth: i64, seed: i64| ((nth + 200).pow(2) * (31 + seed) % 101) as f64 / 1e3;
+    let mut all = vec![
+        target("latency_seconds", "checkout", &|nth| {
+            noise(nth, 0) + if nth > 0 { 2.0 } else { 0.2 }
+        }),
+        target("lock_wait_seconds_total", "db", &|nth| {
+            (200 + nth + 60 * nth.max(0)) as f64
+        }),
+    ];
+    all.extend((1..20).map(|seed| {
+        target("latency_seconds", &format!("other{seed}"), &|nth| {
+            0.2 + noise(nth, seed)
+        })
+    }));
+    let (status, body) = remote_write(cluster.http(0), all);
+    assert_eq!(status, 204, "{body}");
+}
+
+#[test]
+fn the_command_and_the_notification_name_what_changed_with_an_alert() {
+    let tmp = tempfile::tempdir().unwrap();
+    let (hook, cluster) = (Hook::start(), Cluster::start(tmp.path(), 3));
+    write_incident(&cluster);
+    let config = format!(
+        "route: {{receiver: hook, group_wait: 0s}}\nreceivers:\n- name: hook\n  webhook_configs: [{{url: 'http://{}/'}}]\n",
+        hook.address
+    );
+    apply(
+        &cluster,
+        tmp.path(),
+        "alertmanager.yml",
+        &config,
+        &["alerts", "config", "apply"],
+    );
+    apply(&cluster, tmp.path(), "shop.yml", RULES, &["rules", "apply"]);
+
+    let message = wait_for("the notification", || hook.told.lock().unwrap().first().cloned());
+    let text = message["commonAnnotations"]["diagnosis"]
+        .as_str()
+        .unwrap_or_else(|| panic!("{message}"));
+    assert!(
+        text.starts_with(&format!("Changed with it:\n1. {CULPRIT}: ")),
+        "{text}"
+    );
+
+    let table = printed(&at(&cluster, &["diagnose", "SlowCheckout"]));
+    assert!(
+        table.contains("changed with it") && table.contains("lock_wait"),
+        "{table}"
+    );
+    let json = printed(&at(&cluster, &["diagnose", "SlowCheckout", "--json"]));
+    assert_eq!(
+        serde_json::from_str::<Value>(&json).unwrap()["changes"][0]["query"],
+        CULPRIT
+    );
+
+    let path = "/api/v1/analysis/diagnose";
+    let time = (now_ms() / 1_000 - 180).to_string();
+    let narrowed = data(
+        cluster.http(2),
+        path,
+        &[("time", &time), ("before", "20m"), ("match[]", "{job=\"db\"}")],
+    );
+    assert_eq!(
+        (&narrowed["compared"], &narrowed["changes"][0]["query"]),
+        (&1.into(), &CULPRIT.into()),
+        "{narrowed}"
+    );
+    assert_eq!(get(cluster.http(1), path, &[("alert", "Unknown")]).0, 404);
+    assert_eq!(
+        get(
+            cluster.http(1),
+            path,
+            &[("alert", "SlowCheckout"), ("time", &time)]
+        )
+        .0,
+        400
+    );
+
+    let of_other_tenant = at(
+        &cluster,
+        &["diagnose", "--at", "now", "--tenant", "other", "--json"],
+    );
+    assert_eq!(
+        serde_json::from_str::<Value>(&printed(&of_other_tenant)).unwrap()["compared"],
+        0
+    );
+    cluster.stop();
+}
