@@ -22,6 +22,7 @@ mod rules;
 mod serve;
 mod session;
 mod source;
+mod usage;
 
 pub use by_message::{evaluate_part, read_by_message};
 pub use freshness::Freshness;
@@ -32,3 +33,4 @@ pub use reader::{Reader, ReaderOptions};
 pub use routing::ReplicaPolicy;
 pub use serve::{serve_changes, serve_extras, serve_part, serve_shard};
 pub use session::{Level, Session, ShardQuery};
+pub use usage::{LastRead, Read, Usage};
