@@ -37,6 +37,11 @@ impl RuleQueries for Queries {
                 level: Some(ReadLevel::Linearizable),
                 ..ReadOptions::default()
             };
+            if let Some(usage) = self.usage() {
+                for rule in &queries {
+                    usage.note_expr(&tenant, &rule.query.expr);
+                }
+            }
             let selectors: Vec<_> = queries.iter().flat_map(|rule| rule.query.expr.reads()).collect();
             let caller = Caller { tenant, deadline };
             let (view, session) = self.session(&caller, read, &selectors, deadline).await?;

@@ -34,6 +34,7 @@ use super::pinning::shards_of;
 use super::reader::Reader;
 use super::session::{Level, Session, ShardQuery};
 use super::source::ClusterSource;
+use super::usage::Usage;
 
 /// About what a listed series, name or value takes beyond its text.
 const LISTED_BYTES: usize = 64;
@@ -90,6 +91,8 @@ pub struct Queries {
     limits: QueryLimits,
     running: Arc<Semaphore>,
     activity: Activity,
+    /// `None` for the node's own reads.
+    usage: Option<Arc<Usage>>,
     cores: usize,
     /// `None` if the query cache is disabled.
     cache: Option<Arc<QueryCache>>,
@@ -104,9 +107,23 @@ impl Queries {
             limits,
             running,
             activity: Activity::default(),
+            usage: Some(Arc::default()),
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             cache: (limits.cache_bytes > 0).then(|| Arc::new(QueryCache::new(limits.cache_bytes))),
         }
+    }
+
+    /// The same service for the node's own reads, which don't count as uses of a metric.
+    pub fn unobserved(&self) -> Queries {
+        Queries {
+            usage: None,
+            ..self.clone()
+        }
+    }
+
+    /// Where reads are noted.
+    pub fn usage(&self) -> Option<&Arc<Usage>> {
+        self.usage.as_ref()
     }
 
     /// Registers the query metrics.
@@ -219,6 +236,9 @@ impl Queries {
             Ok(Arc::new(query))
         })
         .await?;
+        if let Some(usage) = &self.usage {
+            usage.note_expr(&caller.tenant, &query.expr);
+        }
         let deadline = self.deadline(&caller);
         let waiting = Instant::now();
         let mut slot = self.slot(deadline).await?;
@@ -287,6 +307,9 @@ impl Queries {
         read: impl AsyncFn(&Reader, &Session, ShardQuery<'_>) -> Result<Vec<T>, ApiError> + Send + 'static,
     ) -> Result<Answer<Vec<T>>, ApiError> {
         let mut sets = parsing::parse_matches(params.matches.clone()).await?;
+        if let Some(usage) = &self.usage {
+            usage.note_listing(&caller.tenant, &sets);
+        }
         if sets.is_empty() {
             sets.push(vec![every_series()?]);
         }
@@ -402,10 +425,16 @@ impl QueryApi for Queries {
         caller: Caller,
         params: RawParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<RawSeries>>, ApiError>> {
+        if let Some(usage) = &self.usage {
+            usage.note_selectors(&caller.tenant, &params.matchers);
+        }
         raw::read(self, caller, params).boxed()
     }
 
     fn raw_stream(&self, caller: Caller, params: RawParams) -> BoxStream<'static, Result<RawPart, ApiError>> {
+        if let Some(usage) = &self.usage {
+            usage.note_stream(&caller.tenant, &params.matchers);
+        }
         raw::stream(self.clone(), caller, params)
     }
 
@@ -414,6 +443,9 @@ impl QueryApi for Queries {
         caller: Caller,
         params: ExemplarParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<SeriesExemplars>>, ApiError>> {
+        if let Some(usage) = &self.usage {
+            usage.note_selectors(&caller.tenant, &params.matchers);
+        }
         extras::exemplars(self, caller, params).boxed()
     }
 
