@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use quorate_api::{
-    Cardinality, ChunkStats, Churn, CodecStats, HeadStats, Percentiles, SeriesMemory, SpanChurn,
+    Cardinality, ChunkStats, Churn, CodecStats, HeadStats, Percentiles, SeriesMemory, SpanChurn, USAGE_TENANT,
 };
 use quorate_storage::{self as storage, Shard, Sizes, StorageError};
 
@@ -56,6 +56,9 @@ pub(super) fn cardinality(
         answer.flushed_samples += stats.flushed_samples;
         answer.flushed_bytes += stats.flushed_bytes;
     }
+    // These must not make the only tenant of a cluster look like one of several.
+    let of_usage = counted(shards, USAGE_TENANT).registered_series;
+    answer.all_series = answer.all_series.saturating_sub(of_usage);
     Ok(answer)
 }
 

@@ -20,6 +20,9 @@ pub struct Caller {
 /// The target of the `tracing` spans that a node can store as traces of its own requests.
 pub const OWN_SPANS: &str = "own_spans";
 
+/// The tenant in which nodes store what the other tenants read. No client can name it.
+pub const USAGE_TENANT: &str = "/usage";
+
 /// Longest tenant name in bytes.
 pub const MAX_TENANT_BYTES: usize = 128;
 

@@ -30,7 +30,7 @@ pub use access::{
 pub use admin::{AdminApi, DeleteParams};
 pub use backups::{BackupApi, NoBackups, RecoveryApi};
 pub use batches::{BatchPool, LentBatch};
-pub use caller::{Caller, MAX_TENANT_BYTES, OWN_SPANS, check_tenant};
+pub use caller::{Caller, MAX_TENANT_BYTES, OWN_SPANS, USAGE_TENANT, check_tenant};
 pub use cardinality::{
     Cardinality, ChunkStats, Churn, CodecStats, Counts, HeadStats, Percentiles, SeriesMemory, SpanChurn,
 };

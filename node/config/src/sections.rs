@@ -167,7 +167,8 @@ section! {
         /// The memory budget of this node.
         pub memory: MemoryConfig = MemoryConfig::default(),
         /// How often this node stores its own metrics as series of the tenant `default`, with the label
-        /// `job="quorate"`. The web UI draws them. Set 0 to turn this off if you scrape `/metrics` already.
+        /// `job="quorate"`. The web UI draws them. Set 0 to turn this off if you scrape `/metrics` already. With 0,
+        /// the node also doesn't store which metrics are read, so `quorate advise` lists no unused metrics.
         pub own_metrics_interval: Duration = Duration::from_secs(15),
         /// The free disk space below which this node refuses writes. It still answers queries.
         pub disk_reserve_bytes: ByteSize = ByteSize::mib(1_024),
