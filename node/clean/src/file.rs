@@ -66,6 +66,24 @@ impl Cleaning {
         steps.into_iter().flatten().collect()
     }
 
+    /// Whether a rule of aggregation takes a series that has these labels after relabelling.
+    pub fn aggregates(&self, labels: &Labels) -> bool {
+        self.aggregation.as_ref().is_some_and(|aggregation| {
+            let labels = LabelsBuilder::from(labels);
+            aggregation
+                .rules
+                .iter()
+                .any(|rule| rule.selectors.select(&labels))
+        })
+    }
+
+    /// Whether the inputs of aggregation are stored as normal series too. `None` if nothing is aggregated.
+    pub fn keeps_input(&self) -> Option<bool> {
+        self.aggregation
+            .as_ref()
+            .map(|aggregation| aggregation.keep_input)
+    }
+
     /// Applies the file to the labels of a series. Returns `None` if the series is dropped.
     pub(crate) fn apply(&self, sent: &Labels) -> Option<Kept> {
         let mut builder = LabelsBuilder::from(sent);
