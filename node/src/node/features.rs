@@ -54,7 +54,7 @@ impl Features {
             ownership,
             peers: groups.peers.clone(),
             write: paths.write.clone(),
-            query: Arc::new(paths.queries.clone()),
+            query: Arc::new(paths.queries.unobserved()),
             traces: traces.clone(),
         };
 
@@ -82,7 +82,7 @@ impl Features {
         let analyzer = Arc::new(Analyzer {
             explainer: quorate_analysis::Explainer::new(&context),
             diagnoser,
-            adviser: super::advice::start(&context),
+            adviser: super::advice::start(&context, paths, cells),
         });
         Features {
             analyzer,

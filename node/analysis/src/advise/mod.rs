@@ -1,21 +1,163 @@
-//! PLACEHOLDER
+//! Advice: what a tenant could drop, aggregate or scrape less often. Nothing here changes a tenant's data or rules.
 
+mod alerts;
+mod inquiry;
+mod intervals;
+mod labels;
+mod observed;
+mod observer;
+mod rules;
+mod shards;
+mod sources;
+mod unused;
+
+use std::cmp::Reverse;
+use std::collections::HashSet;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 use quorate_analysis_api::advise::{AdviseParams, Report};
-use quorate_analysis_api::{AnalysisApi, NoAnalysis};
 use quorate_api::{ApiError, Caller};
+use quorate_backend::Apis;
+use quorate_cluster::Binding;
 use quorate_context::Context;
+use quorate_proto::ErrorCode;
+use quorate_read::Usage;
+use tokio::sync::Semaphore;
 
-/// PLACEHOLDER
-pub struct Adviser;
+use inquiry::Inquiry;
+use observed::Observed;
+use observer::Observer;
+use rules::Rules;
+use sources::Sources;
+
+/// Reports that a node works on at once. Others wait.
+const MAX_CONCURRENT: usize = 2;
+/// How long a report waits for this node to store its latest reads. Most advice does without them.
+const STORE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Only this many of a tenant's metrics are considered, those with the most series.
+const MAX_METRICS: usize = 10_000;
+
+/// Gives advice, and stores what this node's queries read.
+pub struct Adviser {
+    context: Context,
+    apis: Arc<OnceLock<Apis>>,
+    observer: Arc<Observer>,
+    running: Semaphore,
+    /// The tenants that run or wait. Each has one place, so that none can fill the queue.
+    tenants: Mutex<HashSet<Arc<str>>>,
+}
+
+/// A tenant's place among those that run or wait.
+struct Place<'a>(&'a Mutex<HashSet<Arc<str>>>, Arc<str>);
+
+impl<'a> Place<'a> {
+    fn take(tenants: &'a Mutex<HashSet<Arc<str>>>, tenant: &Arc<str>) -> Result<Place<'a>, ApiError> {
+        if !tenants.lock().insert(tenant.clone()) {
+            let what = "this node is already working on advice for this tenant; retry";
+            return Err(ApiError::new(ErrorCode::Overloaded, what));
+        }
+        Ok(Place(tenants, tenant.clone()))
+    }
+}
+
+impl Drop for Place<'_> {
+    fn drop(&mut self) {
+        self.0.lock().remove(&self.1);
+    }
+}
 
 impl Adviser {
-    /// PLACEHOLDER
-    pub fn new(_: &Context) -> Adviser {
-        Adviser
+    /// Starts to store `usage`. `context.query` must not note its reads there. `apis` is filled when the node is up.
+    pub fn start(
+        context: &Context,
+        usage: Arc<Usage>,
+        binding: Arc<Binding>,
+        apis: Arc<OnceLock<Apis>>,
+    ) -> Adviser {
+        Adviser {
+            context: context.clone(),
+            apis,
+            observer: Observer::start(context, usage, binding),
+            running: Semaphore::new(MAX_CONCURRENT),
+            tenants: Mutex::default(),
+        }
     }
 
-    /// PLACEHOLDER
-    pub async fn advise(&self, caller: Caller, params: AdviseParams) -> Result<Report, ApiError> {
-        NoAnalysis.advise(caller, params).await
+    /// Lists what could be dropped, slowed down or moved. What can't be judged in time becomes a warning.
+    pub async fn advise(&self, mut caller: Caller, params: AdviseParams) -> Result<Report, ApiError> {
+        params.check()?;
+        let starting = || ApiError::new(ErrorCode::Starting, "this node is still starting; retry");
+        let apis = self.apis.get().ok_or_else(starting)?;
+        let _place = Place::take(&self.tenants, &caller.tenant)?;
+        let permit = tokio::time::timeout_at(caller.deadline.into(), self.running.acquire()).await;
+        let _permit = permit.map_err(|_| {
+            let what = format!("this node is already working on advice for {MAX_CONCURRENT} tenants; retry");
+            ApiError::new(ErrorCode::Overloaded, what)
+        })?;
+        // The report must arrive before the caller gives up, even if a part of it times out.
+        caller.deadline -= caller.deadline.saturating_duration_since(Instant::now()) / 5;
+
+        let stored = self
+            .observer
+            .store(caller.deadline.min(Instant::now() + STORE_TIMEOUT))
+            .await;
+        let inquiry = &mut Inquiry::new(&self.context, caller, params);
+        let tenant = inquiry.caller.tenant.clone();
+        let rules = Rules::read(inquiry, &*apis.ruler).await?;
+        let sources = Sources::read(inquiry, apis, &rules).await?;
+        let statistics = apis.cluster.cardinality(tenant, MAX_METRICS).await?;
+        let overview = apis.cluster.overview().await?;
+        if (statistics.shards as usize) < overview.slots.len() {
+            inquiry.warn(format!(
+                "This node holds {} of {} shards. Only other nodes can advise on metrics that have no series in these.",
+                statistics.shards,
+                overview.slots.len()
+            ));
+        }
+
+        let observed = match stored {
+            Ok(()) => Observed::read(inquiry).await,
+            Err(error) => Err(error),
+        };
+        let judged = match &observed {
+            Ok(observed) => unused::judge(inquiry, &statistics, &rules, &sources, observed).await,
+            Err(error) => Err(error.clone()),
+        };
+        inquiry.finish("Unused metrics", judged);
+        let judged = labels::judge(inquiry, &statistics, &rules, &sources, observed.ok().as_ref()).await;
+        inquiry.finish("Labels and churn", judged);
+        if inquiry.params.reads_all {
+            let judged = shards::judge(inquiry, &overview, &statistics).await;
+            inquiry.finish("Shards", judged);
+        }
+        let judged = intervals::judge(inquiry, &rules, &sources).await;
+        inquiry.finish("Scrape intervals", judged);
+        alerts::judge_firing(inquiry, &rules);
+        let judged = alerts::judge_silent(inquiry, &rules).await;
+        inquiry.finish("Alerts that never fire", judged);
+
+        let mut report = std::mem::take(&mut inquiry.report);
+        report
+            .advice
+            .sort_by_key(|line| (line.kind, Reverse(line.amount)));
+        Ok(report)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tenant_has_one_place() {
+        let (tenants, one, other) = (Mutex::default(), Arc::from("one"), Arc::from("other"));
+        let place = Place::take(&tenants, &one).unwrap();
+        let refused = Place::take(&tenants, &one).err().map(|error| error.code);
+        assert_eq!(refused, Some(ErrorCode::Overloaded));
+        assert!(Place::take(&tenants, &other).is_ok());
+        drop(place);
+        assert!(Place::take(&tenants, &one).is_ok());
     }
 }

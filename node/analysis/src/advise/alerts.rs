@@ -1,0 +1,212 @@
+//! Alerts that always or never fire. Only their owner can tell what they should do, so the advice is what to look at.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use quorate_alerting::rules::{AlertState, RuleKind};
+use quorate_analysis_api::advise::{Advice, Kind};
+use quorate_api::{ApiError, RangeParams};
+use quorate_query::Value;
+use quorate_query::ast::ValueType;
+use quorate_read::Read;
+
+use super::inquiry::{COMPLETE, DAY_MS, Inquiry, NAME, selector, show_second};
+use super::rules::{ParsedRule, Rules};
+
+/// The usual names of alerts that are meant to fire always.
+const HEARTBEATS: [&str; 3] = ["Watchdog", "DeadMansSwitch", "InfoInhibitor"];
+/// A rule may be newer than the history, so its expression is evaluated at this many steps of it: hourly in a week.
+const STEPS: i64 = 168;
+/// The silent rules that are examined for each line that is asked for.
+const RULES_PER_LINE: usize = 3;
+
+fn is_heartbeat(parsed: &ParsedRule) -> bool {
+    HEARTBEATS.contains(&parsed.rule.name.as_str())
+        || parsed
+            .rule
+            .labels
+            .get("severity")
+            .is_some_and(|severity| severity == "none")
+        || parsed.expr.selectors().next().is_none()
+}
+
+pub(super) fn judge_firing(inquiry: &mut Inquiry<'_>, rules: &Rules) {
+    let mut found = Vec::new();
+    for parsed in rules
+        .of_kind(RuleKind::Alerting)
+        .filter(|parsed| !is_heartbeat(parsed))
+    {
+        let firing = parsed
+            .state
+            .alerts
+            .iter()
+            .filter(|alert| alert.state == AlertState::Firing);
+        let times_ms = firing.map(|alert| alert.fired_at_ms);
+        let old_ms: Vec<i64> = times_ms
+            .filter(|time_ms| *time_ms <= inquiry.history_start_ms())
+            .collect();
+        found.extend(
+            old_ms
+                .iter()
+                .max()
+                .map(|newest_ms| (parsed, old_ms.len(), *newest_ms)),
+        );
+    }
+    found.sort_by_key(|(_, alerts, _)| Reverse(*alerts));
+    for (parsed, alerts, since_ms) in found.into_iter().take(inquiry.params.limit) {
+        let action = format!(
+            "# Fix the cause, or change the threshold in {}. This shows what fires:\n{}",
+            parsed.place,
+            inquiry.query_command(&parsed.expr.to_string())
+        );
+        let plural = if alerts == 1 { "" } else { "s" };
+        inquiry.add(Advice {
+            kind: Kind::AlwaysFiring,
+            subject: parsed.rule.name.clone(),
+            evidence: format!(
+                "It has had {alerts} alert{plural} firing without a break since {} or earlier.",
+                show_second(since_ms)
+            ),
+            saving: format!("{alerts} firing alert{plural}"),
+            amount: alerts as u64,
+            action,
+        });
+    }
+}
+
+pub(super) async fn judge_silent(inquiry: &mut Inquiry<'_>, rules: &Rules) -> Result<(), ApiError> {
+    let start_ms = inquiry.history_start_ms();
+    let active = inquiry
+        .values("alertname", vec!["ALERTS".to_owned()], start_ms)
+        .await?;
+    let names = inquiry.values(NAME, Vec::new(), start_ms).await?;
+    let mut silent = Vec::new();
+    for parsed in rules.of_kind(RuleKind::Alerting) {
+        let works = parsed.state.last_error.is_empty() && parsed.expr.value_type() == ValueType::Vector;
+        if works && parsed.state.alerts.is_empty() && !active.contains(&parsed.rule.name) {
+            let (present, missing) = metrics(parsed).into_iter().partition(|name| names.contains(name));
+            silent.push((parsed, present, missing));
+        }
+    }
+    // Those whose metrics are missing probably can't fire.
+    silent.sort_by_key(|(parsed, _, missing): &(_, Vec<String>, Vec<String>)| {
+        (missing.is_empty(), Reverse(evaluations_per_day(parsed)))
+    });
+    if !silent.is_empty() && !inquiry.has_history().await? {
+        inquiry.warn(format!(
+            "Alerts that never or always fire can't be judged yet: the tenant has less than the history of {}.",
+            inquiry.history()
+        ));
+        return Ok(());
+    }
+    let mut too_new = Vec::new();
+    'rules: for (parsed, present, missing) in silent.into_iter().take(RULES_PER_LINE * inquiry.params.limit) {
+        if inquiry.is_full(Kind::NeverFiring) {
+            break;
+        }
+        for metric in &present {
+            if !inquiry.is_old(&selector(&[(NAME, metric)])).await? {
+                too_new.push(parsed.rule.name.clone());
+                continue 'rules;
+            }
+        }
+        if !ever_holds(inquiry, parsed).await? {
+            let advice = never_firing(inquiry, parsed, &missing);
+            inquiry.add(advice);
+        }
+    }
+    inquiry.warn_of(
+        "These alerts read metrics with too little history to judge them",
+        &too_new,
+    );
+    Ok(())
+}
+
+/// The metrics that a rule names.
+fn metrics(parsed: &ParsedRule) -> BTreeSet<String> {
+    let names = Read::of_expr(&parsed.expr)
+        .into_iter()
+        .filter_map(|read| match read {
+            Read::Metric(name) => Some(name),
+            _ => None,
+        });
+    names.collect()
+}
+
+fn evaluations_per_day(parsed: &ParsedRule) -> u64 {
+    (DAY_MS / parsed.interval_ms.max(1)) as u64
+}
+
+async fn ever_holds(inquiry: &Inquiry<'_>, parsed: &ParsedRule) -> Result<bool, ApiError> {
+    let params = RangeParams {
+        query: format!("count({})", parsed.expr),
+        start_ms: inquiry.history_start_ms(),
+        end_ms: inquiry.now_ms,
+        step_ms: inquiry.params.history_ms / STEPS,
+        lookback_ms: None,
+        read: COMPLETE,
+    };
+    let found = inquiry
+        .context
+        .query
+        .range(inquiry.caller.clone(), params)
+        .await?;
+    Ok(!matches!(found.value, Value::Matrix(series) if series.is_empty()))
+}
+
+fn never_firing(inquiry: &Inquiry<'_>, parsed: &ParsedRule, missing: &[String]) -> Advice {
+    let (history, place) = (inquiry.history(), &parsed.place);
+    let mut evidence = format!(
+        "It was never pending or firing in the last {history}, and its expression holds at none of {STEPS} steps in it."
+    );
+    let action = if missing.is_empty() {
+        let first = parsed.expr.selectors().next();
+        let shown = first.map_or_else(|| parsed.expr.to_string(), ToString::to_string);
+        format!(
+            "# That is right for a rare failure. Otherwise check its labels and threshold in {place} against the data:\n{}",
+            inquiry.query_command(&shown)
+        )
+    } else {
+        evidence += &format!(" There was no series of {}.", missing.join(" or "));
+        format!(
+            "# Unless the metric appears only in a failure, correct its name in {place}. These metrics exist:\n{}",
+            inquiry.command("labels __name__")
+        )
+    };
+    Advice {
+        kind: Kind::NeverFiring,
+        subject: parsed.rule.name.clone(),
+        evidence,
+        saving: format!(
+            "{} evaluations a day, if it is obsolete",
+            evaluations_per_day(parsed)
+        ),
+        amount: evaluations_per_day(parsed),
+        action,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_alerting::rules::Rule;
+
+    use super::*;
+
+    #[test]
+    fn heartbeats_are_meant_to_fire() {
+        for (name, expr, severity, expected) in [
+            ("Watchdog", "up", "page", true),
+            ("Alive", "vector(1)", "page", true),
+            ("Alive", "up", "none", true),
+            ("Down", "up == 0", "page", false),
+        ] {
+            let rule = ParsedRule::of(Rule {
+                name: name.into(),
+                expr: expr.into(),
+                labels: [("severity".into(), severity.into())].into(),
+                ..Rule::default()
+            });
+            assert_eq!(is_heartbeat(&rule), expected, "{name} {expr}");
+        }
+    }
+}

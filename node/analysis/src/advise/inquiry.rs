@@ -1,0 +1,273 @@
+//! One request for advice: its reads, their budget, and the report so far.
+
+use std::collections::BTreeSet;
+
+use quorate_analysis_api::advise::{Advice, AdviseParams, Kind, Report};
+use quorate_api::{Answer, ApiError, Caller, InstantParams, MetaParams, ReadLevel, ReadOptions};
+use quorate_context::Context;
+use quorate_proto::{DEFAULT_TENANT, ErrorCode};
+use quorate_query::Value;
+use quorate_query::parse::{format_duration, quote};
+use quorate_read::Read;
+use quorate_series::{Labels, show_time_ms};
+
+pub(super) const NAME: &str = "__name__";
+pub(super) const HOUR_MS: i64 = 60 * 60 * 1_000;
+pub(super) const DAY_MS: i64 = 24 * HOUR_MS;
+/// The series whose labels one report looks at.
+const MAX_SERIES: usize = 1_000_000;
+/// The regular expressions of one request have a common limit.
+const SELECTORS_PER_READ: usize = 20;
+/// The names that a warning lists.
+const MAX_LISTED: usize = 5;
+
+/// Advice must not rest on stale or partial data.
+pub(super) const COMPLETE: ReadOptions = ReadOptions {
+    level: Some(ReadLevel::Linearizable),
+    max_staleness_ms: None,
+    partial_response: false,
+    no_push_down: false,
+    no_cache: true,
+};
+
+pub(super) struct Inquiry<'a> {
+    pub context: &'a Context,
+    pub caller: Caller,
+    pub params: AdviseParams,
+    pub now_ms: i64,
+    pub report: Report,
+    /// The metrics that have a line. Two snippets for one metric would contradict each other.
+    pub advised: BTreeSet<String>,
+    series_left: usize,
+}
+
+impl<'a> Inquiry<'a> {
+    pub(super) fn new(context: &'a Context, caller: Caller, params: AdviseParams) -> Inquiry<'a> {
+        Inquiry {
+            context,
+            caller,
+            params,
+            now_ms: context.clock.now_ms(),
+            report: Report::default(),
+            advised: BTreeSet::new(),
+            series_left: MAX_SERIES,
+        }
+    }
+
+    pub(super) fn add(&mut self, advice: Advice) {
+        self.report.advice.push(advice);
+    }
+
+    pub(super) fn is_full(&self, kind: Kind) -> bool {
+        let of_kind = self.report.advice.iter().filter(|line| line.kind == kind);
+        of_kind.count() >= self.params.limit
+    }
+
+    pub(super) fn warn(&mut self, warning: String) {
+        self.report.warnings.push(warning);
+    }
+
+    /// Warns of these names, if there are any.
+    pub(super) fn warn_of(&mut self, what: &str, names: &[String]) {
+        let mut list = names[..names.len().min(MAX_LISTED)].join(", ");
+        if names.len() > MAX_LISTED {
+            list += &format!(" and {} more", names.len() - MAX_LISTED);
+        }
+        if !names.is_empty() {
+            self.warn(format!("{what}: {list}."));
+        }
+    }
+
+    /// Ends a part of the report. Its failure doesn't affect the others.
+    pub(super) fn finish(&mut self, what: &str, judged: Result<(), ApiError>) {
+        if let Err(error) = judged {
+            self.warn(format!("{what} can't be judged: {}.", error.message));
+        }
+    }
+
+    /// The `history` of the request, as in `1w`.
+    pub(super) fn history(&self) -> String {
+        format_duration(self.params.history_ms)
+    }
+
+    /// When that history began.
+    pub(super) fn history_start_ms(&self) -> i64 {
+        self.now_ms - self.params.history_ms
+    }
+
+    /// A command line for this tenant. `words` must be quoted already.
+    pub(super) fn command(&self, words: &str) -> String {
+        match &*self.caller.tenant {
+            DEFAULT_TENANT => format!("quorate {words}"),
+            tenant => format!("quorate {words} --tenant={}", shell_word(tenant)),
+        }
+    }
+
+    /// The command line that runs a query.
+    pub(super) fn query_command(&self, query: &str) -> String {
+        // A leading minus would be taken for a flag.
+        match query.starts_with('-') {
+            true => self.command(&format!("query {}", shell_word(&format!("({query})")))),
+            false => self.command(&format!("query {}", shell_word(query))),
+        }
+    }
+
+    fn since(&self, matches: Vec<String>, start_ms: i64) -> MetaParams {
+        MetaParams {
+            matches,
+            start_ms,
+            end_ms: self.now_ms,
+            max_results: None,
+            read: COMPLETE,
+        }
+    }
+
+    /// Whether the budget has room for this many series.
+    pub(super) fn has_room(&self, series: u64) -> bool {
+        series <= self.series_left as u64
+    }
+
+    /// The series of the whole cluster that a selector matches. They count against the budget.
+    pub(super) async fn series(
+        &mut self,
+        selector: String,
+        start_ms: i64,
+    ) -> Result<Answer<Vec<Labels>>, ApiError> {
+        let params = MetaParams {
+            max_results: Some(self.series_left + 1),
+            ..self.since(vec![selector], start_ms)
+        };
+        let found = self.context.query.series(self.caller.clone(), params).await?;
+        let left = self.series_left.checked_sub(found.value.len());
+        self.series_left = left.unwrap_or(0);
+        left.map(|_| found).ok_or_else(|| {
+            let what = format!("one report looks at no more than {MAX_SERIES} series; lower its limit");
+            ApiError::new(ErrorCode::QueryLimit, what)
+        })
+    }
+
+    /// The values of a label in the series that any selector matches. It may include those of slightly older series.
+    pub(super) async fn values(
+        &self,
+        label: &str,
+        selectors: Vec<String>,
+        start_ms: i64,
+    ) -> Result<BTreeSet<String>, ApiError> {
+        let (caller, params) = (self.caller.clone(), self.since(selectors, start_ms));
+        let found = self.context.query.label_values(caller, label.to_owned(), params);
+        Ok(found.await?.value.into_iter().collect())
+    }
+
+    /// The metrics that these reads name, or whose series of the last day they select.
+    pub(super) async fn metrics_of(&self, reads: Vec<Read>) -> Result<BTreeSet<String>, ApiError> {
+        let (mut metrics, mut selectors) = (BTreeSet::new(), BTreeSet::new());
+        for read in reads {
+            match read {
+                Read::Metric(name) => _ = metrics.insert(name),
+                Read::Selector(text) => _ = selectors.insert(text),
+                Read::Everything | Read::Unknown => {}
+            }
+        }
+        for some in Vec::from_iter(selectors).chunks(SELECTORS_PER_READ) {
+            metrics.extend(self.values(NAME, some.to_vec(), self.now_ms - DAY_MS).await?);
+        }
+        Ok(metrics)
+    }
+
+    /// How many series a selector matches now, and the shards that it reads.
+    pub(super) async fn count(&self, selector: &str) -> Result<(usize, BTreeSet<u32>), ApiError> {
+        let found = self.instant(format!("count({selector})"), self.now_ms).await?;
+        let count = match &found.value {
+            Value::Vector(samples) => samples.first().map_or(0, |sample| sample.value as usize),
+            _ => 0,
+        };
+        Ok((count, found.report.shards.iter().map(|read| read.shard).collect()))
+    }
+
+    /// Whether a selector had samples in the hour before the history began.
+    pub(super) async fn is_old(&self, selector: &str) -> Result<bool, ApiError> {
+        let query = format!("count(last_over_time({selector}[1h]))");
+        let found = self.instant(query, self.history_start_ms()).await?;
+        Ok(matches!(found.value, Value::Vector(samples) if !samples.is_empty()))
+    }
+
+    /// Whether the tenant may have had any series in that hour. Only the index is read.
+    pub(super) async fn has_history(&self) -> Result<bool, ApiError> {
+        let params = MetaParams {
+            end_ms: self.history_start_ms(),
+            ..self.since(Vec::new(), self.history_start_ms() - HOUR_MS)
+        };
+        let found = self
+            .context
+            .query
+            .label_names(self.caller.clone(), params)
+            .await?;
+        Ok(!found.value.is_empty())
+    }
+
+    async fn instant(&self, query: String, time_ms: i64) -> Result<Answer<Value>, ApiError> {
+        let params = InstantParams {
+            query,
+            time_ms,
+            lookback_ms: None,
+            read: COMPLETE,
+        };
+        self.context.query.instant(self.caller.clone(), params).await
+    }
+}
+
+/// A string in PromQL.
+pub(super) fn quoted(text: &str) -> String {
+    quote(text.as_bytes())
+}
+
+/// The selector of the series that have these labels.
+pub(super) fn selector(labels: &[(&str, &str)]) -> String {
+    let matchers = labels
+        .iter()
+        .map(|(name, value)| format!("{name}={}", quoted(value)));
+    format!("{{{}}}", Vec::from_iter(matchers).join(","))
+}
+
+/// The selector of one or more metrics.
+pub(super) fn metrics_selector(names: &[String]) -> String {
+    if let [name] = names {
+        return selector(&[(NAME, name)]);
+    }
+    let patterns: Vec<String> = names.iter().map(|name| regex_syntax::escape(name)).collect();
+    format!("{{{NAME}=~{}}}", quoted(&patterns.join("|")))
+}
+
+/// A time for the evidence, to the second.
+pub(super) fn show_second(time_ms: i64) -> String {
+    show_time_ms(time_ms - time_ms.rem_euclid(1_000))
+}
+
+fn shell_word(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_query::parse_selector;
+
+    use super::*;
+
+    #[test]
+    fn names_stay_text_in_selectors() {
+        let odd = "a.\"}\n|b".to_owned();
+        for names in [vec![odd.clone()], vec![odd.clone(), "c".to_owned()]] {
+            let matchers = parse_selector(&metrics_selector(&names)).unwrap();
+            assert!(matchers.len() == 1 && matchers[0].matches(&odd));
+            assert!(!matchers[0].matches("b") && !matchers[0].matches(&odd.replace('.', "x")));
+        }
+    }
+
+    #[test]
+    fn a_shell_reads_a_word_as_it_was() {
+        let text = "a'b \"$HOME\" `id`\n\\";
+        let script = format!("printf %s {}", shell_word(text));
+        let output = std::process::Command::new("sh").args(["-c", &script]).output();
+        assert_eq!(output.unwrap().stdout, text.as_bytes());
+    }
+}

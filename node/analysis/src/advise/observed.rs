@@ -1,0 +1,138 @@
+//! Reads back what all nodes have stored of a tenant's reads, and works out for which period that is complete.
+
+use std::collections::{BTreeMap, HashMap};
+
+use quorate_api::{ApiError, Caller, InstantParams, RawParams, USAGE_TENANT};
+use quorate_proto::ErrorCode;
+use quorate_query::{Value, parse_selector};
+use quorate_read::Read;
+
+use super::inquiry::{COMPLETE, DAY_MS, Inquiry, quoted, show_second};
+use super::observer::{INTERVAL, LAST_READ, OBSERVED_SINCE, from_labels};
+
+/// A read counts for at least this long, whatever history is asked for, so that monthly reports keep their metrics.
+const MIN_LOOKBACK_MS: i64 = 32 * DAY_MS;
+/// A node that has stored nothing for this long may be serving reads that nobody knows of.
+const SILENT_MS: i64 = 2 * INTERVAL.as_millis() as i64;
+
+/// The reads of a tenant on all nodes.
+pub(super) struct Observed {
+    /// No read is missing in this period. Reads before and after it may be known too.
+    pub period: Period,
+    /// When each thing was read last.
+    pub reads: HashMap<Read, i64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Period {
+    pub since_ms: i64,
+    pub until_ms: i64,
+}
+
+impl Observed {
+    /// Reads the periods before the reads, because nodes store them the other way round.
+    pub(super) async fn read(inquiry: &Inquiry<'_>) -> Result<Observed, ApiError> {
+        let internal = |what: String| ApiError::new(ErrorCode::Internal, what);
+        // The details of an error could name the metrics of other tenants.
+        let hidden = |error: ApiError| {
+            ApiError::new(
+                error.code,
+                format!("the stored reads can't be read ({:?})", error.code),
+            )
+        };
+        let (context, now_ms) = (inquiry.context, inquiry.now_ms);
+        let lookback_ms = MIN_LOOKBACK_MS.max(inquiry.params.history_ms + DAY_MS);
+        let caller = Caller {
+            tenant: USAGE_TENANT.into(),
+            deadline: inquiry.caller.deadline,
+        };
+        let params = RawParams {
+            matchers: vec![parse_selector(OBSERVED_SINCE).map_err(|error| internal(error.to_string()))?],
+            start_ms: now_ms - lookback_ms + 1,
+            end_ms: now_ms,
+            read: COMPLETE,
+        };
+        let stored = context.query.raw(caller.clone(), params).await.map_err(hidden)?;
+        let periods = stored.value.iter().filter_map(|series| {
+            let (times, values) = (&series.samples.timestamps, &series.samples.values);
+            let period = Period {
+                // The reads before the first sample have expired, or are beyond the lookback.
+                since_ms: (*values.last()? as i64).max(*times.first()?),
+                until_ms: *times.last()?,
+            };
+            Some((series.labels.get("node")?.parse().ok()?, period))
+        });
+        let members: Vec<u64> = context.peers.nodes().iter().map(|node| node.id).collect();
+        let period = common(&periods.collect(), &members, now_ms);
+        let mut period = period.map_err(|what| ApiError::new(ErrorCode::NotFound, what))?;
+
+        let tenant = quoted(&inquiry.caller.tenant);
+        let params = InstantParams {
+            query: format!(
+                "max by (kind, text) (last_over_time({LAST_READ}{{tenant={tenant}}}[{lookback_ms}ms]))"
+            ),
+            time_ms: now_ms,
+            lookback_ms: None,
+            read: COMPLETE,
+        };
+        let Value::Vector(samples) = context.query.instant(caller, params).await.map_err(hidden)?.value
+        else {
+            return Err(internal("the stored reads are no vector".to_owned()));
+        };
+        let reads = samples.iter().map(|sample| {
+            let label = |name| sample.labels.get(name).unwrap_or_default();
+            (from_labels(label("kind"), label("text")), sample.value as i64)
+        });
+        let reads: HashMap<Read, i64> = reads.collect();
+        period.since_ms = period
+            .since_ms
+            .max(*reads.get(&Read::Unknown).unwrap_or(&i64::MIN));
+        Ok(Observed { period, reads })
+    }
+}
+
+/// The period in which every node was observed.
+fn common(periods: &BTreeMap<u64, Period>, members: &[u64], now_ms: i64) -> Result<Period, String> {
+    let mut common = Period {
+        since_ms: 0,
+        until_ms: now_ms,
+    };
+    for node in members {
+        let advice = "it must be running, with an own_metrics_interval above 0";
+        let period = periods.get(node);
+        let period = period.ok_or_else(|| format!("node {node} has not stored its reads yet; {advice}"))?;
+        if now_ms - period.until_ms > SILENT_MS {
+            let last = show_second(period.until_ms);
+            return Err(format!(
+                "node {node} has not stored its reads since {last}; {advice}"
+            ));
+        }
+        common.since_ms = common.since_ms.max(period.since_ms);
+        common.until_ms = common.until_ms.min(period.until_ms);
+    }
+    // A node may have come and gone between two rounds of the others.
+    for (_, removed) in periods.iter().filter(|(node, _)| !members.contains(node)) {
+        common.since_ms = common.since_ms.max(now_ms.min(removed.until_ms + SILENT_MS));
+    }
+    Ok(common)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_time_in_which_every_node_was_observed_counts() {
+        let period = |since_ms, until_ms| Period { since_ms, until_ms };
+        let now_ms = 10 * SILENT_MS;
+        let mut periods = BTreeMap::from([(1, period(5, now_ms - 9)), (2, period(7, now_ms - 3))]);
+        assert_eq!(common(&periods, &[1, 2], now_ms), Ok(period(7, now_ms - 9)));
+        let unknown = common(&periods, &[1, 2, 3], now_ms).unwrap_err();
+        assert!(unknown.starts_with("node 3 has not stored its reads yet"));
+        periods.insert(3, period(0, SILENT_MS));
+        let silent = common(&periods, &[1, 2, 3], now_ms).unwrap_err();
+        assert!(silent.starts_with("node 3 has not stored its reads since 1970"));
+        let removed = common(&periods, &[1, 2], now_ms);
+        assert_eq!(removed, Ok(period(2 * SILENT_MS, now_ms - 9)));
+    }
+}

@@ -1,0 +1,298 @@
+//! Stores what this node's queries have read, as series of a hidden tenant.
+//!
+//! After the reads, it stores since when it has missed none. That time begins anew whenever reads may have been lost:
+//! after a crash, and when a node leaves. An orderly stop loses nothing, because the next start takes over from a file.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use quorate_api::{ApiError, Caller, USAGE_TENANT, hold};
+use quorate_cluster::{Binding, framed, level};
+use quorate_context::Context;
+use quorate_proto::ErrorCode;
+use quorate_read::{Read, Usage};
+use serde::{Deserialize, Serialize};
+
+use super::inquiry::NAME;
+
+/// The metric whose value is the time of a read, with the labels `node`, `tenant`, `kind` and `text`.
+pub(super) const LAST_READ: &str = "usage_last_read";
+/// The metric whose value is the time since which the `node` has stored every read, up to the sample's timestamp.
+pub(super) const OBSERVED_SINCE: &str = "usage_observed_since";
+/// How often reads are stored.
+pub(super) const INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// The first read of something is stored after this time, together with those that follow it.
+const GATHER: Duration = Duration::from_secs(2);
+const RETRY: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+const SERIES_PER_WRITE: usize = 1_000;
+
+const FILE: &str = "USAGE";
+const MAGIC: &[u8; 4] = b"QUSE";
+const VERSION: u8 = 1;
+
+/// The labels `kind` and `text` of a read.
+fn as_labels(read: &Read) -> (&'static str, &str) {
+    match read {
+        Read::Metric(name) => ("metric", name),
+        Read::Selector(text) => ("selector", text),
+        Read::Everything => ("everything", ""),
+        Read::Unknown => ("unknown", ""),
+    }
+}
+
+pub(super) fn from_labels(kind: &str, text: &str) -> Read {
+    match kind {
+        "metric" => Read::Metric(text.to_owned()),
+        "selector" => Read::Selector(text.to_owned()),
+        "everything" => Read::Everything,
+        _ => Read::Unknown,
+    }
+}
+
+/// Since when no read was missed.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+struct Coverage {
+    since_ms: i64,
+    /// The nodes of the cluster when reads were last stored.
+    members: BTreeSet<u64>,
+}
+
+impl Coverage {
+    /// Returns `since_ms`, after moving it behind every loss.
+    fn update(&mut self, members: BTreeSet<u64>, overflow_ms: Option<i64>, now_ms: i64) -> i64 {
+        if !self.members.is_subset(&members) {
+            self.since_ms = self.since_ms.max(now_ms);
+        }
+        self.members = members;
+        self.since_ms = self.since_ms.max(overflow_ms.unwrap_or(i64::MIN));
+        self.since_ms
+    }
+}
+
+/// What a node that stops leaves for its next start.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Saved {
+    coverage: Coverage,
+    /// The tenant, kind, text and time of each read that is not stored yet.
+    reads: Vec<(String, String, String, i64)>,
+}
+
+pub(super) struct Observer {
+    context: Context,
+    usage: Arc<Usage>,
+    binding: Arc<Binding>,
+    coverage: Mutex<Coverage>,
+    /// The timestamp of the last round. A round holds the lock, so that its samples follow those of the one before.
+    round_ms: tokio::sync::Mutex<i64>,
+}
+
+/// Saves the observer when its task ends, which is after the node has stopped taking requests.
+struct SaveAtStop(Arc<Observer>);
+
+impl Drop for SaveAtStop {
+    fn drop(&mut self) {
+        self.0.save();
+    }
+}
+
+impl Observer {
+    pub(super) fn start(context: &Context, usage: Arc<Usage>, binding: Arc<Binding>) -> Arc<Observer> {
+        let mut coverage = Coverage {
+            since_ms: context.clock.now_ms(),
+            members: BTreeSet::new(),
+        };
+        match take_saved(&binding) {
+            Ok(None) => {}
+            Ok(Some(saved)) => {
+                coverage = saved.coverage;
+                for (tenant, kind, text, time_ms) in saved.reads {
+                    usage.note(&tenant.into(), vec![from_labels(&kind, &text)], time_ms);
+                }
+            }
+            Err(error) => tracing::warn!(file = FILE, error, "the observation of reads begins anew"),
+        }
+        let observer = Arc::new(Observer {
+            context: context.clone(),
+            usage,
+            binding,
+            coverage: Mutex::new(coverage),
+            round_ms: tokio::sync::Mutex::new(0),
+        });
+        if !context.config.own_metrics_interval.is_zero() {
+            context.tasks.essential("usage", Box::pin(observer.clone().run()));
+        }
+        observer
+    }
+
+    async fn run(self: Arc<Self>) {
+        let _saving = SaveAtStop(self.clone());
+        loop {
+            tokio::time::sleep(GATHER).await;
+            match self.store(Instant::now() + WRITE_TIMEOUT).await {
+                Ok(()) => _ = tokio::time::timeout(INTERVAL, self.usage.has_new()).await,
+                Err(error) => {
+                    tracing::debug!(%error, "the reads were not stored");
+                    tokio::time::sleep(RETRY).await;
+                }
+            }
+        }
+    }
+
+    fn check(&self) -> Result<(), ApiError> {
+        if self.context.config.own_metrics_interval.is_zero() {
+            let what =
+                "this node doesn't store which metrics are read, because its own_metrics_interval is 0";
+            return Err(ApiError::new(ErrorCode::Disabled, what));
+        }
+        self.context
+            .documents
+            .require_level(level::USAGE, "observing reads")
+    }
+
+    /// Stores every read until now.
+    pub(super) async fn store(&self, deadline: Instant) -> Result<(), ApiError> {
+        self.check()?;
+        let round = tokio::time::timeout_at(deadline.into(), self.round_ms.lock()).await;
+        let mut round_ms =
+            round.map_err(|_| ApiError::new(ErrorCode::Timeout, "storing the reads timed out"))?;
+        let now_ms = self.context.clock.now_ms().max(*round_ms + 1);
+        *round_ms = now_ms;
+        let caller = Caller {
+            tenant: USAGE_TENANT.into(),
+            deadline,
+        };
+        let node = self.context.peers.own().to_string();
+        self.usage.expire(now_ms);
+        let longest = self
+            .context
+            .write
+            .decode_limits(USAGE_TENANT)
+            .max_label_value_bytes;
+        let reads = self.usage.unstored(longest);
+        for some in reads.chunks(SERIES_PER_WRITE) {
+            let mut series = Vec::new();
+            for last in some {
+                let (kind, text) = as_labels(&last.read);
+                let labels = vec![
+                    (NAME, LAST_READ),
+                    ("kind", kind),
+                    ("node", &*node),
+                    ("tenant", &*last.tenant),
+                    ("text", text),
+                ];
+                series.push((labels, last.time_ms));
+            }
+            hold(deadline, || self.write(&caller, &series, now_ms)).await?;
+            self.usage.mark_stored(some);
+        }
+        let members = self.context.peers.nodes().iter().map(|node| node.id).collect();
+        let since_ms = (self.coverage.lock()).update(members, self.usage.overflow_ms(), now_ms);
+        let series = [(vec![(NAME, OBSERVED_SINCE), ("node", &*node)], since_ms)];
+        hold(deadline, || self.write(&caller, &series, now_ms)).await
+    }
+
+    /// Stores one sample of each series, and fails unless all are stored.
+    async fn write(
+        &self,
+        caller: &Caller,
+        series: &[(Vec<(&str, &str)>, i64)],
+        now_ms: i64,
+    ) -> Result<(), ApiError> {
+        let write = &self.context.write;
+        let (mut batch, limits) = (write.batch()?, write.decode_limits(USAGE_TENANT));
+        for (labels, value) in series {
+            batch.push_series(labels.iter().copied(), [(now_ms, *value as f64)], &limits)?;
+        }
+        let outcome = write.store("own_metrics", caller, &batch).await;
+        // The details would name the metrics of other tenants.
+        if let Some(error) = outcome.failure {
+            let what = format!("the reads can't be stored ({:?})", error.code);
+            return Err(ApiError::new(error.code, what));
+        }
+        outcome.report.rejections.first().map_or(Ok(()), |refused| {
+            let what = format!("the reads can't be stored ({})", refused.reason);
+            Err(ApiError::new(ErrorCode::BadData, what))
+        })
+    }
+
+    fn save(&self) {
+        if self.check().is_err() {
+            return;
+        }
+        let mut coverage = self.coverage.lock().clone();
+        coverage.since_ms = coverage
+            .since_ms
+            .max(self.usage.overflow_ms().unwrap_or(i64::MIN));
+        let reads = self.usage.unstored(usize::MAX).into_iter().map(|last| {
+            let (kind, text) = as_labels(&last.read);
+            (
+                last.tenant.to_string(),
+                kind.to_owned(),
+                text.to_owned(),
+                last.time_ms,
+            )
+        });
+        let saved = Saved {
+            coverage,
+            reads: reads.collect(),
+        };
+        if let Err(error) = self
+            .binding
+            .dir()
+            .replace(FILE, framed::encode(MAGIC, VERSION, &saved))
+        {
+            tracing::warn!(file = FILE, %error, "the observation of reads will begin anew");
+        }
+    }
+}
+
+/// Reads the file and removes it, so that a start after a crash finds none.
+fn take_saved(binding: &Binding) -> Result<Option<Saved>, String> {
+    let dir = binding.dir();
+    let Some(bytes) = dir.read(FILE).map_err(|error| error.to_string())? else {
+        return Ok(None);
+    };
+    dir.remove(FILE).map_err(|error| error.to_string())?;
+    framed::decode(MAGIC, VERSION, &bytes).map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_observation_begins_anew_when_a_node_leaves_or_a_tenant_has_no_room() {
+        let mut coverage = Coverage {
+            since_ms: 1,
+            members: BTreeSet::new(),
+        };
+        assert_eq!(coverage.update([1, 2].into(), None, 10), 1);
+        assert_eq!(coverage.update([1, 2, 3].into(), None, 20), 1);
+        assert_eq!(coverage.update([1, 3].into(), None, 30), 30);
+        assert_eq!(coverage.update([1, 3].into(), Some(35), 40), 35);
+        assert_eq!(coverage.update([1, 3].into(), None, 50), 35);
+    }
+
+    #[test]
+    fn the_file_has_golden_bytes_and_no_damage_goes_unnoticed() {
+        let saved = Saved {
+            coverage: Coverage {
+                since_ms: 1,
+                members: [3].into(),
+            },
+            reads: vec![("t".into(), "metric".into(), "up".into(), 2)],
+        };
+        let bytes = framed::encode(MAGIC, VERSION, &saved).unwrap();
+        assert_eq!(bytes[..5], *b"QUSE\x01");
+        assert_eq!(bytes[9..], *b"\x02\x01\x03\x01\x01t\x06metric\x02up\x04");
+        assert_eq!(framed::decode(MAGIC, VERSION, &bytes), Ok(saved));
+        for at in 0..bytes.len() {
+            let mut damaged = bytes.clone();
+            damaged[at] ^= 1;
+            assert!(framed::decode::<Saved>(MAGIC, VERSION, &damaged).is_err(), "{at}");
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The tenant's rules, and the metrics that they depend on.
+
+use std::collections::BTreeSet;
+
+use quorate_alerting::rules::{Rule, RuleKind};
+use quorate_api::{ApiError, parsing};
+use quorate_proto::ErrorCode;
+use quorate_query::ast::Expr;
+use quorate_query::{Features, parse_with};
+use quorate_read::Read;
+use quorate_ruler_api::{LoadedGroup, LoadedRule, RulerApi, RulerRequest, RulerResponse};
+
+use super::inquiry::{Inquiry, quoted};
+
+pub(super) struct ParsedRule {
+    /// Its group and namespace, in words.
+    pub place: String,
+    pub rule: Rule,
+    pub expr: Expr,
+    pub interval_ms: i64,
+    pub state: LoadedRule,
+}
+
+pub(super) struct Rules {
+    pub all: Vec<ParsedRule>,
+    /// The metrics that expressions or templates read.
+    pub inputs: BTreeSet<String>,
+}
+
+impl Rules {
+    pub(super) async fn read(inquiry: &Inquiry<'_>, ruler: &dyn RulerApi) -> Result<Rules, ApiError> {
+        let asked = ruler.ask(inquiry.caller.tenant.clone(), RulerRequest::Rules);
+        let RulerResponse::Rules(groups) = asked.await? else {
+            return Err(ApiError::new(ErrorCode::Internal, "the ruler sent no rules"));
+        };
+        let (all, reads) = parsing::parse(groups.is_empty(), move || {
+            let all = parse(groups)?;
+            let reads = all.iter().flat_map(ParsedRule::reads).collect();
+            Ok((all, reads))
+        })
+        .await?;
+        let inputs = inquiry.metrics_of(reads).await?;
+        Ok(Rules { all, inputs })
+    }
+
+    pub(super) fn of_kind(&self, kind: RuleKind) -> impl Iterator<Item = &ParsedRule> {
+        self.all.iter().filter(move |parsed| parsed.rule.kind == kind)
+    }
+}
+
+impl ParsedRule {
+    /// A template builds its queries only when the alert fires, so each of its words counts as a metric.
+    fn reads(&self) -> Vec<Read> {
+        let templates = self.rule.labels.values().chain(self.rule.annotations.values());
+        let words = templates.filter(|text| text.contains("query")).flat_map(|text| {
+            let words = text.split(|c: char| !c.is_alphanumeric() && !"_:.".contains(c));
+            words.map(|word| Read::Metric(word.to_owned()))
+        });
+        Read::of_expr(&self.expr).into_iter().chain(words).collect()
+    }
+
+    #[cfg(test)]
+    pub(super) fn of(rule: Rule) -> ParsedRule {
+        ParsedRule {
+            place: String::new(),
+            expr: parse_with(&rule.expr, Features::ALL).unwrap(),
+            rule,
+            interval_ms: 60_000,
+            state: LoadedRule::default(),
+        }
+    }
+}
+
+fn parse(groups: Vec<LoadedGroup>) -> Result<Vec<ParsedRule>, ApiError> {
+    let mut all = Vec::new();
+    for loaded in groups {
+        let (group, namespace) = (quoted(&loaded.group.name), quoted(&loaded.namespace));
+        let place = format!("the group {group} of the namespace {namespace}");
+        let mut states = loaded.rules.into_iter();
+        for mut rule in loaded.group.rules {
+            let expr = parse_with(&rule.expr, Features::ALL).map_err(|error| {
+                let what = format!("this node can't tell what a rule in {place} reads: {error}");
+                ApiError::new(ErrorCode::Internal, what)
+            })?;
+            for (name, value) in &loaded.group.labels {
+                rule.labels.entry(name.clone()).or_insert_with(|| value.clone());
+            }
+            all.push(ParsedRule {
+                place: place.clone(),
+                rule,
+                expr,
+                interval_ms: loaded.interval_ms,
+                state: states.next().unwrap_or_default(),
+            });
+        }
+    }
+    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_queries_of_templates_are_read_too() {
+        let annotations = [
+            ("a", r#"{{ query "sum(job:load)" | first | value }}"#),
+            ("b", "plain words"),
+        ];
+        let rule = ParsedRule::of(Rule {
+            expr: "up == 0".into(),
+            annotations: annotations.map(|(name, text)| (name.into(), text.into())).into(),
+            ..Rule::default()
+        });
+        let reads = |name: &str| rule.reads().contains(&Read::Metric(name.into()));
+        assert!(reads("up") && reads("job:load") && !reads("plain"));
+    }
+}

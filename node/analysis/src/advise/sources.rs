@@ -1,0 +1,244 @@
+//! Where the series of a metric come from, and the snippets that change them there.
+//!
+//! Cleaning applies only to pushed samples, and `metric_relabel_configs` only to scraped ones. Neither applies to what
+//! the cluster computes itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_alerting::rules::RuleKind;
+use quorate_api::ApiError;
+use quorate_backend::Apis;
+use quorate_clean::Cleaning;
+use quorate_proto::v1::ScrapeJob;
+use quorate_proto::{DEFAULT_TENANT, ErrorCode};
+use quorate_runtime::off_worker;
+use quorate_series::Labels;
+use quorate_yaml::scalar;
+
+use super::inquiry::{HOUR_MS, Inquiry, NAME, metrics_selector, quoted, selector};
+use super::rules::Rules;
+
+/// Metrics of scrapes and of alerts. Monitoring itself depends on them.
+const BUILT_IN: [&str; 3] = ["up", "ALERTS", "ALERTS_FOR_STATE"];
+const BUILT_IN_PREFIXES: [&str; 3] = ["scrape_", "traces_spanmetrics_", "traces_service_graph_"];
+const TO_CLEANING: &str = "# Append to the tenant's cleaning file. Apply the whole file again.";
+
+#[derive(Default)]
+pub(super) struct Sources {
+    pub jobs: Vec<ScrapeJob>,
+    /// The names of the scrape jobs, by the labels `job` and `instance` of their targets.
+    targets: BTreeMap<String, BTreeMap<String, BTreeSet<String>>>,
+    /// Whether some job keeps the labels that its targets expose, so that its series look like pushed ones.
+    honors_labels: bool,
+    cleaning: Cleaning,
+    /// The nodes' own metrics.
+    own: BTreeSet<String>,
+    recorded: BTreeSet<String>,
+}
+
+/// Where some series come from.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Origin {
+    /// The scrape jobs that may have produced any of them.
+    pub jobs: BTreeSet<String>,
+    /// Whether any of them is of no current target.
+    pub may_be_pushed: bool,
+}
+
+impl Sources {
+    pub(super) async fn read(inquiry: &Inquiry<'_>, apis: &Apis, rules: &Rules) -> Result<Sources, ApiError> {
+        let tenant = &*inquiry.caller.tenant;
+        let file = apis.cleaning.describe(tenant)?.yaml;
+        let cleaning = match file.is_empty() {
+            true => Cleaning::default(),
+            false => off_worker(true, || Cleaning::read(&file))
+                .map_err(|_| ApiError::new(ErrorCode::Internal, "this node can't read the cleaning file"))?,
+        };
+        let mut own = BTreeSet::new();
+        if tenant == DEFAULT_TENANT {
+            let of_nodes = vec![selector(&[("job", "quorate")])];
+            own = inquiry.values(NAME, of_nodes, inquiry.now_ms - HOUR_MS).await?;
+        }
+        let recorded = rules.of_kind(RuleKind::Recording);
+        Ok(Sources {
+            honors_labels: apis.scrape.config(tenant)?.contains("honor_labels"),
+            cleaning,
+            own,
+            recorded: recorded.map(|parsed| parsed.rule.name.clone()).collect(),
+            ..Sources::of_jobs(apis.scrape.targets(tenant).await.jobs)
+        })
+    }
+
+    fn of_jobs(jobs: Vec<ScrapeJob>) -> Sources {
+        let mut sources = Sources::default();
+        for job in &jobs {
+            for target in &job.targets {
+                let label = |name: &str| target.labels.get(name).cloned().unwrap_or_default();
+                let instances = sources.targets.entry(label("job")).or_default();
+                instances
+                    .entry(label("instance"))
+                    .or_default()
+                    .insert(job.name.clone());
+            }
+        }
+        Sources { jobs, ..sources }
+    }
+
+    /// Whether the cluster makes a metric itself, other than by a recording rule.
+    pub(super) fn is_built_in(&self, metric: &str) -> bool {
+        let may_be_aggregate = metric.contains(':') && self.cleaning.keeps_input().is_some();
+        BUILT_IN.contains(&metric)
+            || BUILT_IN_PREFIXES.iter().any(|prefix| metric.starts_with(prefix))
+            || self.own.contains(metric)
+            || (may_be_aggregate && !self.is_recorded(metric))
+    }
+
+    pub(super) fn is_recorded(&self, metric: &str) -> bool {
+        self.recorded.contains(metric)
+    }
+
+    /// Whether aggregation reads any of these series. Its results would end or count twice after a change.
+    pub(super) fn are_aggregated(&self, series: &[Labels]) -> bool {
+        series.iter().any(|labels| self.cleaning.aggregates(labels))
+    }
+
+    /// Whether a further rule of aggregation would replace its inputs.
+    pub(super) fn can_aggregate(&self, origin: &Origin) -> bool {
+        origin.jobs.is_empty() && self.cleaning.keeps_input() != Some(true)
+    }
+
+    pub(super) fn origin(&self, series: &[Labels]) -> Origin {
+        let targets = series.iter().map(|labels| {
+            let label = |name| labels.get(name).unwrap_or_default();
+            (label("job"), label("instance"))
+        });
+        let (mut origin, mut without_target) = (Origin::default(), BTreeSet::new());
+        for (job, instance) in BTreeSet::from_iter(targets) {
+            match self
+                .targets
+                .get(job)
+                .and_then(|instances| instances.get(instance))
+            {
+                Some(jobs) => origin.jobs.extend(jobs.iter().cloned()),
+                None => _ = without_target.insert(job),
+            }
+        }
+        origin.may_be_pushed = !without_target.is_empty();
+        // The target may have been replaced by another of the same job.
+        for instances in without_target.into_iter().filter_map(|job| self.targets.get(job)) {
+            origin.jobs.extend(instances.values().flatten().cloned());
+        }
+        origin
+    }
+
+    /// The snippets that drop a metric.
+    pub(super) fn drop_snippet(&self, metric: &str, origin: &Origin) -> String {
+        let regex = scalar(&regex_syntax::escape(metric));
+        let rule = format!("  - source_labels: [{NAME}]\n    regex: {regex}\n    action: drop");
+        let mut parts = Vec::new();
+        let mut jobs: Vec<String> = origin
+            .jobs
+            .iter()
+            .map(|job| format!("the job {}", quoted(job)))
+            .collect();
+        if origin.may_be_pushed && self.honors_labels {
+            jobs.push("any job with honor_labels that scrapes this metric".to_owned());
+        }
+        if !jobs.is_empty() {
+            let jobs = jobs.join(" and ");
+            parts.push(format!(
+                "# In the tenant's prometheus.yml, append to {jobs}. Apply the whole file again.\n\
+                 metric_relabel_configs:\n{rule}"
+            ));
+        }
+        if origin.may_be_pushed {
+            parts.push(format!("{TO_CLEANING}\nrelabel_configs:\n{rule}"));
+        }
+        parts.join("\n")
+    }
+
+    /// The snippet that replaces pushed counters by their sums without these labels.
+    pub(super) fn aggregation_snippet(&self, metrics: &[String], labels: &[String]) -> String {
+        let selector = scalar(&metrics_selector(metrics));
+        let labels = Vec::from_iter(labels.iter().map(|label| scalar(label))).join(", ");
+        let caveat = match self.honors_labels {
+            true => "# This has no effect on series that a job with honor_labels scrapes.\n",
+            false => "",
+        };
+        format!(
+            "{TO_CLEANING}\n{caveat}\
+             # The sums have one sample a minute. Samples that arrive later than aggregation's `delay` are rejected.\n\
+             aggregation:\n  rules:\n    - match: {selector}\n      interval: 1m\n      without: [{labels}]\n      \
+             outputs: [total]\n      keep_metric_names: true"
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::v1::ScrapeTarget;
+
+    use super::*;
+
+    fn series(job: &str, instance: &str) -> Labels {
+        Labels::from_pairs([(NAME, "m"), ("instance", instance), ("job", job)]).unwrap()
+    }
+
+    #[test]
+    fn series_are_scraped_pushed_or_possibly_both() {
+        let target = ScrapeTarget {
+            labels: [("job".into(), "api".into()), ("instance".into(), "a".into())].into(),
+            ..ScrapeTarget::default()
+        };
+        let sources = Sources::of_jobs(vec![ScrapeJob {
+            name: "pods".into(),
+            targets: vec![target],
+            ..ScrapeJob::default()
+        }]);
+        for (job, instance, jobs, may_be_pushed) in [
+            ("api", "a", 1, false),
+            ("api", "b", 1, true),
+            ("batch", "a", 0, true),
+        ] {
+            let origin = sources.origin(&[series(job, instance)]);
+            assert_eq!((origin.jobs.len(), origin.may_be_pushed), (jobs, may_be_pushed));
+            let snippet = sources.drop_snippet("m", &origin);
+            assert_eq!(snippet.contains("the job \"pods\""), jobs == 1);
+            assert_eq!(snippet.contains("\nrelabel_configs:"), may_be_pushed);
+            assert_eq!(sources.can_aggregate(&origin), jobs == 0);
+        }
+    }
+
+    #[test]
+    fn snippets_change_only_the_metric_that_they_name() {
+        let odd = "a.b\n# 'x': \"|c";
+        let named = |name: &str| format!(r#"{{__name__={},"k, y"="1"}}"#, quoted(name));
+        let pushed = Origin {
+            may_be_pushed: true,
+            ..Origin::default()
+        };
+        let dropping = Cleaning::read(&Sources::default().drop_snippet(odd, &pushed)).unwrap();
+        assert_eq!(dropping.explain(&named(odd)).unwrap(), ["is dropped"]);
+        let summing =
+            Cleaning::read(&Sources::default().aggregation_snippet(&[odd.into()], &["k, y".into()])).unwrap();
+        let summed = summing.explain(&named(odd)).unwrap();
+        assert!(summed.len() == 1 && summed[0].starts_with("counts in") && !summed[0].contains("k, y"));
+        for other in ["c", &odd.replace('.', "x")] {
+            for cleaning in [&dropping, &summing] {
+                assert!(cleaning.explain(&named(other)).unwrap()[0].starts_with("is stored"));
+            }
+        }
+    }
+
+    #[test]
+    fn what_aggregation_reads_and_makes_is_left_alone() {
+        let file = "aggregation: {keep_input: true, rules: [{match: m, interval: 1m, outputs: [total]}]}";
+        let sources = Sources {
+            cleaning: Cleaning::read(file).unwrap(),
+            ..Sources::default()
+        };
+        assert!(sources.are_aggregated(&[series("a", "b")]));
+        assert!(!sources.can_aggregate(&Origin::default()));
+        assert!(sources.is_built_in("m:1m_total") && sources.is_built_in("up") && !sources.is_built_in("m"));
+    }
+}

@@ -1,0 +1,121 @@
+//! Metrics that nothing has read.
+
+use quorate_alerting::rules::RuleKind;
+use quorate_analysis_api::advise::{Advice, Kind};
+use quorate_api::{ApiError, Cardinality};
+use quorate_read::Read;
+use quorate_runtime::off_worker;
+
+use super::inquiry::{HOUR_MS, Inquiry, NAME, quoted, selector, show_second};
+use super::observed::{Observed, Period};
+use super::rules::Rules;
+use super::sources::Sources;
+
+pub(super) async fn judge(
+    inquiry: &mut Inquiry<'_>,
+    statistics: &Cardinality,
+    rules: &Rules,
+    sources: &Sources,
+    observed: &Observed,
+) -> Result<(), ApiError> {
+    let Period { since_ms, until_ms } = observed.period;
+    let (since, until) = (show_second(since_ms), show_second(until_ms));
+    if until_ms - since_ms < inquiry.params.history_ms {
+        inquiry.warn(format!(
+            "Unused metrics can't be judged yet: all reads are known only since {since}, which is less than the \
+             history of {}.",
+            inquiry.history()
+        ));
+        return Ok(());
+    }
+    let used = inquiry
+        .metrics_of(observed.reads.keys().cloned().collect())
+        .await?;
+    let is_used = |metric: &str| used.contains(metric) || rules.inputs.contains(metric);
+    let mut too_large = Vec::new();
+    for (metric, local_series) in &statistics.head.series_by_metric {
+        if inquiry.is_full(Kind::UnusedMetric) {
+            break;
+        }
+        if sources.is_built_in(metric) || is_used(metric) || completes(metric, is_used) {
+            continue;
+        }
+        if !inquiry.has_room(*local_series) {
+            too_large.push(metric.clone());
+            continue;
+        }
+        let selector = selector(&[(NAME, metric)]);
+        if !inquiry.is_old(&selector).await? {
+            continue;
+        }
+        let found = inquiry.series(selector, inquiry.now_ms - HOUR_MS).await?;
+        let series = &found.value;
+        let Some(action) = off_worker(true, || match sources.is_recorded(metric) {
+            _ if series.is_empty() || sources.are_aggregated(series) => None,
+            true => Some(deletion_of_rules(metric, rules)),
+            false => Some(sources.drop_snippet(metric, &sources.origin(series))),
+        }) else {
+            continue;
+        };
+        inquiry.advised.insert(metric.clone());
+        inquiry.add(Advice {
+            kind: Kind::UnusedMetric,
+            subject: metric.clone(),
+            evidence: format!(
+                "No rule uses it, and nothing has read it on any node from {since} to {until}."
+            ),
+            saving: format!("{} series", series.len()),
+            amount: series.len() as u64,
+            action,
+        });
+    }
+    inquiry.warn_of(
+        "These metrics look unused, but have too many series for one report",
+        &too_large,
+    );
+    if let Some(time_ms) = observed.reads.get(&Read::Everything)
+        && !inquiry.advised.is_empty()
+    {
+        inquiry.warn(format!(
+            "All series were read at once at {}, as by an export or a federation of everything. That doesn't count as \
+             a use, so check that its reader can do without the unused metrics.",
+            show_second(*time_ms)
+        ));
+    }
+    Ok(())
+}
+
+/// Whether a metric is the sum or the count of a histogram or summary that is in use.
+fn completes(metric: &str, is_used: impl Fn(&str) -> bool) -> bool {
+    let family = metric
+        .strip_suffix("_sum")
+        .or_else(|| metric.strip_suffix("_count"));
+    family.is_some_and(|family| {
+        let suffixes = ["", "_bucket", "_sum", "_count"];
+        suffixes
+            .iter()
+            .any(|suffix| is_used(&format!("{family}{suffix}")))
+    })
+}
+
+fn deletion_of_rules(metric: &str, rules: &Rules) -> String {
+    let recording = rules
+        .of_kind(RuleKind::Recording)
+        .filter(|parsed| parsed.rule.name == metric);
+    let mut places: Vec<&str> = recording.map(|parsed| parsed.place.as_str()).collect();
+    places.dedup();
+    let (metric, places) = (quoted(metric), places.join(" and from "));
+    format!("# Delete the recording rule {metric} from {places}. Apply the rule file again.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_used_histogram_keeps_its_sum_and_count() {
+        assert!(completes("took_count", |metric| metric == "took_bucket"));
+        assert!(!completes("took_count", |metric| metric == "other_bucket"));
+        assert!(!completes("took_bucket", |metric| metric == "took_count"));
+    }
+}
