@@ -232,6 +232,18 @@ impl Client {
         .await
     }
 
+    /// What the tenant could drop, aggregate or scrape less often, as the JSON of the HTTP API's `data`. Each kind has at
+    /// most `limit` lines. Metrics and alerts are judged by the last `history`.
+    pub async fn advise(&self, limit: u32, history: std::time::Duration) -> Result<String, ClientError> {
+        let history_ms = i64::try_from(history.as_millis()).unwrap_or(i64::MAX);
+        self.call(AttemptLimit::WholeCall, async |attempt| {
+            let request = self.request(v1::AdviseRequest { limit, history_ms }, Some(attempt.timeout));
+            let reply = attempt.cluster().advise(request).await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner().json)
+        })
+        .await
+    }
+
     /// Moves a group's leadership to a node that has a caught-up replica of it.
     pub async fn transfer_leader(&self, group: u32, to_node: u64) -> Result<(), ClientError> {
         self.call(AttemptLimit::Attempt, async |attempt| {

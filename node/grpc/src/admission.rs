@@ -23,9 +23,8 @@ fn need(path: &str) -> Option<Need> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     Some(match (service, method) {
         ("quorate.v1.Write", _) | (METRICS_SERVICE | TRACE_SERVICE, "Export") => Need::Tenant(Role::Write),
-        ("quorate.v1.Query" | "quorate.v1.StreamingQuery", _) | ("quorate.v1.Cluster", "Cardinality") => {
-            Need::Tenant(Role::Read)
-        }
+        ("quorate.v1.Query" | "quorate.v1.StreamingQuery", _)
+        | ("quorate.v1.Cluster", "Cardinality" | "Advise") => Need::Tenant(Role::Read),
         ("quorate.v1.Cluster", "DeleteSeries") => Need::Tenant(Role::Admin),
         ("quorate.v1.Cluster", "Status" | "Checksum" | "GetLimits") => Need::Cluster(Role::Read),
         (

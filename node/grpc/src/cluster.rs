@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_analysis_api::advise::AdviseParams;
 use quorate_api::limits::SPAN_RETENTION;
 use quorate_api::{
     self as api, ApiError, DeleteParams, LimitChanges, LimitsInForce, NewToken, NewUser, RETENTION,
@@ -10,14 +11,14 @@ use quorate_backend::Apis;
 use quorate_metrics::VERSION;
 use quorate_proto::v1::cluster_server::Cluster;
 use quorate_proto::v1::{
-    AddUserRequest, AddUserResponse, CardinalityRequest, CardinalityResponse, Change, ChecksumRequest,
-    ChecksumResponse, CreateTokenRequest, CreateTokenResponse, DeleteSeriesRequest, DeleteSeriesResponse,
-    FinalizeRequest, FinalizeResponse, GetLimitsRequest, GroupChecksum, GroupStatus, LimitValue,
-    LimitsResponse, ListChangesRequest, ListChangesResponse, ListRefusalsRequest, ListRefusalsResponse,
-    ListTokensRequest, ListTokensResponse, ListUsersRequest, ListUsersResponse, NodeRefusals, NodeStatus,
-    Refusal, RemoveUserRequest, RemoveUserResponse, ReplicaStatus, RevokeTokenRequest, RevokeTokenResponse,
-    SetLimitsRequest, StatusRequest, StatusResponse, Token, TransferLeaderRequest, TransferLeaderResponse,
-    User,
+    AddUserRequest, AddUserResponse, AdviseRequest, AdviseResponse, CardinalityRequest, CardinalityResponse,
+    Change, ChecksumRequest, ChecksumResponse, CreateTokenRequest, CreateTokenResponse, DeleteSeriesRequest,
+    DeleteSeriesResponse, FinalizeRequest, FinalizeResponse, GetLimitsRequest, GroupChecksum, GroupStatus,
+    LimitValue, LimitsResponse, ListChangesRequest, ListChangesResponse, ListRefusalsRequest,
+    ListRefusalsResponse, ListTokensRequest, ListTokensResponse, ListUsersRequest, ListUsersResponse,
+    NodeRefusals, NodeStatus, Refusal, RemoveUserRequest, RemoveUserResponse, ReplicaStatus,
+    RevokeTokenRequest, RevokeTokenResponse, SetLimitsRequest, StatusRequest, StatusResponse, Token,
+    TransferLeaderRequest, TransferLeaderResponse, User,
 };
 use quorate_proto::{ErrorCode, NO_BACKUP_HEADER};
 use tonic::{Request, Response, Status};
@@ -26,6 +27,7 @@ use super::caller::{caller, flag, grant};
 use super::{Frontend, cardinality};
 
 const CARDINALITY_TIMEOUT: Duration = Duration::from_secs(60);
+const ADVICE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The service.
 pub(super) struct ClusterService(pub(super) Frontend);
@@ -116,6 +118,26 @@ impl Cluster for ClusterService {
         let limit = cardinality::limit(request.into_inner().limit);
         let found = api.cardinality(tenant, limit).await?;
         Ok(Response::new(cardinality::response(api.node(), found, reads_all)))
+    }
+
+    async fn advise(&self, request: Request<AdviseRequest>) -> Result<Response<AdviseResponse>, Status> {
+        let _inside = self.0.gate.enter()?;
+        let asked = request.get_ref();
+        let params = AdviseParams {
+            limit: match asked.limit {
+                0 => AdviseParams::DEFAULT_LIMIT,
+                limit => limit as usize,
+            },
+            history_ms: match asked.history_ms {
+                0 => AdviseParams::DEFAULT_HISTORY_MS,
+                history_ms => history_ms,
+            },
+            reads_all: grant(&request)?.reads_all,
+        };
+        let caller = caller(&request, ADVICE_TIMEOUT)?;
+        let report = self.0.apis()?.analysis.advise(caller, params).await?;
+        let json = serde_json::to_string(&report).map_err(|error| Status::internal(error.to_string()))?;
+        Ok(Response::new(AdviseResponse { json }))
     }
 
     async fn transfer_leader(

@@ -35,6 +35,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.StreamingQuery/Series", Scope("read@a")),
     ("/quorate.v1.StreamingQuery/LabelValues", Scope("read@a")),
     ("/quorate.v1.Cluster/Cardinality", Scope("read@a")),
+    ("/quorate.v1.Cluster/Advise", Scope("read@a")),
     ("/quorate.v1.Cluster/DeleteSeries", Scope("admin@a")),
     ("/quorate.v1.Cluster/Status", Scope("read@*")),
     ("/quorate.v1.Cluster/Checksum", Scope("read@*")),
