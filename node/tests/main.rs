@@ -4,6 +4,7 @@
 
 mod access;
 mod addresses;
+mod advice;
 mod alerts;
 mod anomalies;
 mod backup;
