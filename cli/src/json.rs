@@ -87,7 +87,8 @@ fn series(series: &SeriesData) -> Value {
     out
 }
 
-fn histogram(sent: &Histogram) -> Value {
+/// A native histogram with its time.
+pub(super) fn histogram(sent: &Histogram) -> Value {
     let mut text = String::new();
     push_point(&mut text, sent.timestamp, &histogram_message::histogram(sent));
     serde_json::from_str(&text).unwrap_or_default()

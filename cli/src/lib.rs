@@ -15,6 +15,7 @@ pub mod cleaning;
 pub mod cluster;
 mod command;
 mod connect;
+mod csv;
 pub mod dev;
 mod dev_cluster;
 pub mod export;

@@ -11,7 +11,7 @@ use quorate_client::{Answer, Histogram, QueryOptions, RangeWindow, SeriesAnswer,
 use super::chart::{self, Frame, legend_mark};
 use super::connect::{ConnectArgs, ReadArgs, parse_duration};
 use super::time::{now_ms, parse_time, show_time};
-use super::{json, table};
+use super::{csv, json, table};
 use crate::print;
 
 /// The approximate number of steps of a range query without --step.
@@ -46,6 +46,9 @@ pub struct QueryArgs {
     /// Print JSON in the format of the HTTP API.
     #[arg(long)]
     json: bool,
+    /// Print CSV, with a row for each sample and a column for each label.
+    #[arg(long, conflicts_with = "json")]
+    csv: bool,
     #[command(flatten)]
     read: ReadArgs,
     #[command(flatten)]
@@ -65,6 +68,10 @@ pub async fn run(args: QueryArgs) -> anyhow::Result<()> {
         Some(window) => {
             options.time_ms = None;
             let answer = client.range(&args.expression, window, &options).await?;
+            if args.csv {
+                table::show_notes(&answer.warnings, &answer.infos);
+                return csv::print_series(&answer.series);
+            }
             match args.json {
                 true => print::line(json::matrix(&answer)),
                 false => print_range(&answer, window),
@@ -72,6 +79,10 @@ pub async fn run(args: QueryArgs) -> anyhow::Result<()> {
         }
         None => {
             let answer = client.instant(&args.expression, &options).await?;
+            if args.csv {
+                table::show_notes(&answer.warnings, &answer.infos);
+                return csv::print_instant(answer);
+            }
             match args.json {
                 true => print::line(json::answer(&answer)),
                 false => print_instant(&answer),
