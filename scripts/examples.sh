@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Installs what examples/traces needs, and lints and type-checks it. `make test-conda` runs this:
+# Installs what examples/traces needs, and lints and type-checks it and examples/python/plot.py.
+# `make test-conda` runs this:
 #
 #   scripts/examples.sh DIRECTORY
 #
@@ -20,6 +21,15 @@ fi
 "$packages/bin/ruff" check --quiet --no-cache
 "$packages/bin/ruff" format --quiet --no-cache --diff
 PYTHONPATH="$packages" python3 -m mypy --strict --no-error-summary --cache-dir "$packages/.mypy_cache" main.py
+
+# Its libraries are Debian's, from scripts/setup.sh.
+plot=../../python/plot.py
+"$packages/bin/ruff" check --quiet --no-cache --config ruff.toml "$plot"
+"$packages/bin/ruff" format --quiet --no-cache --config ruff.toml --diff "$plot"
+mkdir -p "$packages/.stubs"
+protoc -I ../../../proto/proto --pyi_out="$packages/.stubs" quorate/v1/write.proto quorate/v1/query.proto
+MYPYPATH="$packages/.stubs" PYTHONPATH="$packages" python3 -m mypy --strict --no-error-summary \
+    --cache-dir "$packages/.mypy_cache_plot" --config-file ../../python/mypy.ini --python-executable /usr/bin/python3 "$plot"
 
 cd ../javascript
 if [[ ! node_modules/.package-lock.json -nt package-lock.json ]]; then

@@ -160,6 +160,14 @@ if [[ $need != build ]]; then
         missing+=(aiosmtpd)
         packages+=(python3-aiosmtpd)
     }
+    # examples/python/plot.py needs these. Importing them would take a second.
+    for module in grpc:grpcio google.protobuf:protobuf pandas:pandas matplotlib:matplotlib; do
+        /usr/bin/python3 -c "import importlib.util as u; assert u.find_spec('${module%:*}')" 2>/dev/null || {
+            missing+=("${module#*:}")
+            packages+=("python3-${module#*:}")
+        }
+    done
+    want protoc protobuf-compiler
     # The web UI is tested in a browser.
     want chromium-headless-shell chromium-headless-shell
     want node nodejs

@@ -28,6 +28,7 @@ mod moving;
 mod no_mutants;
 mod open_files;
 mod own_metrics;
+mod pandas;
 mod push;
 mod query_memory;
 mod reference;
