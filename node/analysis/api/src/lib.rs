@@ -24,7 +24,7 @@ pub trait AnalysisApi: Send + Sync {
     fn advise(&self, caller: Caller, params: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>>;
 }
 
-/// Refuses every request, for the tests of frontends.
+/// Has no advice and refuses all other requests, for the tests of frontends.
 pub struct NoAnalysis;
 
 fn refuse<T: Send + 'static>() -> BoxFuture<'static, Result<T, ApiError>> {
@@ -44,6 +44,6 @@ impl AnalysisApi for NoAnalysis {
     }
 
     fn advise(&self, _: Caller, _: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>> {
-        refuse()
+        Box::pin(ready(Ok(Report::default())))
     }
 }
