@@ -6,7 +6,7 @@ import type uPlot from 'uplot';
 import { isDark, styleColourOf } from './colours';
 import { boundText, rowAt } from './heatmap';
 import type { Matrix } from './matrix';
-import { draw } from './plot';
+import { draw, type Extend } from './plot';
 import { differing, shortened, shortName } from './series';
 import { useStore } from './store';
 import { clockText, dayText, type Span, zoomTo } from './time';
@@ -34,6 +34,10 @@ export interface ChartProps {
   heat?: boolean;
   /** Renders elements on top of the chart, once its scales are known. */
   overlay?: (plot: uPlot) => ComponentChild;
+  /** The chart is drawn again whenever this function changes. */
+  extend?: Extend;
+  /** One more line for the tooltip of a step. */
+  describe?: (step: number) => string | null;
 }
 
 interface Cursor {
@@ -62,11 +66,13 @@ function Tooltip({
   cursor,
   unit,
   utc,
+  note,
 }: {
   matrix: Matrix;
   cursor: Cursor;
   unit: Unit;
   utc: boolean;
+  note: string | null | undefined;
 }) {
   const { grid, lines } = matrix;
   const by = useMemo(() => differing(lines.map((line) => line.labels)), [lines]);
@@ -91,6 +97,7 @@ function Tooltip({
       <div class="faint">
         {dayText(ms, utc)} {clockText(ms, utc)}
       </div>
+      {note && <div>{note}</div>}
       {here.slice(0, MAX_NAMED).map(({ index, name, text }) => (
         <div key={index} class="value">
           <i class="swatch" style={{ background: styleColourOf(index) }} />
@@ -131,13 +138,14 @@ function HeatmapTooltip({
   );
 }
 
-/** Arrow keys move the cursor, Shift and arrow keys select a range, and Enter zooms into it. */
+/** Arrow keys move the cursor, Shift and arrow keys select a range, and Enter zooms into it or picks the cursor's time. */
 function handleKey(
   event: KeyboardEvent,
   plot: uPlot,
   grid: Matrix['grid'],
   mark: { from: number | null },
   zoom: (span: Span) => void,
+  pick: ChartProps['onPick'],
 ) {
   // Alt and an arrow is the browser's Back.
   if (event.altKey || event.metaKey) return;
@@ -157,6 +165,8 @@ function handleKey(
     const [from, to] = [Math.min(mark.from, current), Math.max(mark.from, current)];
     mark.from = null;
     zoom({ fromMs: time(from) * 1e3, toMs: time(to) * 1e3 });
+  } else if (event.key === 'Enter' && current !== null && pick) {
+    pick(time(current) * 1e3);
   } else if (event.key === 'Escape' && current !== null) {
     mark.from = null;
     plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
@@ -177,6 +187,7 @@ export function Chart(props: ChartProps) {
     threshold,
     markMs,
     heat = false,
+    extend,
     onPick,
     onSelect = zoomTo,
   } = props;
@@ -198,7 +209,7 @@ export function Chart(props: ChartProps) {
     const redraw = () => {
       plot.current?.destroy();
       plot.current = draw(into, {
-        ...{ matrix, span, unit, utc, width, height, threshold, markMs, heat, onCursor },
+        ...{ matrix, span, unit, utc, width, height, threshold, markMs, heat, extend, onCursor },
         onSelect: (selected) => select.current(selected),
         onReady: (ready) => props.overlay && setDrawn(ready),
       });
@@ -207,7 +218,7 @@ export function Chart(props: ChartProps) {
     if (matrix.lines.length < MANY_LINES) return redraw();
     const timer = setTimeout(redraw);
     return () => clearTimeout(timer);
-  }, [matrix, width, height, unit, utc, threshold, markMs, heat, dark]);
+  }, [matrix, width, height, unit, utc, threshold, markMs, heat, extend, dark]);
   useLayoutEffect(() => () => plot.current?.destroy(), []);
   const Read = heat && matrix.heat ? HeatmapTooltip : Tooltip;
   return (
@@ -217,7 +228,7 @@ export function Chart(props: ChartProps) {
       tabIndex={0}
       aria-label={`Chart: ${title}. Arrow keys read values, T shows a table.`}
       onKeyDown={(event) =>
-        plot.current && handleKey(event, plot.current, matrix.grid, mark.current, select.current)
+        plot.current && handleKey(event, plot.current, matrix.grid, mark.current, select.current, onPick)
       }
       onClick={() => cursor && onPick?.((matrix.grid.start + cursor.step * matrix.grid.step) * 1e3)}
       onPointerEnter={() => setHovered(true)}
@@ -227,7 +238,7 @@ export function Chart(props: ChartProps) {
     >
       <div ref={box} class="canvas" style={{ height: `${height}px` }} aria-hidden="true" />
       {drawn && props.overlay?.(drawn)}
-      {cursor && hovered && <Read matrix={matrix} cursor={cursor} unit={unit} utc={utc} />}
+      {cursor && hovered && <Read {...{ matrix, cursor, unit, utc }} note={props.describe?.(cursor.step)} />}
     </div>
   );
 }

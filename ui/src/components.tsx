@@ -3,7 +3,7 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type ApiError, loginPrompt } from './api';
-import { useDebouncedParam } from './url_state';
+import { setParams, useDebouncedParam, useUrlState } from './url_state';
 
 /** A status is never shown by colour alone: each has an icon and a word next to it. */
 export type State = 'good' | 'warn' | 'bad' | 'unknown';
@@ -86,6 +86,17 @@ export function Search({ param, label }: { param: string; label: string }) {
         value={text}
         onInput={(event) => setText(event.currentTarget.value)}
       />
+    </label>
+  );
+}
+
+/** A switch that is on while a URL parameter is present. */
+export function Toggle({ param, children }: { param: string; children: string }) {
+  const isOn = useUrlState().params.has(param);
+  return (
+    <label class="toggle">
+      <input type="checkbox" checked={isOn} onChange={() => setParams({ [param]: isOn ? undefined : '1' })} />
+      {children}
     </label>
   );
 }

@@ -3,12 +3,14 @@
 
 import {
   autocompletion,
+  type CompletionContext,
   closeBrackets,
   closeBracketsKeymap,
   completionKeymap,
 } from '@codemirror/autocomplete';
 import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
 import { bracketMatching, HighlightStyle, syntaxHighlighting } from '@codemirror/language';
+import { linter } from '@codemirror/lint';
 import { EditorState, Prec } from '@codemirror/state';
 import { EditorView, keymap, placeholder } from '@codemirror/view';
 import { tags } from '@lezer/highlight';
@@ -18,6 +20,7 @@ import {
   PromQLExtension,
 } from '@prometheus-io/codemirror-promql';
 import { EqlSingle } from '@prometheus-io/lezer-promql';
+import { applies, language, withFunctions } from './analysis/functions';
 
 export type { PrometheusClient };
 
@@ -91,13 +94,21 @@ function completion(client: PrometheusClient) {
     series: (metric, matchers, label) => client.series(metric, equalities(matchers), label),
   };
   const strategy = newCompleteStrategy({ remote });
-  return {
-    promQL: async (context: Parameters<typeof strategy.promQL>[0]) => {
-      const found = await strategy.promQL(context);
-      if (found) delete (found as { validFor?: unknown }).validFor;
-      return found;
-    },
+  return async (context: CompletionContext) => {
+    const found = await strategy.promQL(context);
+    if (!found) return null;
+    const { validFor: _, options, ...rest } = found;
+    return { ...rest, options: withFunctions(options) };
   };
+}
+
+function promql(client: PrometheusClient) {
+  const lint = new PromQLExtension().getLinter().promQL();
+  return [
+    language,
+    language.data.of({ autocomplete: completion(client) }),
+    linter(async (view) => (await lint(view)).filter(applies)),
+  ];
 }
 
 export function mount(host: HTMLElement, options: EditorOptions): Editor {
@@ -120,7 +131,7 @@ export function mount(host: HTMLElement, options: EditorOptions): Editor {
         bracketMatching(),
         closeBrackets(),
         autocompletion({ icons: false }),
-        new PromQLExtension().setComplete({ completeStrategy: completion(options.client) }).asExtension(),
+        promql(options.client),
         syntaxHighlighting(colours),
         theme,
         EditorView.lineWrapping,

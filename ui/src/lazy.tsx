@@ -1,10 +1,16 @@
 // Components from the chunk `more.js`, which is loaded on first use.
 
 import type { ComponentChild } from 'preact';
-import { ErrorMessage } from './components';
+import { ErrorMessage, Placeholder } from './components';
 import { useRequest } from './query';
 
-export function Lazy({ render }: { render: (more: typeof import('./more')) => ComponentChild }) {
+interface LazyProps {
+  render: (more: typeof import('./more')) => ComponentChild;
+  /** The space to reserve until the chunk has loaded. */
+  height?: number;
+}
+
+export function Lazy({ render, height }: LazyProps) {
   const { data: more, error } = useRequest('more', () => import('./more'));
   if (more) return render(more);
   return error ? (
@@ -13,5 +19,7 @@ export function Lazy({ render }: { render: (more: typeof import('./more')) => Co
         Try again
       </button>
     </ErrorMessage>
+  ) : height ? (
+    <Placeholder height={height} />
   ) : null;
 }

@@ -2,8 +2,10 @@
 
 import type { FunctionComponent } from 'preact';
 import type { View } from './routes';
+import analysisStyles from './styles/analysis.css?inline';
 import traceStyles from './styles/traces.css?inline';
 
+export { AnalysedChart } from './views/explore/analysed_chart';
 export { Exemplars } from './views/explore/exemplars';
 export { Explain } from './views/explore/explain';
 export { Membership } from './views/overview/membership';
@@ -11,7 +13,7 @@ export { TenantOverview } from './views/overview/tenant';
 
 // These styles would otherwise be part of the first load. The content security policy forbids a <style> element.
 const sheet = new CSSStyleSheet();
-sheet.replaceSync(traceStyles);
+sheet.replaceSync(traceStyles + analysisStyles);
 document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
 
 const files = import.meta.glob<FunctionComponent>(

@@ -7,6 +7,9 @@ import type { Heatmap, Matrix } from './matrix';
 import { clockText, dayText, type Span } from './time';
 import { formatValue, type Unit } from './units';
 
+/** Changes the series of a chart before it is drawn. The matrix's lines are the last of them. */
+export type Extend = (options: uPlot.Options, data: (number | null)[][]) => void;
+
 export interface Drawing {
   matrix: Matrix;
   span: Span;
@@ -19,6 +22,7 @@ export interface Drawing {
   /** Drawn as a vertical line. */
   markMs?: number | undefined;
   heat: boolean;
+  extend?: Extend | undefined;
   onCursor: (step: number | null, yShare: number) => void;
   onSelect: (span: Span) => void;
   onReady: (plot: uPlot) => void;
@@ -256,5 +260,6 @@ export function draw(into: HTMLElement, drawing: Drawing): uPlot {
       ],
     },
   };
+  drawing.extend?.(options, data as (number | null)[][]);
   return new uPlot(options, data, into);
 }

@@ -3,6 +3,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { failingText, firingText, retryingText } from '../alert_status';
 import * as api from '../alerts';
+import { selectorFor } from '../analysis/promql';
 import { ApiError, loginPrompt, refreshCount } from '../api';
 import { Empty, ErrorMessage, Placeholder, Search, type State, StatusIcon } from '../components';
 import { LabelList } from '../labels';
@@ -151,7 +152,12 @@ function AlertCard({ alert, runAction, isFirst }: AlertCardProps) {
           {urgency === 'expected' && 'expected to fire · '}
           {urgency === 'pending' ? 'pending' : 'firing'} for {lengthText(Date.now() - since)}
         </span>
-        {!routing?.silenced && <SilenceButtons alert={alert} runAction={runAction} />}
+        <div class="actions">
+          <a class="button" href={urlOf('changes', { alert: selectorFor(alert.labels), at: alert.activeAt })}>
+            Diagnose
+          </a>
+          {!routing?.silenced && <SilenceButtons alert={alert} runAction={runAction} />}
+        </div>
       </header>
       <Annotations annotations={alert.annotations} />
       {(rule || Object.keys(labels).length > 0) && (

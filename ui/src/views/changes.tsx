@@ -1,26 +1,32 @@
-// The Changes view: compares the minutes before and after a point in time.
+// The Changes view: the series that changed at a time, with an expression, or with an alert.
 
+import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { compare, type Difference, eventsAround } from '../change_detection';
-import { Sparkline } from '../chart';
-import { Empty, ErrorMessage, Placeholder, StatusIcon } from '../components';
+import { parseMatchers } from '../alerts';
+import { oneLine } from '../analysis/promql';
+import { diagnose } from '../analysis/requests';
+import type { Params } from '../api';
+import { Empty, ErrorMessage, Placeholder } from '../components';
 import { HOST_CPU } from '../dashboards';
+import { LabelList } from '../labels';
 import { Panel } from '../panel';
 import { LOCAL, useRequest } from '../query';
-import { clockText, type TimeRange, timeMs, timeText, useTimeRange } from '../time';
-import { formatValue } from '../units';
+import { type TimeRange, timeMs, timeText, useTimeRange } from '../time';
 import { setParams, urlOf, useUrlState } from '../url_state';
+import { Events } from './changes/events';
+import { Ranking } from './changes/ranking';
 
-const AROUND_MS = 10 * 60e3;
+const MAX_CHANGES = 30;
 
-function TimeForm({ atMs, time }: { atMs: number | undefined; time: TimeRange }) {
+function SubjectForm({ atMs, query, time }: { atMs: number | undefined; query: string; time: TimeRange }) {
   const [invalid, setInvalid] = useState(false);
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
-    const text = String(new FormData(event.currentTarget as HTMLFormElement).get('at') ?? '');
-    const ms = timeMs(text, Date.now(), time.utc);
+    const given = new FormData(event.currentTarget as HTMLFormElement);
+    const text = (name: string) => String(given.get(name) ?? '').trim();
+    const ms = timeMs(text('at'), Date.now(), time.utc);
     setInvalid(ms === undefined);
-    if (ms !== undefined) setParams({ at: new Date(ms).toISOString() });
+    if (ms !== undefined) setParams({ at: new Date(ms).toISOString(), q: text('q') || undefined });
   };
   return (
     <form class="moment" onSubmit={submit}>
@@ -37,6 +43,16 @@ function TimeForm({ atMs, time }: { atMs: number | undefined; time: TimeRange })
         aria-invalid={invalid}
         required
       />
+      <label for="with">with</label>
+      <input
+        id="with"
+        name="q"
+        key={query}
+        defaultValue={query}
+        placeholder="a PromQL query (optional)"
+        spellcheck={false}
+        autocapitalize="off"
+      />
       <button type="submit" class="main">
         Show
       </button>
@@ -45,75 +61,59 @@ function TimeForm({ atMs, time }: { atMs: number | undefined; time: TimeRange })
   );
 }
 
-function Found({ difference, utc }: { difference: Difference; utc: boolean }) {
-  const { name, title, before, after, unit, line, link } = difference;
-  const up = after > before;
+interface FindingsProps {
+  /** The parameters of the diagnosis that say what the series are compared with. */
+  subject: Params;
+  time: TimeRange;
+  /** What the user can do after an error. */
+  children?: ComponentChildren;
+}
+
+function Findings({ subject, time, children }: FindingsProps) {
+  const { params } = useUrlState();
+  const key = JSON.stringify([subject, params.get('tenant')]);
+  const { data, error, loading } = useRequest(key, async (signal) => ({
+    key,
+    diagnosis: await diagnose({ ...subject, limit: MAX_CHANGES, ...LOCAL }, signal),
+  }));
+  if (error && !loading) return <ErrorMessage error={error}>{children}</ErrorMessage>;
+  if (data?.key !== key) return <Placeholder height={120}>Comparing…</Placeholder>;
+  const { diagnosis } = data;
+  const atMs = diagnosis.time * 1e3;
+  // Other subjects have their chart before the diagnosis, because it is where the user picks the time.
+  const query = subject['alert'] && diagnosis.subject?.query;
   return (
-    <li>
-      <a href={urlOf('hosts', link)}>
-        <span class="what">
-          <b>
-            <bdi>{name}</bdi>
-          </b>
-          <span>
-            {title} {up ? 'rose' : 'fell'}
-          </span>
-        </span>
-        <Sparkline
-          values={line.values}
-          label={`${title} around ${utc ? 'that time, in UTC' : 'that time'}`}
-        />
-        <span class="from-to">
-          {formatValue(before, unit)} <span aria-hidden="true">→</span>
-          <span class="unseen">to</span> <b>{formatValue(after, unit)}</b>
-        </span>
-      </a>
-    </li>
+    <div class={`findings ${loading ? 'loading' : ''}`}>
+      {query && <Panel title={query} id="query" query={query} time={time} with={LOCAL} markMs={atMs} />}
+      <Ranking diagnosis={diagnosis} utc={time.utc} />
+      <Events atMs={atMs} utc={time.utc} />
+    </div>
   );
 }
 
-function Findings({ atMs, time }: { atMs: number; time: TimeRange }) {
-  const span = { fromMs: atMs - AROUND_MS, toMs: Math.min(Date.now(), atMs + AROUND_MS) };
-  const events = useRequest(`events ${atMs}`, (signal) => eventsAround(atMs, AROUND_MS, signal));
-  const found = useRequest(`differences ${atMs}`, (signal) => compare(atMs, span, signal));
-  const error = events.error ?? found.error;
-  if (error) return <ErrorMessage error={error} />;
-  if (!events.data || !found.data) return <Placeholder height={120}>Comparing…</Placeholder>;
-  const around = `the ten minutes before and after ${clockText(atMs, time.utc)}`;
+/** `alert` is a name or a selector. `atMs` is when it became active, which outlasts the alert in a shared link. */
+function OfAlert({ alert, atMs, time }: { alert: string; atMs: number | undefined; time: TimeRange }) {
+  const matchers = alert.startsWith('{') ? parseMatchers(alert) : undefined;
+  const exact = matchers?.every(({ isEqual, isRegex }) => isEqual && !isRegex) ? matchers : [];
+  const { alertname, ...labels } = Object.fromEntries(exact.map(({ name, value }) => [name, value]));
   return (
     <>
-      {events.data.length > 0 && (
-        <section class="sheet">
-          <h2>Events</h2>
-          <ul class="events">
-            {events.data.map(({ state, text }) => (
-              <li key={text}>
-                <StatusIcon state={state} />
-                <bdi>{text}</bdi>
-              </li>
-            ))}
-          </ul>
-        </section>
-      )}
-      <section class="sheet">
-        <h2>Largest changes</h2>
-        {found.data.length === 0 ? (
-          <Empty>No significant changes between {around}.</Empty>
-        ) : (
-          <>
-            <p class="faint">Mean values of {around}.</p>
-            <ul class="differences">
-              {found.data.map((difference) => (
-                <Found
-                  key={`${difference.title} ${difference.name}`}
-                  difference={difference}
-                  utc={time.utc}
-                />
-              ))}
-            </ul>
-          </>
+      <header class="diagnosed">
+        <p>
+          <a href={urlOf('alerts')}>← All alerts</a>
+        </p>
+        <h1>
+          What changed with <bdi>{alertname ?? alert}</bdi>
+        </h1>
+        {alertname && Object.keys(labels).length > 0 && <LabelList labels={labels} />}
+      </header>
+      <Findings subject={{ alert }} time={time}>
+        {atMs !== undefined && (
+          <button type="button" onClick={() => setParams({ alert: undefined })}>
+            Show what changed at {timeText(atMs, time.utc)}
+          </button>
         )}
-      </section>
+      </Findings>
     </>
   );
 }
@@ -121,27 +121,33 @@ function Findings({ atMs, time }: { atMs: number; time: TimeRange }) {
 export default function Changes() {
   const { params } = useUrlState();
   const time = useTimeRange();
-  const at = params.get('at');
+  const [at, alert, query] = [params.get('at'), params.get('alert'), oneLine(params.get('q') ?? '')];
   const atMs = useMemo(() => (at ? timeMs(at, Date.now(), time.utc) : undefined), [at, time.utc]);
+  if (alert) return <OfAlert alert={alert} atMs={atMs} time={time} />;
   const pick = (ms: number) => setParams({ at: new Date(Math.round(ms / 1e3) * 1e3).toISOString() });
+  const drawn = query
+    ? { title: query, id: 'query', query }
+    : {
+        title: 'CPU of all hosts',
+        query: HOST_CPU,
+        unit: 'ratio' as const,
+        empty: 'No host CPU metrics in this time range. Enter a time above.',
+      };
   return (
     <>
-      <TimeForm atMs={atMs} time={time} />
+      <SubjectForm {...{ atMs, query, time }} />
       <Panel
-        title="CPU of all hosts"
-        query={HOST_CPU}
-        empty="No host CPU metrics in this time range. Enter a time above."
-        unit="ratio"
+        key={query}
+        {...drawn}
         time={time}
         with={LOCAL}
-        height={200}
         onPick={pick}
         {...(atMs === undefined ? {} : { markMs: atMs })}
       />
       {atMs === undefined ? (
         <Empty>Enter a time, or click in the chart.</Empty>
       ) : (
-        <Findings atMs={atMs} time={time} />
+        <Findings subject={{ query: query || undefined, time: atMs / 1e3 }} time={time} />
       )}
     </>
   );

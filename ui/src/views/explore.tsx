@@ -6,8 +6,12 @@ import { Expression } from '../expression';
 import { addToHistory } from '../query_history';
 import { type TimeRange, useTimeRange } from '../time';
 import { now, setParams, useUrlState } from '../url_state';
-import { CHOICES, paramOf, Result } from './explore/result';
+import { CHOICES, paramOf } from './explore/choices';
+import { Result } from './explore/result';
 import { Suggestions } from './explore/suggestions';
+
+/** The choices that don't depend on a query's series, and so outlast an edit. */
+const KEPT = ['shape', 'expected', 'odd', 'at'];
 
 interface QueryEditorProps {
   index: number;
@@ -61,7 +65,7 @@ export default function Explore() {
       if (text === undefined) {
         for (let at = index; at < shown.length; at++)
           changes[paramOf(choice, at)] = params.getAll(paramOf(choice, at + 1));
-      } else if (text !== shown[index] && choice !== 'shape') changes[paramOf(choice, index)] = [];
+      } else if (text !== shown[index] && !KEPT.includes(choice)) changes[paramOf(choice, index)] = [];
     }
     setParams(changes);
   };

@@ -3,7 +3,7 @@
 import { useMemo } from 'preact/hooks';
 import { get, type Labels } from '../api';
 import { Sparkline } from '../chart';
-import { Empty, ErrorMessage, Placeholder, Search } from '../components';
+import { Empty, ErrorMessage, Placeholder, Search, Toggle } from '../components';
 import { DASHBOARDS, type Dashboard, type Detail, detailQuery, type Indicator } from '../dashboards';
 import type { Line } from '../matrix';
 import { Panel } from '../panel';
@@ -14,6 +14,7 @@ import { type Column, Table } from '../table';
 import { type TimeRange, useTimeRange } from '../time';
 import { formatValue } from '../units';
 import { setParams, urlOf, useUrlState } from '../url_state';
+import { OddOnesList, rowKey, rowName, rowUrl, useOddOnes } from './hosts/odd_ones';
 
 interface Item {
   labels: Labels;
@@ -59,10 +60,12 @@ function useItems(dashboard: Dashboard, time: TimeRange) {
     const items = new Map<string, Item>();
     for (const [at, { lines }] of responses.entries()) {
       for (const line of lines) {
-        const values = dashboard.by.map((label) => line.labels[label] ?? '');
-        const key = JSON.stringify(values);
-        const name = values.filter(Boolean).join(' · ') || 'unnamed';
-        const item = items.get(key) ?? { labels: line.labels, name, lines: [] };
+        const key = rowKey(dashboard, line.labels);
+        const item = items.get(key) ?? {
+          labels: line.labels,
+          name: rowName(dashboard, line.labels),
+          lines: [],
+        };
         item.lines[at] = line;
         items.set(key, item);
       }
@@ -71,11 +74,12 @@ function useItems(dashboard: Dashboard, time: TimeRange) {
   });
 }
 
-function columnsOf(dashboard: Dashboard, items: Item[]): Column<Item>[] {
+/** `oddIn` returns the titles of the columns in which a row is unlike the others. */
+function columnsOf(dashboard: Dashboard, items: Item[], oddIn: (item: Item) => string[]): Column<Item>[] {
   const name: Column<Item> = {
     title: 'Name',
     cell: ({ name, labels, lines }) => (
-      <a href={urlOf('hosts', { kind: dashboard.id, ...chosenBy(dashboard, labels) })}>
+      <a href={rowUrl(dashboard, labels)}>
         <bdi>{shortened(name, 60)}</bdi>
         {lines.every((line) => Number.isNaN(last(line))) && (
           <span class="faint"> (no recent data, may be down)</span>
@@ -99,8 +103,9 @@ function columnsOf(dashboard: Dashboard, items: Item[]): Column<Item>[] {
         const value = last(item.lines[at]);
         const text = Number.isNaN(value) ? '–' : formatValue(value, indicator.unit);
         const high = indicator.high !== undefined && value >= indicator.high;
+        const odd = oddIn(item).includes(indicator.title);
         return (
-          <span class={`figure ${high ? 'high' : ''}`}>
+          <span class={`figure ${high ? 'high' : odd ? 'odd' : ''}`}>
             <Sparkline
               values={item.lines[at]?.values ?? []}
               max={max}
@@ -108,6 +113,7 @@ function columnsOf(dashboard: Dashboard, items: Item[]): Column<Item>[] {
             />
             <span>
               {high && <span class="unseen">high: </span>}
+              {odd && <span class="unseen">unlike the others: </span>}
               {text}
             </span>
           </span>
@@ -118,28 +124,35 @@ function columnsOf(dashboard: Dashboard, items: Item[]): Column<Item>[] {
   return [name, ...indicators];
 }
 
-const chosenBy = ({ by }: Dashboard, labels: Labels): Record<string, string> =>
-  Object.fromEntries(by.map((label) => [`l.${label}`, labels[label] ?? '']));
-
 function List({ dashboard, time }: { dashboard: Dashboard; time: TimeRange }) {
   const { data: items, error } = useItems(dashboard, time);
   const search = useUrlState().params.get('search') ?? '';
+  const odd = useOddOnes(dashboard, time);
+  const oddIn = ({ labels }: Item) =>
+    odd.data?.rows.get(rowKey(dashboard, labels))?.columns.map(({ title }) => title) ?? [];
+  const isOdd = (item: Item) => oddIn(item).length > 0;
   const found = useMemo(() => {
     const wanted = (items ?? []).filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
     const first = (item: Item) => last(item.lines[0]) || 0;
-    return wanted.sort(
+    wanted.sort(
       (a, b) =>
         utilisation(b, dashboard.indicators) - utilisation(a, dashboard.indicators) || first(b) - first(a),
     );
-  }, [items, search, dashboard]);
+    return [...wanted.filter(isOdd), ...wanted.filter((item) => !isOdd(item))];
+  }, [items, search, dashboard, odd.data]);
   if (error && !items) return <ErrorMessage error={error} />;
   if (!items) return <Placeholder height={240} />;
   return (
     <>
-      {(items.length > 8 || search) && <Search param="search" label={`Search ${items.length} names`} />}
+      <div class="controls">
+        <Toggle param="odd">Find the odd one out</Toggle>
+        {(items.length > 8 || search) && <Search param="search" label={`Search ${items.length} names`} />}
+      </div>
+      <OddOnesList dashboard={dashboard} loaded={odd} />
       <Table
-        caption={`${dashboard.title}, busiest first`}
-        columns={columnsOf(dashboard, items)}
+        caption={`${dashboard.title}, ${odd.data?.rows.size ? 'odd ones' : 'busiest'} first`}
+        columns={columnsOf(dashboard, items, oddIn)}
+        isMarked={isOdd}
         rows={found}
         maxHeight={580}
       />

@@ -2,8 +2,17 @@
 
 import { useMemo, useState } from 'preact/hooks';
 import type { ApiError } from '../../api';
-import { Chart, useWidth } from '../../chart';
-import { Empty, ErrorMessage, IconButton, Notes, Placeholder, Search, StatusIcon } from '../../components';
+import { Chart, type ChartProps, useWidth } from '../../chart';
+import {
+  Empty,
+  ErrorMessage,
+  IconButton,
+  Notes,
+  Placeholder,
+  Search,
+  StatusIcon,
+  Toggle,
+} from '../../components';
 import { ParseError } from '../../expression';
 import { LabelList } from '../../labels';
 import { Lazy } from '../../lazy';
@@ -17,14 +26,10 @@ import { durationText, type TimeRange } from '../../time';
 import { boundUnitOf, count, plural, unitOf } from '../../units';
 import { setParams, toggled, urlOf, useUrlState } from '../../url_state';
 import { WorldMap } from '../../world_map';
+import { paramOf } from './choices';
 
 const SHAPES = { heat: 'Heatmap', lines: 'Graph', table: 'Table', map: 'Map' };
 type Shape = keyof typeof SHAPES;
-
-/** The URL parameters of each query: `shape` for the first, `shape2` for the second, and so on. */
-export const CHOICES = ['shape', 'only', 'without', 'filter', 'sight'] as const;
-export const paramOf = (choice: (typeof CHOICES)[number], index: number) =>
-  index === 0 ? choice : `${choice}${index + 1}`;
 
 /** The ways in which a result can be displayed, with the default first. */
 function shapesOf({ heat, rows }: Matrix, { only }: SeriesSelection): Shape[] {
@@ -70,6 +75,7 @@ interface DrawnProps extends ResultProps {
 }
 
 function Drawn({ matrix, expression, index, time, shape, selection, isFull }: DrawnProps) {
+  const { params } = useUrlState();
   const unit = unitOf(expression, matrix);
   if (shape === 'map') return <WorldMap rows={matrix.rows} unit={unit} param={paramOf('sight', index)} />;
   const [only, without] = [paramOf('only', index), paramOf('without', index)];
@@ -89,23 +95,29 @@ function Drawn({ matrix, expression, index, time, shape, selection, isFull }: Dr
   // Other charts of a histogram show counts, so an exemplar's value has no place on their axis.
   const hasExemplars = isHeat || /histogram_(quantile|avg)/.test(expression);
   const nonFinite = shape === 'lines' && nonFiniteNote(matrix);
+  const chart: ChartProps = {
+    matrix,
+    heat: isHeat,
+    unit: isHeat ? boundUnitOf(expression) : unit,
+    title: expression,
+    span: time,
+    utc: time.utc,
+    height: isFull ? Math.max(320, innerHeight - 200) : 320,
+    overlay: (plot) =>
+      hasExemplars && (
+        <Lazy render={(more) => <more.Exemplars {...{ plot, matrix, expression, time, isHeat }} />} />
+      ),
+  };
+  const isAnalysed = params.has(paramOf('expected', index)) || params.has(paramOf('odd', index));
   return (
     <>
-      {shape !== 'table' && (
-        <Chart
-          matrix={matrix}
-          heat={isHeat}
-          unit={isHeat ? boundUnitOf(expression) : unit}
-          title={expression}
-          span={time}
-          utc={time.utc}
-          height={isFull ? Math.max(320, innerHeight - 200) : 320}
-          overlay={(plot) =>
-            hasExemplars && (
-              <Lazy render={(more) => <more.Exemplars {...{ plot, matrix, expression, time, isHeat }} />} />
-            )
-          }
+      {shape === 'lines' && isAnalysed ? (
+        <Lazy
+          height={320}
+          render={(more) => <more.AnalysedChart {...{ chart, expression, index, selection }} />}
         />
+      ) : (
+        shape !== 'table' && <Chart {...chart} />
       )}
       {nonFinite && <p class="help faint">{nonFinite}</p>}
       {(selection.only || !!selection.without?.length) && (
@@ -184,6 +196,7 @@ export function Result({ expression, index, time }: ResultProps) {
   const showAs = (next: Shape | undefined) =>
     setParams({ [paramOf('shape', index)]: next }, { replace: true });
   const { isFull, full, keys } = useChartKeys(box, () => showAs(shape === 'table' ? undefined : 'table'));
+  const at = params.get(paramOf('at', index)) ?? new Date(time.toMs).toISOString();
   const found = data?.matrix.rows.length ?? 0;
   return (
     <div ref={box} class={`result ${loading ? 'loading' : ''}`} {...keys}>
@@ -201,6 +214,12 @@ export function Result({ expression, index, time }: ResultProps) {
                   </button>
                 ))}
               </div>
+              {shape === 'lines' && (
+                <>
+                  <Toggle param={paramOf('expected', index)}>Expected range</Toggle>
+                  <Toggle param={paramOf('odd', index)}>Find the odd one out</Toggle>
+                </>
+              )}
               <QueryStats matrix={data.matrix} tookMs={data.tookMs} hasLines={shape === 'lines'} />
               <Search param={paramOf('filter', index)} label="Filter series" />
               <IconButton icon="full" label={isFull ? 'Exit full screen' : 'Full screen'} onClick={full} />
@@ -217,6 +236,11 @@ export function Result({ expression, index, time }: ResultProps) {
             </Empty>
           )}
           <Staleness matrix={data.matrix} />
+          {found > 0 && (
+            <p>
+              <a href={urlOf('changes', { q: expression, from: time.from, at })}>What changed with it?</a>
+            </p>
+          )}
           <Explanation expression={expression} time={time} />
         </>
       )}

@@ -1,0 +1,49 @@
+// The PromQL that the analyzer's views build from a user's query and from labels.
+
+import type { Labels } from '../api';
+
+const STRING_OR_GAP = /"(?:[^"\\]|\\[\s\S])*"|'(?:[^'\\]|\\[\s\S])*'|`[^`]*`|((?:\s|#.*)+)/g;
+
+/** Removes comments and line breaks outside of strings. A comment would swallow a bracket that is appended to it. */
+export const oneLine = (expression: string) =>
+  expression.replace(STRING_OR_GAP, (text, gap) => (gap ? ' ' : text)).trim();
+
+/** The expression without its strings and comments, whose text could be taken for names. */
+export const withoutStrings = (expression: string) => expression.replace(STRING_OR_GAP, ' ');
+
+/** Whether the expression calls one of the `anomaly_` functions. */
+export const callsAnomaly = (expression: string) =>
+  /\banomaly_(score|expected|upper|lower)\s*\(/.test(withoutStrings(expression));
+
+/** A selector for these labels. Names that are not identifiers are quoted. */
+export function selectorFor(labels: Labels): string {
+  const matchers = Object.entries(labels).map(
+    ([name, value]) =>
+      `${/^[a-zA-Z_]\w*$/.test(name) ? name : JSON.stringify(name)}=${JSON.stringify(value)}`,
+  );
+  return `{${matchers.join(', ')}}`;
+}
+
+export const withoutName = ({ __name__: _, ...labels }: Labels): Labels => labels;
+
+/** A series with these labels. In a replacement, `$$` stands for a dollar sign. */
+const vectorWith = (labels: Labels) =>
+  Object.entries(withoutName(labels)).reduce(
+    (inner, [name, value]) =>
+      `label_replace(${inner}, ${JSON.stringify(name)}, ${JSON.stringify(value.split('$').join('$$'))}, "", "")`,
+    'vector(1)',
+  );
+
+/** Keeps only these series of an expression's result, so that the node doesn't send thousands of others. */
+export const restricted = (expression: string, series: Labels[]) =>
+  `(${oneLine(expression)}) and (${series.map(vectorWith).join(' or ')})`;
+
+/** An entry for the `rules` of a rule group, which fires while a series is outside of its expected range. */
+export function alertRule(expression: string): string {
+  const condition = `abs(anomaly_score(${oneLine(expression)})) > 1`;
+  // YAML's single quotes leave PromQL's double quotes readable, but can't hold control characters.
+  const quoted = /\p{Cc}/u.test(condition)
+    ? JSON.stringify(condition)
+    : `'${condition.replaceAll("'", "''")}'`;
+  return `- {alert: UnusualValue, expr: ${quoted}, for: 15m}`;
+}

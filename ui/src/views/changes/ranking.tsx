@@ -1,0 +1,182 @@
+// The result of a diagnosis: its subject, and the series that changed with it.
+
+import { withoutStrings } from '../../analysis/promql';
+import type { Change, Diagnosis, Kind } from '../../analysis/requests';
+import { Sparkline } from '../../chart';
+import { Empty, Notes } from '../../components';
+import { LabelList } from '../../labels';
+import { shortened } from '../../series';
+import { clockText, durationText, timeText } from '../../time';
+import { boundUnitOf, count, formatValue, plural, type Unit, unitOf } from '../../units';
+import { setParams, urlOf, useUrlState } from '../../url_state';
+
+const KINDS: Record<Kind, string> = {
+  errors: 'Errors',
+  latency: 'Latency',
+  load: 'Load',
+  resources: 'Resources',
+  other: 'Other',
+};
+
+const iso = (seconds: number) => new Date(seconds * 1e3).toISOString();
+
+const exploreUrl = (query: string, { start, end }: Diagnosis) =>
+  urlOf('explore', { q: query, from: iso(start), to: iso(end) });
+
+/** The onset that others are compared with. */
+const referenceOf = ({ subject, time }: Diagnosis) => subject?.onset ?? time;
+
+function onsetText({ onset }: Change, diagnosis: Diagnosis): string {
+  const lag = Math.round(onset - referenceOf(diagnosis));
+  if (Math.abs(lag) < diagnosis.step) return 'at the same time';
+  return `${durationText(Math.abs(lag) * 1e3)} ${lag < 0 ? 'earlier' : 'later'}`;
+}
+
+/** A line from its lowest to its highest value. A rule marks the same time in all rows. */
+function Shape({ change: { values }, diagnosis }: { change: Change; diagnosis: Diagnosis }) {
+  const numbers = values.filter((value) => value !== null);
+  const lowest = Math.min(...numbers);
+  const share =
+    (referenceOf(diagnosis) - diagnosis.start) / (diagnosis.step * Math.max(1, values.length - 1));
+  return (
+    <span class="shape">
+      <Sparkline
+        values={values.map((value) => (value === null ? null : value - lowest))}
+        label="The series over the compared range"
+      />
+      <i style={{ left: `${Math.min(1, Math.max(0, share)) * 100}%` }} />
+    </span>
+  );
+}
+
+function Folded({ change: { similar, similarCount }, diagnosis }: { change: Change; diagnosis: Diagnosis }) {
+  if (similarCount === 0) return null;
+  return (
+    <details>
+      <summary>{count(similarCount)} more changed alike</summary>
+      <ul>
+        {similar.map((query) => (
+          <li key={query}>
+            <a href={exploreUrl(query, diagnosis)}>
+              <bdi>{shortened(query, 240)}</bdi>
+            </a>
+          </li>
+        ))}
+        {similarCount > similar.length && (
+          <li class="faint">And {count(similarCount - similar.length)} more.</li>
+        )}
+      </ul>
+    </details>
+  );
+}
+
+/** A counter is compared as a rate, and a histogram as a quantile or a mean, which the labels alone don't tell. */
+function measureOf({ query, before, after }: Change): { measure?: string; unit: Unit } {
+  const code = withoutStrings(query);
+  const rank = /^histogram_quantile\(([\d.]+)/.exec(code)?.[1];
+  if (rank) return { measure: `p${formatValue(Number(rank) * 100)}`, unit: boundUnitOf(code) };
+  if (/^histogram_avg\(|^rate\([^(]*_sum\b[^(]*\) \/ rate\([^(]*_count\b[^(]*\)$/.test(code))
+    return { measure: 'mean', unit: boundUnitOf(code) };
+  const isRate = /\brate\(/.test(code);
+  if (code.startsWith('histogram_count(')) return { measure: 'count', unit: isRate ? '/s' : 'plain' };
+  const unit = unitOf(code, { rows: [{ max: Math.max(before, after) }] });
+  return isRate ? { measure: 'rate', unit } : { unit };
+}
+
+function Row({ change, diagnosis, utc }: { change: Change; diagnosis: Diagnosis; utc: boolean }) {
+  const { metric, query, kind, presence, correlation, before, after, onset } = change;
+  const isSubject = change === diagnosis.subject;
+  const { measure, unit } = measureOf(change);
+  return (
+    <li class="change">
+      <div class="what">
+        <a href={exploreUrl(query, diagnosis)} title={`Open in Explore: ${shortened(query, 500)}`}>
+          {metric['__name__'] ? <LabelList labels={metric} max={60} /> : <bdi>{shortened(query, 240)}</bdi>}
+        </a>
+        {!isSubject && <p class="faint">{[KINDS[kind], measure].filter(Boolean).join(' · ')}</p>}
+      </div>
+      <Shape change={change} diagnosis={diagnosis} />
+      <p class="from-to">
+        {!presence && (
+          <>
+            {formatValue(before, unit)} <span aria-hidden="true">→</span>
+            <span class="unseen">to</span>{' '}
+          </>
+        )}
+        <b>{presence ?? formatValue(after, unit)}</b>
+      </p>
+      <p class="when">
+        <span title={timeText(onset * 1e3, utc)}>
+          {isSubject ? `at ${clockText(onset * 1e3, utc)}` : onsetText(change, diagnosis)}
+        </span>
+        {!isSubject && <span class="faint">correlation {correlation.toFixed(2).replace('-', '−')}</span>}
+      </p>
+      <Folded change={change} diagnosis={diagnosis} />
+    </li>
+  );
+}
+
+function KindFilter({ changes, chosen }: { changes: Change[]; chosen: string | undefined }) {
+  const kinds = Object.entries(KINDS).flatMap(([kind, title]) => {
+    const found = changes.filter((change) => change.kind === kind).length;
+    return found > 0 || kind === chosen ? [{ kind, title, found }] : [];
+  });
+  return (
+    <div class="choice" role="group" aria-label="Kind of series">
+      {[{ kind: undefined, title: 'All', found: changes.length }, ...kinds].map(({ kind, title, found }) => (
+        <button
+          key={title}
+          type="button"
+          aria-pressed={kind === chosen}
+          onClick={() => setParams({ kind }, { replace: true })}
+        >
+          {title} {found}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+export function Ranking({ diagnosis, utc }: { diagnosis: Diagnosis; utc: boolean }) {
+  const { subject, changes, compared, warnings, start, end } = diagnosis;
+  const given = useUrlState().params.get('kind');
+  const chosen = Object.keys(KINDS).find((kind) => kind === given);
+  const shown = changes.filter(({ kind }) => !chosen || kind === chosen);
+  const title = subject ? 'Changed with it' : 'Changed at that time';
+  return (
+    <>
+      <Notes notes={warnings} />
+      {subject && (
+        <section class="sheet" aria-label="Subject">
+          <ul>
+            <Row change={subject} diagnosis={diagnosis} utc={utc} />
+          </ul>
+        </section>
+      )}
+      <section class="sheet ranking" aria-label={title}>
+        <header>
+          <h2>{title}</h2>
+          {changes.length > 0 && <KindFilter changes={changes} chosen={chosen} />}
+        </header>
+        <p class="help faint">
+          Compared {plural(compared, 'series', 'series')} from {timeText(start * 1e3, utc)} to{' '}
+          {timeText(end * 1e3, utc)}.{' '}
+          {shown.length > 0 &&
+            `The best match is first. Each chart has its own scale, and its dashed line is at ${clockText(referenceOf(diagnosis) * 1e3, utc)}.`}
+        </p>
+        {shown.length > 0 ? (
+          <ol>
+            {shown.map((change) => (
+              <Row key={change.query} {...{ change, diagnosis, utc }} />
+            ))}
+          </ol>
+        ) : (
+          <Empty>
+            No series {changes.length > 0 && 'of this kind '}
+            {title.toLowerCase()}.
+          </Empty>
+        )}
+      </section>
+    </>
+  );
+}
