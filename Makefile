@@ -267,6 +267,12 @@ bench-traces: ## Measure what spans cost and how fast they are found: make bench
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))traces" $(ARGS)
 
+.PHONY: bench-analysis
+bench-analysis: ## Measure the hit rates and the cost of the analyzer: make bench-analysis ARGS="nab FOLDER"
+	@scripts/setup.sh build
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))analysis" $(ARGS)
+
 .PHONY: bench-disk
 bench-disk: ## Measure flushed samples: their bytes, and how fast they are compacted and scanned
 	@scripts/setup.sh build

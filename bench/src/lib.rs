@@ -1,6 +1,7 @@
 //! Load and measurement for benchmarks of whole servers: a deterministic scrape load over remote write, and its
 //! cost for the processes that took it. Also random queries, to compare the answers of two servers.
 
+pub mod analysis;
 pub mod backup;
 pub mod churn;
 pub mod differential;

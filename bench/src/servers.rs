@@ -102,6 +102,8 @@ pub struct Running {
     pub pids: Vec<u32>,
     /// Where its data is.
     pub directory: PathBuf,
+    /// The gRPC address of the first node, if `quorate dev` has announced it.
+    endpoint: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -113,6 +115,7 @@ struct Announcement {
 struct AnnouncedNode {
     pid: u32,
     http: String,
+    grpc: String,
 }
 
 impl Product {
@@ -266,6 +269,7 @@ impl Product {
             targets: vec![address],
             pids,
             directory: data,
+            endpoint: None,
         };
         let started = match self {
             Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
@@ -278,15 +282,8 @@ impl Product {
         };
         started.with_context(|| std::fs::read_to_string(&errors).unwrap_or_default())?;
         if let Some(file) = std::env::var_os("QUORATE_BENCH_CLEANING").filter(|_| self == Product::Quorate) {
-            let announced: serde_json::Value = serde_json::from_slice(&std::fs::read(&out)?)?;
-            let endpoint = announced["nodes"][0]["grpc"]
-                .as_str()
-                .context("no node was announced")?;
-            let mut apply = Command::new(self.program()?);
-            apply
-                .args(["cleaning", "apply"])
-                .arg(file)
-                .env("QUORATE_ENDPOINT", endpoint);
+            let mut apply = running.command()?;
+            apply.args(["cleaning", "apply"]).arg(file);
             ensure!(apply.status()?.success(), "{apply:?} failed");
         }
         Ok(running)
@@ -294,6 +291,16 @@ impl Product {
 }
 
 impl Running {
+    /// The `quorate` command, directed at this cluster.
+    pub fn command(&self) -> Result<Command> {
+        let mut command = Command::new(quorate_path()?);
+        command.env(
+            "QUORATE_ENDPOINT",
+            self.endpoint.as_ref().context("no node was announced")?,
+        );
+        Ok(command)
+    }
+
     /// Sends it a load, encrypted if it has certificates.
     pub fn send(&self, load: &LoadOptions) -> Result<Sent> {
         let file = self.directory.join("certificates/authority/ca.crt");
@@ -435,6 +442,7 @@ impl Running {
             let (line, _) = text.split_once('\n').context("it has not said that it runs")?;
             Ok(serde_json::from_str(line).map_err(Into::into))
         })??;
+        self.endpoint = announcement.nodes.first().map(|node| node.grpc.clone());
         self.pids = announcement.nodes.iter().map(|node| node.pid).collect();
         self.targets = announcement.nodes.into_iter().map(|node| node.http).collect();
         Ok(())

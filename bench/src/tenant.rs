@@ -4,7 +4,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+
+use crate::load::post_with;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_ANSWER_BYTES: u64 = 1 << 30;
@@ -14,7 +17,7 @@ pub const FAR_AHEAD: &str = "2100-01-01T00:00:00Z";
 /// A tenant's client. It uses one target, and moves to the next when that is unreachable.
 #[derive(Debug)]
 pub struct Tenant {
-    name: &'static str,
+    name: String,
     targets: Vec<String>,
     failures: AtomicUsize,
     agent: ureq::Agent,
@@ -22,12 +25,12 @@ pub struct Tenant {
 
 impl Tenant {
     /// A target is `host:port`, optionally followed by a path prefix.
-    pub fn new(name: &'static str, targets: Vec<String>) -> Tenant {
+    pub fn new(name: &str, targets: Vec<String>) -> Tenant {
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)
             .timeout_global(Some(TIMEOUT));
         Tenant {
-            name,
+            name: name.to_owned(),
             targets,
             failures: AtomicUsize::new(0),
             agent: config.build().into(),
@@ -41,7 +44,7 @@ impl Tenant {
         let mut request = ureq::http::Request::builder()
             .method(method)
             .uri(format!("http://{target}{path}"))
-            .header("x-scope-orgid", self.name);
+            .header("x-scope-orgid", &self.name);
         if body.starts_with(['{', '[']) {
             request = request.header("content-type", "application/json");
         }
@@ -56,6 +59,37 @@ impl Tenant {
             .read_to_string()?;
         ensure!(status.is_success(), "{method} {path}: {status}: {text}");
         Ok(text)
+    }
+
+    /// The `data` of the response to a GET below `/api/v1/`.
+    pub fn get<T: DeserializeOwned>(&self, path: &str, parameters: &[(&str, &str)]) -> Result<T> {
+        #[derive(serde::Deserialize)]
+        struct Envelope<T> {
+            data: T,
+        }
+        let form = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(parameters)
+            .finish();
+        let text = self.ask("GET", &format!("/api/v1/{path}?{form}"), "")?;
+        let envelope: Envelope<T> =
+            serde_json::from_str(&text).with_context(|| format!("the response of {path}"))?;
+        Ok(envelope.data)
+    }
+
+    /// Sends a `WriteRequest`, which is not compressed yet, to the first target until it is acknowledged.
+    pub fn write(&self, request: &[u8]) -> Result<()> {
+        let url = format!(
+            "http://{}/api/v1/write",
+            self.targets.first().context("no target")?
+        );
+        let headers = [("content-encoding", "snappy"), ("x-scope-orgid", &self.name)];
+        post_with(
+            &self.agent,
+            &url,
+            &headers,
+            &snap::raw::Encoder::new().compress_vec(request)?,
+        )?;
+        Ok(())
     }
 
     /// Applies an `alertmanager.yml`.

@@ -1,0 +1,114 @@
+//! One running copy of the shop, with its visitors.
+
+use std::collections::BTreeMap;
+use std::f64::consts::TAU;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result};
+use clap::ValueEnum as _;
+
+use super::http::Client;
+use super::service::{SERVICES, Switch};
+use crate::random::Random;
+
+const REQUESTS_PER_SECOND: f64 = 10.0;
+
+/// Its processes end when it is dropped, or when this process dies and so closes their standard input.
+#[derive(Debug)]
+pub(super) struct Shop {
+    folder: PathBuf,
+    processes: BTreeMap<&'static str, Child>,
+    pub(super) addresses: BTreeMap<&'static str, SocketAddr>,
+    /// The visitors keep coming for as long as this is held.
+    _visitors: Option<Arc<Client>>,
+}
+
+impl Shop {
+    pub(super) fn start(folder: &Path, random: &mut Random) -> Result<Shop> {
+        let mut shop = Shop {
+            folder: folder.to_owned(),
+            processes: BTreeMap::new(),
+            addresses: BTreeMap::new(),
+            _visitors: None,
+        };
+        for name in SERVICES {
+            let mut command = Command::new(std::env::current_exe()?);
+            command
+                .args(["service", name])
+                .arg(folder.join(name))
+                .arg(random.next().to_string());
+            command.args(
+                shop.addresses
+                    .iter()
+                    .map(|(name, address)| format!("{name}={address}")),
+            );
+            let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+            let mut address = String::new();
+            BufReader::new(process.stdout.take().context("no standard output")?).read_line(&mut address)?;
+            shop.processes.insert(name, process);
+            shop.addresses.insert(
+                name,
+                address
+                    .trim()
+                    .parse()
+                    .with_context(|| format!("{name} didn't start"))?,
+            );
+        }
+        shop._visitors = Some(visit(shop.addresses["frontend"], Random::new(random.next())));
+        Ok(shop)
+    }
+
+    fn process(&mut self, service: &str) -> Result<&mut Child> {
+        self.processes.get_mut(service).context("no such service")
+    }
+
+    pub(super) fn toggle(&mut self, service: &str, switch: Switch) -> Result<()> {
+        let name = switch.to_possible_value().context("the switch has no name")?;
+        let input = self
+            .process(service)?
+            .stdin
+            .as_mut()
+            .context("no standard input")?;
+        writeln!(input, "{}", name.get_name()).with_context(|| format!("{service} has ended"))
+    }
+
+    pub(super) fn kill(&mut self, service: &str) -> Result<()> {
+        Ok(self.process(service)?.kill()?)
+    }
+
+    pub(super) fn remove_data(&self, service: &str) -> Result<()> {
+        let folder = self.folder.join(service);
+        Ok(std::fs::rename(folder.join("data"), folder.join("lost"))?)
+    }
+}
+
+impl Drop for Shop {
+    fn drop(&mut self) {
+        for process in self.processes.values_mut() {
+            let _killed = process.kill();
+            let _reaped = process.wait();
+        }
+    }
+}
+
+/// Sends requests at random times, at a rate that rises and falls, however slowly they are answered.
+fn visit(frontend: SocketAddr, mut random: Random) -> Arc<Client> {
+    let client = Arc::new(Client::new(frontend, "visitor"));
+    let (weak, began) = (Arc::downgrade(&client), Instant::now());
+    let (period_s, phase) = (40.0 + 60.0 * random.unit(), random.unit());
+    std::thread::spawn(move || {
+        while let Some(client) = weak.upgrade() {
+            let path = *random.pick(&["/browse", "/browse", "/search", "/checkout"]);
+            std::thread::spawn(move || client.get(path));
+            let wave = (TAU * (began.elapsed().as_secs_f64() / period_s + phase)).sin();
+            let rate = REQUESTS_PER_SECOND * (1.0 + 0.35 * wave);
+            std::thread::sleep(Duration::from_secs_f64(-(1.0 - random.unit()).ln() / rate));
+        }
+    });
+    client
+}

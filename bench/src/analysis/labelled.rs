@@ -1,0 +1,149 @@
+//! The series of the Numenta Anomaly Benchmark (NAB) with their labelled windows, and a node that has them.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::queries::{self, DAY_S, Points, WEEK_S};
+use crate::measure::{median, now_ms};
+use crate::servers::{Product, Running};
+use crate::tenant::Tenant;
+use crate::wire::{encode_labels, put_series};
+
+/// A series that is moved by whole weeks, so that it ended between one and eight days ago.
+#[derive(Debug)]
+pub(super) struct Labelled {
+    /// Its file, such as `realTraffic/speed_6005.csv`.
+    pub(super) name: String,
+    /// Of samples with the same time, the last in the file.
+    pub(super) samples: Points,
+    pub(super) span: RangeInclusive<i64>,
+    pub(super) windows: Vec<RangeInclusive<i64>>,
+    /// The median distance of samples.
+    interval_s: i64,
+}
+
+impl Labelled {
+    fn parse(name: &str, csv: &str, windows: &[[String; 2]], now_s: i64) -> Result<Labelled> {
+        let mut samples = Points::new();
+        for line in csv.lines().skip(1).filter(|line| !line.is_empty()) {
+            let (time, value) = line
+                .split_once(',')
+                .with_context(|| format!("{line:?} has no comma"))?;
+            samples.insert(parse_time(time)?, value.trim().parse()?);
+        }
+        let times: Vec<i64> = samples.keys().copied().collect();
+        ensure!(times.len() >= 2, "it has fewer than two samples");
+        let (first_s, last_s) = (times[0], times[times.len() - 1]);
+        let shift_s = (now_s - DAY_S - last_s).div_euclid(WEEK_S) * WEEK_S;
+        let window = |[from, to]: &[String; 2]| Ok(parse_time(from)? + shift_s..=parse_time(to)? + shift_s);
+        Ok(Labelled {
+            name: name.to_owned(),
+            samples: samples
+                .into_iter()
+                .map(|(time_s, value)| (time_s + shift_s, value))
+                .collect(),
+            span: first_s + shift_s..=last_s + shift_s,
+            windows: windows.iter().map(window).collect::<Result<_>>()?,
+            interval_s: median(times.windows(2).map(|pair| (pair[1] - pair[0]) as f64).collect()) as i64,
+        })
+    }
+
+    /// The expression that every method gets. A plain selector would show an hourly series for five minutes of each
+    /// hour. This one bridges a single missing sample, and leaves longer gaps open.
+    pub(super) fn expression(&self) -> String {
+        format!(
+            "last_over_time(nab{{series={:?}}}[{}s])",
+            self.name,
+            2 * self.interval_s
+        )
+    }
+
+    /// Writes the samples up to a time, and checks that the node has them all.
+    pub(super) fn write(&self, tenant: &Tenant, until_s: i64) -> Result<()> {
+        let labels = encode_labels([("__name__", "nab"), ("series", &self.name)]);
+        let samples = self.samples.range(..=until_s);
+        let (count, mut request) = (samples.clone().count(), Vec::new());
+        put_series(
+            &mut request,
+            &labels,
+            samples.map(|(time_s, value)| (time_s * 1_000, *value)),
+        );
+        tenant.write(&request)?;
+        let range_s = until_s - self.span.start() + 1;
+        let query = format!("count_over_time(nab{{series={:?}}}[{range_s}s])", self.name);
+        let stored: f64 = queries::instant(tenant, &query, until_s)?
+            .iter()
+            .map(|(_, count)| count)
+            .sum();
+        ensure!(
+            stored == count as f64,
+            "{} has {stored} of {count} samples",
+            self.name
+        );
+        Ok(())
+    }
+}
+
+/// NAB's times have no zone, and are taken as UTC.
+fn parse_time(text: &str) -> Result<i64> {
+    let time: jiff::civil::DateTime = text.parse().with_context(|| format!("{text:?} is no time"))?;
+    Ok(jiff::tz::Offset::UTC.to_timestamp(time)?.as_second())
+}
+
+/// Reads every series that the folder's `windows.json` names.
+pub(super) fn read(folder: &Path) -> Result<Vec<Labelled>> {
+    let read = |name: &str| {
+        let path = folder.join(name);
+        std::fs::read_to_string(&path).with_context(|| path.display().to_string())
+    };
+    let windows: BTreeMap<String, Vec<[String; 2]>> =
+        serde_json::from_str(&read("windows.json")?).context("windows.json")?;
+    ensure!(!windows.is_empty(), "windows.json names no series");
+    let now_s = now_ms() / 1_000;
+    let parse = |(name, windows): (&String, &Vec<_>)| {
+        Labelled::parse(name, &read(name)?, windows, now_s).with_context(|| name.clone())
+    };
+    windows.iter().map(parse).collect()
+}
+
+/// Starts a node, and writes the series to the returned tenant.
+pub(super) fn start(all: &[Labelled], directory: &Path) -> Result<(Running, Tenant)> {
+    let first_s = all
+        .iter()
+        .map(|series| *series.span.start())
+        .min()
+        .context("no series")?;
+    let retention = format!("{}d", (now_ms() / 1_000 - first_s) / DAY_S + 2);
+    let node = Product::QuorateServer.start_with(directory, |command| {
+        command.env("QUORATE_LIMITS_RETENTION", retention);
+    })?;
+    let tenant = Tenant::new("nab", node.targets.clone());
+    for series in all {
+        series.write(&tenant, *series.span.end())?;
+    }
+    Ok((node, tenant))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn samples_are_sorted_and_move_with_their_windows_by_whole_weeks() {
+        let csv = "timestamp,value\r\n1970-01-01 02:00:00,3\r\n1970-01-01 00:00:00,1\r\n\
+                   1970-01-01 01:00:00,9\r\n1970-01-01 01:00:00,2\r\n";
+        let windows = [["1970-01-01 00:30:00.000000", "1970-01-01 01:30:00.000000"].map(str::to_owned)];
+        let series = Labelled::parse("a/b.csv", csv, &windows, 3 * WEEK_S + DAY_S).unwrap();
+        let shift_s = 2 * WEEK_S;
+        let expected = [(shift_s, 1.0), (shift_s + 3_600, 2.0), (shift_s + 7_200, 3.0)];
+        assert_eq!(series.samples, Points::from(expected));
+        assert_eq!(series.windows, [shift_s + 1_800..=shift_s + 5_400]);
+        assert_eq!(
+            series.expression(),
+            r#"last_over_time(nab{series="a/b.csv"}[7200s])"#
+        );
+    }
+}

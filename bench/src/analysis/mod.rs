@@ -1,0 +1,72 @@
+//! The hit rates and the cost of the analyzer, measured through the HTTP API of real nodes.
+
+mod alerts;
+mod diagnose;
+mod failover;
+mod faults;
+mod forecast;
+mod gauges;
+mod labelled;
+mod nab;
+mod petshop;
+mod queries;
+mod ranking;
+mod report;
+mod watch;
+
+use anyhow::Result;
+use serde_json::json;
+
+use crate::history::HistoryArgs;
+use crate::servers::DataArgs;
+
+/// Measure the analyzer. QUORATE_BIN names another build of Quorate.
+#[derive(Debug, clap::Parser)]
+pub struct Args {
+    #[command(flatten)]
+    data: DataArgs,
+    #[command(flatten)]
+    history: HistoryArgs,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// The labelled anomalies of NAB that alerts find, and the false alerts, beside plain PromQL.
+    Nab(nab::Args),
+    /// The error of `forecast` on NAB's series, beside `predict_linear` and "same as yesterday".
+    Forecast(forecast::Args),
+    /// How often a diagnosis lists the culprit of PetShop's faults.
+    Petshop(petshop::Args),
+    /// The same for ten faults that are injected into a running application.
+    Faults(faults::Args),
+    /// The CPU time and memory that `anomaly_score` adds to a rule.
+    Watch(watch::Args),
+    /// The time and memory of a diagnosis over many series, on three nodes.
+    Diagnose(diagnose::Args),
+    /// Whether all nodes give the same scores, also after a restart and a failover.
+    Failover(failover::Args),
+    /// One service of the application, which `faults` starts.
+    #[command(hide = true)]
+    Service(faults::service::Args),
+}
+
+impl Args {
+    /// Runs the subcommand, prints its figures and records them. A missed bar is printed, and is no error.
+    pub fn run(&self) -> Result<()> {
+        let directory = || self.data.directory();
+        let (command, report) = match &self.command {
+            Command::Nab(args) => ("nab", nab::run(args, directory()?.path())?),
+            Command::Forecast(args) => ("forecast", forecast::run(args, directory()?.path())?),
+            Command::Petshop(args) => ("petshop", petshop::run(args, directory()?.path())?),
+            Command::Faults(args) => ("faults", faults::run(args, directory()?.path())?),
+            Command::Watch(args) => ("watch", watch::run(args, directory()?.path())?),
+            Command::Diagnose(args) => ("diagnose", diagnose::run(args, directory()?.path())?),
+            Command::Failover(args) => ("failover", failover::run(args, directory()?.path())?),
+            Command::Service(args) => return faults::service::run(args),
+        };
+        self.history
+            .record("analysis", &json!({"command": command, "tables": report}))
+    }
+}

@@ -1,0 +1,112 @@
+//! Alerts on NAB's series: `anomaly_score` beside plain PromQL.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+
+use super::alerts::{Count, firing};
+use super::labelled::{self, Labelled};
+use super::queries::{self, DAY_S, MINUTE_S};
+use super::report::{Report, percent, row};
+use crate::tenant::Tenant;
+
+const FOR_S: i64 = 15 * MINUTE_S;
+/// No method is evaluated on a series' first day, because none knows yet what is usual.
+const WARM_UP_S: i64 = DAY_S;
+const MIN_FOUND: f64 = 0.68;
+const MAX_FALSE_RATE: f64 = 1.1;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Args {
+    /// NAB's `data` folder, with a `windows.json` in the format of its `combined_windows.json`.
+    folder: PathBuf,
+    /// The evaluation interval, in minutes. Most series have a sample every five.
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(i64).range(1..=15))]
+    step_minutes: i64,
+}
+
+pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
+    let all = labelled::read(&args.folder)?;
+    let (node, tenant) = labelled::start(&all, directory)?;
+    let step_s = args.step_minutes * MINUTE_S;
+    let mut report = Report::default();
+    for sigmas in [3.0, 2.5] {
+        let rule = |x: &str| {
+            format!("abs({x} - avg_over_time({x}[1w:5m])) > {sigmas} * stddev_over_time({x}[1w:5m])")
+        };
+        let name = format!("{sigmas} standard deviations");
+        measure(&name, rule, &all, &tenant, step_s, &mut report)?;
+    }
+    let rule = |x: &str| format!("abs(anomaly_score({x})) > 1");
+    let total = measure("anomaly_score", rule, &all, &tenant, step_s, &mut report)?;
+    report.print_bars(&[
+        (
+            "windows found",
+            percent(total.found_share()),
+            format!("at least {}", percent(MIN_FOUND)),
+            total.found_share() >= MIN_FOUND,
+        ),
+        (
+            "false alerts for a series and week",
+            format!("{:.2}", total.false_rate()),
+            format!("at most {MAX_FALSE_RATE}"),
+            total.false_rate() <= MAX_FALSE_RATE,
+        ),
+    ]);
+    node.stop()?;
+    Ok(report)
+}
+
+/// Prints what a rule achieves in each folder, and returns the sum.
+fn measure(
+    name: &str,
+    rule: impl Fn(&str) -> String,
+    all: &[Labelled],
+    tenant: &Tenant,
+    step_s: i64,
+    report: &mut Report,
+) -> Result<Count> {
+    let (mut total, mut by_folder) = (Count::default(), BTreeMap::<&str, Count>::new());
+    let mut rates = Vec::new();
+    for series in all {
+        let start_s = (series.span.start() + WARM_UP_S) / step_s * step_s;
+        let end_s = start_s.max(*series.span.end());
+        let held = queries::range(tenant, &rule(&series.expression()), start_s, end_s, step_s)?;
+        let firing = firing(held.into_keys(), step_s, FOR_S);
+        let count = Count::of(&firing, &series.windows, step_s, end_s - start_s);
+        let folder = series.name.split_once('/').map_or(".", |(folder, _)| folder);
+        *by_folder.entry(folder).or_default() += count;
+        total += count;
+        rates.extend((count.evaluated_s > 0).then(|| count.false_rate()));
+    }
+    let mut rows = vec![row![
+        name,
+        "windows",
+        "found",
+        "false alerts",
+        "for a series and week",
+        "time firing outside"
+    ]];
+    for (folder, count) in by_folder.into_iter().chain([("all", total)]) {
+        rows.push(row![
+            folder,
+            format!("{} of {}", count.found, count.windows),
+            percent(count.found_share()),
+            count.false_alerts,
+            format!("{:.2}", count.false_rate()),
+            percent(count.firing_outside_s as f64 / count.evaluated_s as f64),
+        ]);
+    }
+    // The other rows divide all false alerts by all weeks, so a long series weighs more in them.
+    let mean = rates.iter().sum::<f64>() / rates.len() as f64;
+    rows.push(row![
+        "the mean of the series' own rates",
+        "",
+        "",
+        "",
+        format!("{mean:.2}")
+    ]);
+    report.print(rows);
+    Ok(total)
+}

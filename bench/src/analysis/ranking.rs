@@ -1,0 +1,237 @@
+//! Where a diagnosis lists the culprit.
+
+use anyhow::Result;
+use serde::Deserialize;
+
+use super::queries::Labels;
+use super::report::{Report, percent, row};
+use crate::tenant::Tenant;
+
+/// The numbers of lines that are looked at.
+const TOPS: [usize; 3] = [1, 3, 5];
+const MIN_IN_FIRST_THREE: f64 = 0.75;
+/// Enough lines to hold five services.
+const LIMIT: &str = "20";
+
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Diagnosis {
+    pub(super) changes: Vec<Line>,
+    pub(super) compared: usize,
+    pub(super) warnings: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Line {
+    metric: Labels,
+    query: String,
+    /// The queries of the first series that are folded into it.
+    similar: Vec<String>,
+    correlation: f64,
+}
+
+/// Who caused a fault, and who showed its symptom.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Truth<'t> {
+    /// The label that names the service of a series.
+    pub(super) label: &'t str,
+    pub(super) culprit: &'t str,
+    pub(super) alerting: &'t str,
+}
+
+/// The culprit's place, from 1, by three ways to read a diagnosis.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Places {
+    /// The first line whose own series is the culprit's. The bar applies to this one.
+    pub(super) own: Option<usize>,
+    /// The first line that is the culprit's or lists one of its series as similar.
+    pub(super) folded: Option<usize>,
+    /// Its place among the distinct services of the lines, without the alerting one. Papers count like this.
+    pub(super) service: Option<usize>,
+}
+
+impl Diagnosis {
+    pub(super) fn ask(tenant: &Tenant, subject: &[(&str, &str)]) -> Result<Diagnosis> {
+        tenant.get("analysis/diagnose", &[subject, &[("limit", LIMIT)]].concat())
+    }
+
+    /// The same, but if the node says why it has no diagnosis, that is printed and the result is empty.
+    pub(super) fn ask_or_miss(tenant: &Tenant, subject: &[(&str, &str)]) -> Result<Diagnosis> {
+        Diagnosis::ask(tenant, subject).or_else(|error| {
+            let text = error.to_string();
+            if !text.contains(": 400 ") && !text.contains(": 422 ") {
+                return Err(error);
+            }
+            eprintln!("counted as a miss: {text}");
+            Ok(Diagnosis::default())
+        })
+    }
+
+    pub(super) fn places(&self, truth: Truth<'_>) -> Places {
+        let matcher = format!("{}={:?}", truth.label, truth.culprit);
+        let is_own = |line: &Line| {
+            line.metric
+                .get(truth.label)
+                .is_some_and(|name| name == truth.culprit)
+        };
+        let is_folded = |line: &Line| line.similar.iter().any(|query| query.contains(&matcher));
+        let mut services = Vec::new();
+        for name in self
+            .changes
+            .iter()
+            .filter_map(|line| line.metric.get(truth.label))
+        {
+            if !services.contains(&name) && (name != truth.alerting || name == truth.culprit) {
+                services.push(name);
+            }
+        }
+        let from_one = |index: Option<usize>| index.map(|index| index + 1);
+        Places {
+            own: from_one(self.changes.iter().position(is_own)),
+            folded: from_one(
+                self.changes
+                    .iter()
+                    .position(|line| is_own(line) || is_folded(line)),
+            ),
+            service: from_one(services.iter().position(|name| *name == truth.culprit)),
+        }
+    }
+
+    /// Prints the first lines and the warnings to standard error.
+    pub(super) fn show(&self, title: &str) {
+        eprintln!("{title}: {} series compared", self.compared);
+        for line in self.changes.iter().take(TOPS[2]) {
+            eprintln!("  {:+.2} {}", line.correlation, line.query);
+        }
+        for warning in &self.warnings {
+            eprintln!("  warning: {warning}");
+        }
+    }
+}
+
+pub(super) fn place_or_none(place: Option<usize>) -> String {
+    place.map_or("none".to_owned(), |place| place.to_string())
+}
+
+/// One diagnosis of one fault.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Trial {
+    pub(super) places: Places,
+    /// The series of the tenant, and how many of them are the culprit's.
+    pub(super) series: usize,
+    pub(super) culprit_series: usize,
+}
+
+impl Trial {
+    /// The probability that `top` series, drawn at random, include one of the culprit's.
+    fn chance(&self, top: usize) -> f64 {
+        let others = self.series - self.culprit_series;
+        let misses = (0..top.min(self.series))
+            .map(|drawn| others.saturating_sub(drawn) as f64 / (self.series - drawn) as f64);
+        1.0 - misses.product::<f64>()
+    }
+}
+
+/// The share of trials with the culprit among the first `top`.
+pub(super) fn share(trials: &[Trial], top: usize, place: fn(&Places) -> Option<usize>) -> f64 {
+    let is_hit = |trial: &&Trial| place(&trial.places).is_some_and(|place| place <= top);
+    trials.iter().filter(is_hit).count() as f64 / trials.len() as f64
+}
+
+/// Prints the hit rates and the bar.
+pub(super) fn summarize(trials: &[Trial], report: &mut Report) {
+    let rates = |name: &str, rate: &dyn Fn(usize) -> f64| {
+        [row![name], TOPS.map(|top| percent(rate(top))).to_vec()].concat()
+    };
+    let chance = |top| trials.iter().map(|trial| trial.chance(top)).sum::<f64>() / trials.len() as f64;
+    report.print(vec![
+        row![
+            format!("the culprit in {} diagnoses", trials.len()),
+            "first",
+            "first 3",
+            "first 5"
+        ],
+        rates("lines, by their own series", &|top| {
+            share(trials, top, |places| places.own)
+        }),
+        rates("lines, with their similar series", &|top| {
+            share(trials, top, |places| places.folded)
+        }),
+        rates("services other than the alerting one", &|top| {
+            share(trials, top, |places| places.service)
+        }),
+        rates("series drawn at random", &chance),
+    ]);
+    let hits = share(trials, 3, |places| places.own);
+    let bar = format!("at least {}", percent(MIN_IN_FIRST_THREE));
+    report.print_bars(&[(
+        "the culprit among the first three lines",
+        percent(hits),
+        bar,
+        hits >= MIN_IN_FIRST_THREE,
+    )]);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_way_of_reading_has_its_own_place() {
+        let line = |job: &str, similar: &str| Line {
+            metric: [
+                ("job".to_owned(), job.to_owned()),
+                ("peer".to_owned(), "db".to_owned()),
+            ]
+            .into(),
+            query: String::new(),
+            similar: vec![format!("up{{job={similar:?}}}")],
+            correlation: 1.0,
+        };
+        let changes = vec![
+            line("web", "db2"),
+            line("api", "web"),
+            line("api", "db"),
+            line("db", "web"),
+        ];
+        let diagnosis = Diagnosis {
+            changes,
+            ..Diagnosis::default()
+        };
+        let places = |culprit| {
+            diagnosis.places(Truth {
+                label: "job",
+                culprit,
+                alerting: "web",
+            })
+        };
+        assert_eq!(
+            places("db"),
+            Places {
+                own: Some(4),
+                folded: Some(3),
+                service: Some(2)
+            }
+        );
+        assert_eq!(places("web").service, Some(1));
+        assert_eq!(places("cache"), Places::default());
+        let trials = ["db", "web", "api", "cache"].map(|culprit| Trial {
+            places: places(culprit),
+            ..Trial::default()
+        });
+        assert_eq!(
+            [1, 3, 4].map(|top| share(&trials, top, |places| places.own)),
+            [0.25, 0.5, 0.75]
+        );
+    }
+
+    #[test]
+    fn chance_draws_without_replacement() {
+        let trial = Trial {
+            series: 4,
+            culprit_series: 1,
+            ..Trial::default()
+        };
+        assert_eq!([1, 2, 5].map(|top| trial.chance(top)), [0.25, 0.5, 1.0]);
+        assert_eq!(Trial::default().chance(3), 0.0);
+    }
+}

@@ -1,0 +1,36 @@
+//! The tables of a run, which are printed as they become known and then recorded.
+
+use crate::table;
+
+/// A row of a table, from cells of any types that can be displayed.
+macro_rules! row {
+    ($($cell:expr),* $(,)?) => { vec![$($cell.to_string()),*] };
+}
+pub(super) use row;
+
+#[derive(Debug, Default, serde::Serialize)]
+pub(super) struct Report(Vec<Vec<Vec<String>>>);
+
+impl Report {
+    pub(super) fn print(&mut self, rows: Vec<Vec<String>>) {
+        println!("{}", table::render(&rows));
+        self.0.push(rows);
+    }
+
+    /// Prints bars: what is measured, the figure, the bar, and whether the figure meets it.
+    pub(super) fn print_bars(&mut self, bars: &[(&str, String, String, bool)]) {
+        let mut rows = vec![row!["", "measured", "bar", "met"]];
+        for (name, figure, bar, is_met) in bars {
+            rows.push(row![name, figure, bar, if *is_met { "yes" } else { "NO" }]);
+        }
+        self.print(rows);
+    }
+}
+
+pub(super) fn percent(share: f64) -> String {
+    format!("{:.1} %", share * 100.0)
+}
+
+pub(super) fn mebibytes(bytes: u64) -> f64 {
+    bytes as f64 / f64::from(1 << 20)
+}
