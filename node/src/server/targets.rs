@@ -6,6 +6,8 @@ const CRATES: &[&str] = &[
     "quorate_admin",
     "quorate_agent",
     "quorate_alertmanagers",
+    "quorate_analysis",
+    "quorate_analysis_api",
     "quorate_api",
     "quorate_backend",
     "quorate_backup",

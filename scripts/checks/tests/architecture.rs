@@ -24,6 +24,7 @@ const ONLY: &[(&str, &[&str])] = &[
         "tokio*",
         &[
             "raft-log",
+            "analysis",
             "client",
             "outgoing",
             "notifier",
@@ -104,6 +105,7 @@ const SYNCHRONOUS: &[&str] = &[
     "yaml",
     "series",
     "packing",
+    "statistics",
     "ring",
     "storage",
     "span",

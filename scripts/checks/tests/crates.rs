@@ -25,7 +25,8 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("search", &["series", "span"]),
     ("storage", &["fault", "packing", "series"]),
     ("ingest", &["span"]),
-    ("query", &["series"]),
+    ("statistics", &[]),
+    ("query", &["statistics", "series"]),
     ("relabel", &["yaml", "series", "query"]),
     ("aws", &[]),
     ("http-config", &["yaml"]),
@@ -42,7 +43,18 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("api", &["series", "proto", "ingest", "query", "runtime"]),
     ("ruler-api", &["alerting", "api", "proto", "series"]),
     ("records-api", &["api", "ingest", "proto", "search", "span"]),
-    ("backend", &["search", "proto", "records-api", "api", "ruler-api"]),
+    ("analysis-api", &["api", "proto", "query", "series"]),
+    (
+        "backend",
+        &[
+            "analysis-api",
+            "search",
+            "proto",
+            "records-api",
+            "api",
+            "ruler-api",
+        ],
+    ),
     ("replica", &["fault", "raft-log", "storage"]),
     (
         "cluster",
@@ -104,6 +116,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "analysis-api",
             "span",
             "series",
             "proto",
@@ -128,6 +141,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "http",
         &[
+            "analysis-api",
             "records-api",
             "search",
             "span",
@@ -152,6 +166,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "grpc",
         &[
+            "analysis-api",
             "records-api",
             "search",
             "span",
@@ -214,12 +229,22 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "read",
         &[
-            "series", "proto", "ring", "storage", "query", "api", "replica", "cluster", "runtime",
+            "statistics",
+            "series",
+            "proto",
+            "ring",
+            "storage",
+            "query",
+            "api",
+            "replica",
+            "cluster",
+            "runtime",
         ],
     ),
     (
         "record-groups",
         &[
+            "read",
             "replica",
             "api",
             "cluster",
@@ -310,8 +335,30 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "analysis",
+        &[
+            "alerting",
+            "analysis-api",
+            "api",
+            "backend",
+            "clean",
+            "cluster",
+            "context",
+            "proto",
+            "query",
+            "read",
+            "ruler-api",
+            "runtime",
+            "series",
+            "statistics",
+            "yaml",
+        ],
+    ),
+    (
         "node",
         &[
+            "analysis",
+            "analysis-api",
             "record-groups",
             "records-api",
             "search",
@@ -374,6 +421,9 @@ const NESTED: &[(&str, &str)] = &[
     ("yaml", "lib/yaml"),
     ("fault", "lib/fault"),
     ("packing", "lib/packing"),
+    ("statistics", "lib/statistics"),
+    ("analysis", "node/analysis"),
+    ("analysis-api", "node/analysis/api"),
     ("outgoing", "lib/outgoing"),
     ("relabel", "lib/relabel"),
     ("go-template", "lib/go-template"),
