@@ -50,19 +50,14 @@ fn a_search_warns_of_spans_that_it_left_out_and_returns_large_traces_beside_smal
 }
 
 #[test]
-fn a_read_of_spans_has_the_memory_limit_of_a_query() {
+fn a_trace_is_cut_to_fit_the_memory_of_a_query() {
     let nodes = node_with_large_trace(30_000, &["--read-max-memory-bytes-per-query=4MiB"]);
-    let trace = |id: u64| get(nodes.http(1), &format!("/jaeger/api/traces/{id:x}"), &[]);
-    let search = get(
-        nodes.http(1),
-        "/tempo/api/search",
-        &[("q", "{ name = \"step\" }")],
+    let (status, trace) = get(nodes.http(1), &format!("/jaeger/api/traces/{LARGE:x}"), &[]);
+    assert!(status == 200 && trace.contains("of its 30000 spans"), "{status}");
+    assert!((1_000..5_000).contains(&trace.matches("operationName").count()));
+    let found = nodes.run("traces search {} --start 0 --json");
+    assert!(
+        found.contains("only the first spans of 1 of the traces"),
+        "{found}"
     );
-    for (status, refusal) in [trace(LARGE), search] {
-        assert!(
-            status >= 400 && refusal.contains("max_memory_bytes_per_query"),
-            "{status} {refusal}"
-        );
-    }
-    assert_eq!(trace(1).0, 200);
 }

@@ -20,7 +20,3 @@ pub const MAX_SPAN_SETS: usize = 100;
 pub const MAX_TRACE_RESULT_BYTES: usize = 1 << 20;
 /// Once a result takes this much memory, the search ends and says how far back it got.
 pub const MAX_RESULT_BYTES: usize = 16 << 20;
-/// A search evaluates so many spans of one trace.
-pub const MAX_SEARCHED_SPANS: usize = 100_000;
-/// The spans that are read of one trace take at most this much memory.
-pub const MAX_TRACE_BYTES: usize = 64 << 20;

@@ -5,10 +5,17 @@ use quorate_cluster::table::Blob;
 use quorate_proto::ErrorCode;
 use quorate_records::{Reader, StoreError, encode_spans};
 use quorate_records_api::{Listed, MAX_LISTED, MAX_SPANS_OF_TRACE, Selection};
-use quorate_search::{MAX_SEARCHED_SPANS, MAX_TRACE_BYTES, Plan, Query, Source};
+use quorate_search::{Plan, Query, Source};
 use quorate_span::{Filter, Span, TraceId, Window};
 
 use crate::message::{Question, Response};
+
+/// A search evaluates so many spans of one trace.
+const MAX_SEARCHED_SPANS: usize = 100_000;
+/// The spans that are read of one trace take at most this much memory.
+const MAX_TRACE_BYTES: usize = 64 << 20;
+/// The reader also holds the failed spans of a trace, and slabs.
+const QUERY_BYTES_PER_TRACE_BYTE: u64 = 4;
 
 pub(crate) fn plan(query: &Query) -> Result<Plan, ApiError> {
     Plan::new(query).map_err(|error| ApiError::new(ErrorCode::BadData, error.to_string()))
@@ -21,23 +28,32 @@ pub(crate) fn filter_of(selection: &Selection) -> Result<Filter, ApiError> {
     }
 }
 
-pub(crate) fn answer(reader: &Reader, question: &Question) -> Result<Response, ApiError> {
+/// A trace is cut so that it fits into `query_bytes`, the memory of one query. Otherwise it would fail each search that meets it.
+pub(crate) fn answer(reader: &Reader, question: &Question, query_bytes: u64) -> Result<Response, ApiError> {
+    let trace_bytes = (query_bytes / QUERY_BYTES_PER_TRACE_BYTE).min(MAX_TRACE_BYTES as u64) as usize;
     let answered = match question {
-        Question::Trace(id) => {
-            reader
-                .trace(*id, MAX_SPANS_OF_TRACE, MAX_TRACE_BYTES)
-                .map(|(spans, omitted)| Response::Trace {
-                    spans: encode(&spans),
-                    omitted,
-                })
-        }
+        Question::Trace(id) => reader
+            .trace(*id, MAX_SPANS_OF_TRACE, trace_bytes)
+            .map(|(spans, omitted)| Response::Trace {
+                spans: encode(&spans),
+                omitted,
+            }),
         Question::SmallTraces(ids, max_bytes) => {
-            small_traces(reader, ids, *max_bytes).map(Response::SmallTraces)
+            small_traces(reader, ids, trace_bytes.min(*max_bytes)).map(Response::SmallTraces)
         }
         Question::Search(search) => {
             let plan = plan(&search.query)?;
-            quorate_search::run(search, &plan, &Searched(reader, plan.attribute_keys(search)))
-                .map(Response::Search)
+            let only = plan.attribute_keys(search);
+            quorate_search::run(
+                search,
+                &plan,
+                &Searched {
+                    reader,
+                    only,
+                    trace_bytes,
+                },
+            )
+            .map(Response::Search)
         }
         Question::Keys(spans) => reader
             .keys(&filter_of(spans)?, spans.window, MAX_LISTED)
@@ -95,8 +111,12 @@ fn listed<T>((entries, is_incomplete): (Vec<T>, bool)) -> Listed<T> {
     }
 }
 
-/// A reader, and the keys of the only attributes that it has to read.
-struct Searched<'a>(&'a Reader, Option<Vec<&'a str>>);
+struct Searched<'a> {
+    reader: &'a Reader,
+    /// The keys of the only attributes that it has to read.
+    only: Option<Vec<&'a str>>,
+    trace_bytes: usize,
+}
 
 impl Source for Searched<'_> {
     type Error = StoreError;
@@ -106,12 +126,12 @@ impl Source for Searched<'_> {
         filter: &'a Filter,
         window: Window,
     ) -> Box<dyn Iterator<Item = Result<(u64, TraceId), StoreError>> + 'a> {
-        Box::new(self.0.candidates(filter, window))
+        Box::new(self.reader.candidates(filter, window))
     }
 
     fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), StoreError> {
-        self.0
-            .trace_with(id, MAX_SEARCHED_SPANS, MAX_TRACE_BYTES, self.1.as_deref())
+        self.reader
+            .trace_with(id, MAX_SEARCHED_SPANS, self.trace_bytes, self.only.as_deref())
     }
 
     fn is_timeout(&self, error: &StoreError) -> bool {

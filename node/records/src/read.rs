@@ -228,11 +228,13 @@ impl Reads {
         );
         let (_ends_wait_when_dropped, refused) = (lease.cancel_on_drop(), refusal.clone());
         let reserve = move |bytes| lease.grow_to(bytes).map_err(|error| refused.set(error)).is_ok();
+        let query_bytes = parts.config.read.memory_bytes_per_query(parts.memory.bytes());
         let answered = blocking(move || {
             let _slot = slot;
             let answered = answer(
                 &store.reader(&read.tenant, stop).reserving(reserve),
                 &read.question,
+                query_bytes,
             );
             // A search takes the refusal for the end of its time.
             refusal.get().cloned().map_or(answered, Err)

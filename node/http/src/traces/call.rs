@@ -11,7 +11,7 @@ use quorate_api::{ApiError, BytesInFlight, Caller, Charge, ReadOptions};
 use quorate_backend::Apis;
 use quorate_proto::ErrorCode;
 use quorate_records_api::{Listed, MAX_LISTED, Selection, Trace};
-use quorate_search::{MAX_RESULT_BYTES, MAX_SEARCHED_SPANS, MAX_TRACE_BYTES, Search, SearchResult};
+use quorate_search::{MAX_RESULT_BYTES, Search, SearchResult};
 use quorate_span::{Field, Kind, Span, Text, TraceId, Window};
 
 use super::response::{Protocol, Success};
@@ -229,12 +229,8 @@ pub(super) fn trace_warning(trace: &Trace) -> Option<String> {
 /// Says what a search has left out.
 pub(super) fn search_warnings(result: &SearchResult) -> Vec<String> {
     let truncation = (result.truncated_traces > 0).then(|| {
-        format!(
-            "{} of the traces had more than {MAX_SEARCHED_SPANS} spans or {} MiB; only their first spans were \
-             evaluated, so matches may be missing",
-            result.truncated_traces,
-            MAX_TRACE_BYTES >> 20
-        )
+        let traces = result.truncated_traces;
+        format!("{traces} of the traces were too large: only their first spans were evaluated, so matches may be missing")
     });
     gap_warning(result).into_iter().chain(truncation).collect()
 }
