@@ -4,7 +4,7 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use quorate_analysis_api::explain::{DEFAULT_LIMIT, Explanation, Explanations};
 use quorate_analysis_api::explanation;
-use quorate_client::{QueryOptions, Value};
+use quorate_client::{LabelSet, QueryOptions, Value};
 use quorate_series::Labels;
 
 use crate::connect::{ConnectArgs, ReadArgs};
@@ -48,33 +48,29 @@ pub async fn run(args: ExplainArgs) -> anyhow::Result<()> {
         .into_iter()
         .map(|(labels, sample)| (labels, Some(sample.value)));
     let histograms = answer.histograms.into_iter().map(|(labels, _)| (labels, None));
+    let samples = numbers
+        .chain(histograms)
+        .map(|(labels, value)| Ok((Labels::from_pairs(labels.iter())?, value)));
+    let samples = samples.collect::<anyhow::Result<Vec<_>>>()?;
     let notes = answer.warnings.into_iter().chain(answer.infos);
-    let explanations = explanation::explanations(numbers.chain(histograms), notes, args.limit);
+    let explanations = explanation::explanations(samples.into_iter(), notes, args.limit);
     if args.json {
         return print::line(serde_json::to_string(&explanations)?);
     }
-    print::line(describe(&explanations)?)?;
+    print::line(describe(&explanations))?;
     print::warnings(&explanations.warnings);
     Ok(())
 }
 
-fn describe(explanations: &Explanations) -> anyhow::Result<String> {
+fn describe(explanations: &Explanations) -> String {
     let paragraph = |one: &Explanation| {
-        let series = one_line(&Labels::from_pairs(&one.metric)?.to_string());
+        let series = one_line(&LabelSet::from_iter(&one.metric).to_string());
         let score = one
             .score
             .map(|score| format!("  score {}", table::show_rounded(score)));
-        Ok(format!(
-            "{series}{}\n  {}",
-            score.unwrap_or_default(),
-            one.sentence
-        ))
+        format!("{series}{}\n  {}", score.unwrap_or_default(), one.sentence)
     };
-    let mut paragraphs = explanations
-        .series
-        .iter()
-        .map(paragraph)
-        .collect::<anyhow::Result<Vec<_>>>()?;
+    let mut paragraphs: Vec<String> = explanations.series.iter().map(paragraph).collect();
     match explanations.total - paragraphs.len() {
         0 if paragraphs.is_empty() => {
             paragraphs.push("The expression has no series at that time.".to_owned())
@@ -82,5 +78,5 @@ fn describe(explanations: &Explanations) -> anyhow::Result<String> {
         0 => {}
         more => paragraphs.push(format!("… and {more} more; --limit 0 shows all.")),
     }
-    Ok(paragraphs.join("\n"))
+    paragraphs.join("\n")
 }
