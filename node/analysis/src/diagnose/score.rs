@@ -77,7 +77,7 @@ impl Scorer {
             return None;
         }
         let kind = kind_of(&signal, &shift);
-        let score = score * self.weight(signal.measure, kind, &shift);
+        let score = score * self.weight(signal.measure, kind, &shift, correlation);
         (score >= MIN_SCORE).then(|| Candidate {
             component: Component::of(&signal.labels),
             signal,
@@ -107,11 +107,13 @@ impl Scorer {
             true => (delayed, delayed_score),
             false => (direct, direct.abs()),
         };
+        let apart = shift.during.start.abs_diff(during.start);
+        let timing = 0.6 + 0.4 * shape::nearness(apart, during.len().max(self.grid.len / 4));
         let coverage = shape::coverage(values) * shape::coverage(&values[during]);
         Some(Match {
             shift,
             correlation,
-            score: score * coverage.sqrt(),
+            score: score * timing * coverage.sqrt(),
         })
     }
 
@@ -135,7 +137,7 @@ impl Scorer {
     }
 
     /// The weight of what a signal measures, and of the relative size of its change.
-    fn weight(&self, measure: Measure, kind: Kind, shift: &Shift) -> f64 {
+    fn weight(&self, measure: Measure, kind: Kind, shift: &Shift, correlation: f64) -> f64 {
         // An availability that falls from 100 to 97 % has changed much, though its relative change is small.
         let size = if kind == Kind::Errors {
             1.0
@@ -145,6 +147,8 @@ impl Scorer {
         let of_kind_and_size = match &self.subject {
             Some(subject) => {
                 let of_kind = match kind {
+                    // A latency is part of those of its callers, so they move in the same direction.
+                    Kind::Latency if subject.kind == kind && correlation < 0.0 => 0.65,
                     _ if kind == subject.kind => 1.0,
                     // Traffic falls everywhere behind a component that is slow or fails.
                     Kind::Load if shift.after < shift.before => 0.65,
