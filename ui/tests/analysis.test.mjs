@@ -100,6 +100,7 @@ test('a row chooses the series, and a click or Enter the time', async () => {
   await visit('explore', { q: 'orders', expected: 1 });
   await click(page.locator('.u-over'));
   assert.match(await textOf('Expected range'), /As expected at/);
+  await page.locator('.u-over').hover({ position: { x: 100, y: 100 } });
   assert.match(await page.locator('.values').innerText(), /Expected: [\d.]+ to [\d.]+/);
   await click(page.getByRole('button', { name: 'Explain the end of the range' }));
   assert.match(await textOf('Expected range'), /Unusually high at/);

@@ -37,7 +37,7 @@ export function shops(endMs) {
 
 /** More series than Explore draws. The odd one has the lowest peak. */
 export function workers(endMs) {
-  return written(endMs, countdown(3_600, 0, 120), (put, { age }) => {
+  return written(endMs, countdown(3 * 3_600, 0, 240), (put, { age }) => {
     for (let n = 0; n < 120; n++) put(`jobs_done{worker="${n}"}`, (n === 77 ? 5 : 50) + 2 * noise(age, n));
   });
 }
@@ -62,6 +62,9 @@ export function incident(endMs) {
     if (isIncident) put('build_info{job="deployer",version="2"}', 1);
     put('room_celsius', 21 + noise(age, 22));
     for (let n = 0; n < 3; n++)
-      put(`cache_memory_bytes{replica="${n}"}`, (isIncident ? 3 : 1) * 2 ** 30 + 1e6 * noise(age, 30 + n));
+      put(
+        `cache_memory_bytes{job="cache",instance="cache-${n}"}`,
+        (isIncident ? 3 : 1) * 2 ** 30 + 1e6 * noise(age, 30 + n),
+      );
   });
 }

@@ -366,9 +366,9 @@ test('newcomers find the busiest host, and what changed, in three clicks', async
   const chart = await page.locator('.u-over').boundingBox();
   const share = 1 - 25 / 50;
   await page.mouse.click(chart.x + chart.width * share, chart.y + 40);
-  const found = page.locator('.ranking .change').first();
+  const found = page.locator('.ranking ol');
   await found.waitFor();
-  assert.match(await found.innerText(), /web-2:9100/);
+  assert.match(await found.innerText(), /node_cpu_seconds_total[^→]*web-2:9100/);
 });
 
 test("Prometheus's links are understood", async () => {

@@ -24,11 +24,15 @@ export function selectorFor(labels: Labels): string {
   return `{${matchers.join(', ')}}`;
 }
 
-export const withoutName = ({ __name__: _, ...labels }: Labels): Labels => labels;
+/** The labels that functions drop. */
+const METADATA = ['__name__', '__type__', '__unit__'];
+
+export const withoutMetadata = (labels: Labels): Labels =>
+  Object.fromEntries(Object.entries(labels).filter(([name]) => !METADATA.includes(name)));
 
 /** A series with these labels. In a replacement, `$$` stands for a dollar sign. */
 const vectorWith = (labels: Labels) =>
-  Object.entries(withoutName(labels)).reduce(
+  Object.entries(withoutMetadata(labels)).reduce(
     (inner, [name, value]) =>
       `label_replace(${inner}, ${JSON.stringify(name)}, ${JSON.stringify(value.split('$').join('$$'))}, "", "")`,
     'vector(1)',
@@ -36,7 +40,7 @@ const vectorWith = (labels: Labels) =>
 
 /** Keeps only these series of an expression's result, so that the node doesn't send thousands of others. */
 export const restricted = (expression: string, series: Labels[]) =>
-  `(${oneLine(expression)}) and (${series.map(vectorWith).join(' or ')})`;
+  `(${oneLine(expression)}) and ignoring (${METADATA.join(', ')}) (${series.map(vectorWith).join(' or ')})`;
 
 /** An entry for the `rules` of a rule group, which fires while a series is outside of its expected range. */
 export function alertRule(expression: string): string {

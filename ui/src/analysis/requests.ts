@@ -4,7 +4,7 @@ import type { ApiResponse, Labels, Params } from '../api';
 import { gridOf, requestQuery } from '../query';
 import { idOf } from '../selection';
 import { durationText, type Span } from '../time';
-import { oneLine, withoutName } from './promql';
+import { oneLine, withoutMetadata } from './promql';
 
 export interface Explanations {
   /** The most unusual first. */
@@ -92,4 +92,4 @@ export async function findOutliers(
 }
 
 /** Identifies a series across the analyzer's functions, which drop the metric name. */
-export const keyOf = (labels: Labels) => idOf(withoutName(labels));
+export const keyOf = (labels: Labels) => idOf(withoutMetadata(labels));

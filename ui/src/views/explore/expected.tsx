@@ -32,8 +32,10 @@ function useBand(query: string, labels: Labels | undefined, grid: Grid) {
       queryRange(restricted(`anomaly_${edge}(${query})`, [labels ?? {}]), grid, { signal, with: { read } });
     const edges = await Promise.all([request('lower'), request('expected'), request('upper')]);
     const [lower, expected, upper] = edges.map(({ lines }) => lines[0]?.values);
-    // The three functions have the same warnings and infos. Their positions refer to a query that the user never sees.
-    const notes = edges[1].notes.map((note) => note.replace(/ \(\d+:\d+\)$/, ''));
+    // These notes repeat those of the explanation, except for the function's name and a position in our own query.
+    const notes = edges[1].notes.map((note) =>
+      note.replace(/ \(\d+:\d+\)$/, '').replace('anomaly_expected', 'anomaly_score'),
+    );
     return { key, notes, band: lower && expected && upper && { lower, expected, upper } };
   });
   // An earlier result belongs to another series or to other steps.
