@@ -24,6 +24,9 @@ pub(super) struct Args {
     /// The evaluation interval, in minutes. Most series have a sample every five.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(i64).range(1..=15))]
     step_minutes: i64,
+    /// The scores that are tried as thresholds besides 1.
+    #[arg(long, value_delimiter = ',', default_value = "1.5,2")]
+    thresholds: Vec<f64>,
 }
 
 pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
@@ -36,6 +39,11 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
             format!("abs({x} - avg_over_time({x}[1w:5m])) > {sigmas} * stddev_over_time({x}[1w:5m])")
         };
         let name = format!("{sigmas} standard deviations");
+        measure(&name, rule, &all, &tenant, step_s, &mut report)?;
+    }
+    for threshold in &args.thresholds {
+        let rule = |x: &str| format!("abs(anomaly_score({x})) > {threshold}");
+        let name = format!("anomaly_score above {threshold}");
         measure(&name, rule, &all, &tenant, step_s, &mut report)?;
     }
     let rule = |x: &str| format!("abs(anomaly_score({x})) > 1");
