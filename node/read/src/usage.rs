@@ -22,6 +22,8 @@ const MAX_TENANT_BYTES: usize = 2 << 20;
 /// The entries of all tenants.
 const MAX_BYTES: usize = 32 << 20;
 const MAX_TENANTS: usize = 10_000;
+/// One tenant may have one in this many of the entries that [`Usage::limit_entries`] allows.
+const TENANT_SHARE: usize = 4;
 /// Stored entries count towards the limits for this long, which bounds the number of series that store them.
 const KEPT_MS: i64 = 24 * 60 * 60 * 1_000;
 
@@ -127,6 +129,8 @@ pub struct Usage {
 struct Tenants {
     by_name: HashMap<Arc<str>, Tenant>,
     bytes: usize,
+    entries: usize,
+    max_entries: Option<usize>,
     overflow_ms: Option<i64>,
 }
 
@@ -188,11 +192,14 @@ impl Usage {
             all.overflow_ms = Some(time_ms);
             return;
         }
+        let max_entries = all.max_entries.unwrap_or(usize::MAX);
         let own = all.by_name.entry(tenant.clone()).or_default();
         for mut read in reads {
             if !own.reads.contains_key(&read) {
                 let bytes = read.bytes();
-                if own.bytes + bytes <= MAX_TENANT_BYTES && all.bytes + bytes <= MAX_BYTES {
+                let has_room =
+                    bytes == 0 || (own.reads.len() < max_entries / TENANT_SHARE && all.entries < max_entries);
+                if has_room && own.bytes + bytes <= MAX_TENANT_BYTES && all.bytes + bytes <= MAX_BYTES {
                     own.bytes += bytes;
                     all.bytes += bytes;
                 } else {
@@ -201,9 +208,15 @@ impl Usage {
             }
             let is_stored = false;
             if own.reads.insert(read, Entry { time_ms, is_stored }).is_none() {
+                all.entries += 1;
                 self.added.notify_one();
             }
         }
+    }
+
+    /// Limits the entries of all tenants from now on, because each becomes a series.
+    pub fn limit_entries(&self, max_entries: usize) {
+        self.tenants.lock().max_entries = Some(max_entries);
     }
 
     /// The last time at which there was no room for a tenant, in Unix milliseconds.
@@ -263,6 +276,7 @@ impl Usage {
             !own.reads.is_empty()
         });
         all.bytes = all.by_name.values().map(|own| own.bytes).sum();
+        all.entries = all.by_name.values().map(|own| own.reads.len()).sum();
     }
 }
 
@@ -330,6 +344,25 @@ mod tests {
         usage.expire(2 * KEPT_MS);
         let all = usage.tenants.lock();
         assert_eq!((all.by_name.len(), all.bytes), (0, 0));
+    }
+
+    #[test]
+    fn the_number_of_entries_is_limited_and_one_tenant_leaves_room_for_others() {
+        let usage = Usage::default();
+        usage.limit_entries(2 * TENANT_SHARE);
+        let note = |tenant: usize, name: &str| {
+            usage.note(&Arc::from(tenant.to_string()), vec![metric(name)], 1);
+            noted(&usage) == [metric(name)]
+        };
+        assert_eq!(
+            ["a", "b", "c", "a"].map(|name| note(0, name)),
+            [true, true, false, true]
+        );
+        // The first tenant's third entry says that it has read more.
+        assert!((3..2 * TENANT_SHARE).all(|tenant| note(tenant, "a")));
+        assert!(!note(1, "a"));
+        usage.expire(2 * KEPT_MS);
+        assert!(note(1, "a"));
     }
 
     #[test]

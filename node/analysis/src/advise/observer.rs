@@ -26,6 +26,10 @@ pub(super) const INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The first read of something is stored after this time, together with those that follow it.
 const GATHER: Duration = Duration::from_secs(2);
 const RETRY: Duration = Duration::from_secs(10);
+/// Samples are refused by a full shard, which stays full for long.
+const RETRY_REFUSED: Duration = Duration::from_secs(5 * 60);
+/// The reads of all nodes may take one in this many of the series that the shards have room for.
+const SHARE_OF_SERIES: u64 = 20;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 const SERIES_PER_WRITE: usize = 1_000;
 
@@ -135,7 +139,8 @@ impl Observer {
                 Ok(()) => _ = tokio::time::timeout(INTERVAL, self.usage.has_new()).await,
                 Err(error) => {
                     tracing::debug!(%error, "the reads were not stored");
-                    tokio::time::sleep(RETRY).await;
+                    let is_refused = error.code == ErrorCode::BadData;
+                    tokio::time::sleep(if is_refused { RETRY_REFUSED } else { RETRY }).await;
                 }
             }
         }
@@ -154,6 +159,10 @@ impl Observer {
 
     /// Stores every read until now.
     pub(super) async fn store(&self, deadline: Instant) -> Result<(), ApiError> {
+        // These series have no `job` or `instance`, so they are spread evenly over the shards.
+        let room = self.context.documents.series_per_node()? / SHARE_OF_SERIES;
+        self.usage
+            .limit_entries(usize::try_from(room).unwrap_or(usize::MAX));
         self.check()?;
         let round = tokio::time::timeout_at(deadline.into(), self.round_ms.lock()).await;
         let mut round_ms =

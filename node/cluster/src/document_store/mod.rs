@@ -57,6 +57,16 @@ impl DocumentStore {
         Err(ApiError::new(ErrorCode::Disabled, what))
     }
 
+    /// The active series that all shards together have room for, divided by the number of nodes.
+    pub fn series_per_node(&self) -> Result<u64, ApiError> {
+        let view = self.view.known()?;
+        let all = view
+            .limits
+            .max_series_per_shard
+            .saturating_mul(view.shards().count() as u64);
+        Ok(all / view.nodes.len().max(1) as u64)
+    }
+
     /// Reads one document locally. Fails while the cluster is forming.
     pub fn get(&self, kind: DocumentKind, tenant: &str, name: &str) -> Result<Option<Document>, ApiError> {
         Ok(self.view.known()?.documents.get(kind, tenant, name).cloned())

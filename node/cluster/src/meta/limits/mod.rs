@@ -12,8 +12,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate_api::limits::MAX_SERIES;
-use quorate_api::{INPUTS_SUFFIX, LIMITS, Limit};
+use quorate_api::limits::{
+    MAX_LABEL_NAME_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_SAMPLES_PER_SECOND, MAX_SERIES,
+};
+use quorate_api::{INPUTS_SUFFIX, LIMITS, Limit, USAGE_TENANT};
 use quorate_fault::mutant;
 use quorate_raft_log::GroupId;
 use quorate_series::show_duration_ms;
@@ -121,6 +123,19 @@ fn total(totals: &Totals, tenant: &str, shard: GroupId) -> u64 {
     of_shard.copied().unwrap_or(0)
 }
 
+/// Nobody can raise a limit of [`USAGE_TENANT`], and the nodes bound what they write to it. It doesn't exist before
+/// [`level::USAGE`], so replicas of earlier releases never grant it another quota.
+fn of_usage(limit: &Limit, of_cluster: u64) -> u64 {
+    let is_any = |limits: &[Limit]| limits.iter().any(|one| one.name == limit.name);
+    if is_any(&[MAX_SERIES, MAX_SAMPLES_PER_SECOND]) {
+        0
+    } else if is_any(&[MAX_LABELS, MAX_LABEL_NAME_BYTES, MAX_LABEL_VALUE_BYTES]) {
+        of_cluster.max(limit.default)
+    } else {
+        of_cluster
+    }
+}
+
 /// A shard asks for a larger share of a tenant's series.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseRequest {
@@ -162,11 +177,15 @@ impl Tenants {
     /// The value of a limit for a tenant, or without one for all tenants that don't override it.
     pub fn limit(&self, limit: &Limit, tenant: Option<&str>, all: &ClusterLimits) -> u64 {
         let stored = |key: &str| self.limits.get(key)?.get(limit.name).copied();
-        tenant
+        let value = tenant
             .and_then(|tenant| stored(tenant.strip_suffix(INPUTS_SUFFIX).unwrap_or(tenant)))
             .or_else(|| all.value(limit))
             .or_else(|| stored(CLUSTER_KEY))
-            .unwrap_or(limit.default)
+            .unwrap_or(limit.default);
+        match tenant {
+            Some(USAGE_TENANT) => of_usage(limit, value),
+            _ => value,
+        }
     }
 
     fn set_for_cluster(&mut self, limit: &Limit, value: u64) {

@@ -1,7 +1,5 @@
 //! Limits and quotas, through the commands of the meta state.
 
-use quorate_api::limits::MAX_LABELS;
-
 use super::*;
 use crate::meta::state::tests::cluster;
 use crate::meta::{Cluster, Reply};
@@ -49,6 +47,29 @@ fn limits_are_checked_and_a_tenants_own_count_first() {
     assert_eq!(cluster.tenants.quota_epoch(&cluster.limits), 0);
     set(&mut cluster, Some("t"), "max_labels", None).unwrap();
     assert_eq!(cluster.tenants.with_limits().count(), 0);
+}
+
+#[test]
+fn the_limits_of_tenants_leave_room_for_the_stored_reads() {
+    let mut cluster = three_shards();
+    for (limit, expected) in [
+        (MAX_SERIES, 0),
+        (MAX_SAMPLES_PER_SECOND, 0),
+        (MAX_LABELS, MAX_LABELS.default),
+    ] {
+        set(&mut cluster, None, limit.name, Some(2)).unwrap();
+        let value = |tenant| cluster.tenants.limit(&limit, Some(tenant), &cluster.limits);
+        assert_eq!((value("t"), value(USAGE_TENANT)), (2, expected), "{}", limit.name);
+    }
+    let request = LeaseRequest {
+        tenant: USAGE_TENANT.into(),
+        shard: 1,
+        epoch: cluster.tenants.quota_epoch(&cluster.limits),
+        held: 0,
+        wanted: 3,
+    };
+    assert_eq!(cluster.lease(request), Reply::Leased(u64::MAX));
+    assert_eq!(cluster.tenants.with_quotas().count(), 0);
 }
 
 #[test]
