@@ -268,6 +268,21 @@ fn advice_rests_on_the_reads_of_all_nodes_and_its_snippets_work() {
 }
 
 #[test]
+fn reads_are_stored_beyond_the_limits_of_tenants_and_a_short_retention_is_named() {
+    let settings = ["--own-metrics-interval=1h", "--alerting-rule-files="].map(str::to_owned);
+    let nodes = Nodes::new(&settings).founded(1, 1);
+    nodes.run("cluster limits set max_series=2");
+    value(&nodes, 1, "a or b or c or d");
+    let warns = |history: &str, text: &str| {
+        let (_, answer) = get(nodes.http(1), "/api/v1/analysis/advise", &[("history", history)]);
+        answer.contains(text).then_some(())
+    };
+    wait_for("the stored reads", || warns("7d", "known only since"));
+    wait_for("the warning", || warns("30d", "retention of 15d"));
+    assert!(!get(nodes.http(1), "/metrics", &[]).1.contains("\"/usage\""));
+}
+
+#[test]
 fn only_a_reader_of_all_tenants_learns_of_a_hot_shard() {
     let mut nodes = Nodes::found(1);
     let one = |id: u32| {

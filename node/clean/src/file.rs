@@ -2,7 +2,7 @@
 
 use quorate_ingest::METRIC_NAME_LABEL;
 use quorate_relabel::{Relabelling, parse_series};
-use quorate_series::{Labels, LabelsBuilder};
+use quorate_series::{Labels, LabelsBuilder, Matcher};
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Value};
 
 use crate::aggregation::Aggregation;
@@ -14,6 +14,7 @@ pub struct Cleaning {
     pub(crate) deduplication: Option<Deduplication>,
     relabelling: Relabelling,
     pub(crate) aggregation: Option<Aggregation>,
+    is_list: bool,
 }
 
 /// A series that relabelling keeps.
@@ -30,6 +31,7 @@ impl Cleaning {
             let mut cleaning = Cleaning::default();
             let mut is_empty = false;
             let aggregation = if let Value::Sequence(_) = root.value {
+                cleaning.is_list = true;
                 Some(root)
             } else {
                 let mut fields = Fields::of(root, diagnostics);
@@ -66,15 +68,19 @@ impl Cleaning {
         steps.into_iter().flatten().collect()
     }
 
-    /// Whether a rule of aggregation takes a series that has these labels after relabelling.
-    pub fn aggregates(&self, labels: &Labels) -> bool {
-        self.aggregation.as_ref().is_some_and(|aggregation| {
-            let labels = LabelsBuilder::from(labels);
-            aggregation
-                .rules
-                .iter()
-                .any(|rule| rule.selectors.select(&labels))
-        })
+    /// Whether the file is only a list of rules of aggregation, without sections.
+    pub fn is_list(&self) -> bool {
+        self.is_list
+    }
+
+    /// Whether a rule of aggregation takes any series, whatever its other labels, that has this name after relabelling.
+    pub fn may_aggregate(&self, metric: &str) -> bool {
+        let accepts = |set: &Vec<Matcher>| {
+            let mut of_name = set.iter().filter(|matcher| matcher.name() == METRIC_NAME_LABEL);
+            of_name.all(|matcher| matcher.matches(metric))
+        };
+        let mut rules = self.aggregation.iter().flat_map(|aggregation| &aggregation.rules);
+        rules.any(|rule| rule.selectors.sets().is_empty() || rule.selectors.sets().iter().any(accepts))
     }
 
     /// Whether the inputs of aggregation are stored as normal series too. `None` if nothing is aggregated.

@@ -92,7 +92,7 @@ pub(super) async fn judge_silent(inquiry: &mut Inquiry<'_>, rules: &Rules) -> Re
     silent.sort_by_key(|(parsed, _, missing): &(_, Vec<String>, Vec<String>)| {
         (missing.is_empty(), Reverse(evaluations_per_day(parsed)))
     });
-    if !silent.is_empty() && !inquiry.has_history().await? {
+    if !silent.is_empty() && inquiry.old_metrics().await?.is_empty() {
         inquiry.warn(format!(
             "Alerts that never or always fire can't be judged yet: the tenant has less than the history of {}.",
             inquiry.history()

@@ -191,8 +191,8 @@ impl<'a> Inquiry<'a> {
         Ok(matches!(found.value, Value::Vector(samples) if !samples.is_empty()))
     }
 
-    /// Whether the tenant may have had any series in that hour. Only the index is read.
-    pub(super) async fn has_history(&self) -> Result<bool, ApiError> {
+    /// The metrics that may have had samples in that hour. Only the index is read.
+    pub(super) async fn old_metrics(&self) -> Result<BTreeSet<String>, ApiError> {
         let params = MetaParams {
             end_ms: self.history_start_ms(),
             ..self.since(Vec::new(), self.history_start_ms() - HOUR_MS)
@@ -200,9 +200,8 @@ impl<'a> Inquiry<'a> {
         let found = self
             .context
             .query
-            .label_names(self.caller.clone(), params)
-            .await?;
-        Ok(!found.value.is_empty())
+            .label_values(self.caller.clone(), NAME.to_owned(), params);
+        Ok(found.await?.value.into_iter().collect())
     }
 
     async fn instant(&self, query: String, time_ms: i64) -> Result<Answer<Value>, ApiError> {

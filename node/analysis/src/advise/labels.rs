@@ -72,9 +72,14 @@ pub(super) async fn judge(
             }
             let family = Family::of(metric, &facts.names, &facts.metadata);
             let is_settled = |name: &String| {
-                inquiry.advised.contains(name) || sources.is_built_in(name) || sources.is_recorded(name)
+                inquiry.advised.contains(name)
+                    || sources.is_built_in(name)
+                    || sources.is_recorded(name)
+                    || sources.may_be_aggregated(name)
             };
-            if family.metrics.iter().any(is_settled) || !examined.insert(family.metrics.clone()) {
+            if off_worker(true, || family.metrics.iter().any(is_settled))
+                || !examined.insert(family.metrics.clone())
+            {
                 continue;
             }
             match inquiry.has_room(*local_series) {
@@ -105,7 +110,6 @@ async fn judge_family(
         return Ok(());
     }
     let removal = off_worker(true, || match kind {
-        _ if facts.sources.are_aggregated(current) => None,
         Kind::Churn => Removal::of_changing(series, current),
         _ => Removal::of_costly(series),
     });
@@ -219,9 +223,12 @@ struct Removal {
 }
 
 impl Removal {
-    /// The label that saves the most. If no single one saves enough, several may change together.
     fn of_costly(series: &[Labels]) -> Option<Removal> {
-        let mut labels = value_counts(series);
+        Removal::of_fewest(series, value_counts(series))
+    }
+
+    /// The one of these labels that saves the most. If no single one saves enough, several may change together.
+    fn of_fewest(series: &[Labels], mut labels: Vec<(&str, usize)>) -> Option<Removal> {
         labels.retain(|(_, values)| *values >= MIN_VALUES);
         labels.truncate(MAX_TRIED_LABELS);
         let single = labels.chunks(1).filter_map(|one| Removal::of(series, one));
@@ -229,12 +236,12 @@ impl Removal {
         best.or_else(|| (2..=labels.len()).find_map(|count| Removal::of(series, &labels[..count])))
     }
 
-    /// The labels that had at least twice as many values in a day as they have now.
+    /// Chooses among the labels that had at least twice as many values in a day as they have now.
     fn of_changing(of_day: &[Labels], current: &[Labels]) -> Option<Removal> {
         let now: BTreeMap<&str, usize> = value_counts(current).into_iter().collect();
         let mut labels = value_counts(of_day);
         labels.retain(|(name, values)| now.get(name).is_some_and(|now| *values >= 2 * now));
-        Removal::of(of_day, &labels)
+        Removal::of_fewest(of_day, labels)
     }
 
     fn of(series: &[Labels], labels: &[(&str, usize)]) -> Option<Removal> {
@@ -311,6 +318,20 @@ mod tests {
         let removal = Removal::of_changing(&of_day, &of_day[..6]);
         assert_eq!(removed(removal), Some(("pod".into(), 3)));
         assert_eq!(Removal::of_changing(&of_day, &of_day), None);
+    }
+
+    #[test]
+    fn churn_is_not_blamed_on_a_status_code_that_has_ceased() {
+        let changing = |labels: &[(&str, usize)]| {
+            let of_day = series(602, labels);
+            let current: Vec<Labels> = of_day.iter().step_by(2).take(10).cloned().collect();
+            removed(Removal::of_changing(&of_day, &current))
+        };
+        assert_eq!(changing(&[("code", 2), ("pod", 301)]), Some(("pod".into(), 2)));
+        // Here the code is the only label that halves the series by itself.
+        let together = [("code", 2), ("ip", 301), ("pod", 301)];
+        assert_eq!(changing(&together), Some(("ip pod".into(), 2)));
+        assert_eq!(changing(&[("code", 2), ("instance", 301)]), None);
     }
 
     #[test]

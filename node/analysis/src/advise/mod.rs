@@ -18,11 +18,12 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_analysis_api::advise::{AdviseParams, Report};
-use quorate_api::{ApiError, Caller};
+use quorate_api::{ApiError, Caller, LimitsInForce, RETENTION};
 use quorate_backend::Apis;
 use quorate_cluster::Binding;
 use quorate_context::Context;
 use quorate_proto::ErrorCode;
+use quorate_query::parse::format_duration;
 use quorate_read::Usage;
 use tokio::sync::Semaphore;
 
@@ -107,6 +108,9 @@ impl Adviser {
         let tenant = inquiry.caller.tenant.clone();
         let rules = Rules::read(inquiry, &*apis.ruler).await?;
         let sources = Sources::read(inquiry, apis, &rules).await?;
+        let beyond = beyond_retention(inquiry.params.history_ms, &apis.cluster.limits(Some(&tenant))?);
+        let has_history = beyond.is_none();
+        inquiry.report.warnings.extend(beyond);
         let statistics = apis.cluster.cardinality(tenant, MAX_METRICS).await?;
         let overview = apis.cluster.overview().await?;
         if (statistics.shards as usize) < overview.slots.len() {
@@ -121,11 +125,13 @@ impl Adviser {
             Ok(()) => Observed::read(inquiry).await,
             Err(error) => Err(error),
         };
-        let judged = match &observed {
-            Ok(observed) => unused::judge(inquiry, &statistics, &rules, &sources, observed).await,
-            Err(error) => Err(error.clone()),
-        };
-        inquiry.finish("Unused metrics", judged);
+        if has_history {
+            let judged = match &observed {
+                Ok(observed) => unused::judge(inquiry, &statistics, &rules, &sources, observed).await,
+                Err(error) => Err(error.clone()),
+            };
+            inquiry.finish("Unused metrics", judged);
+        }
         let judged = labels::judge(inquiry, &statistics, &rules, &sources, observed.ok().as_ref()).await;
         inquiry.finish("Labels and churn", judged);
         if inquiry.params.reads_all {
@@ -135,8 +141,10 @@ impl Adviser {
         let judged = intervals::judge(inquiry, &rules, &sources).await;
         inquiry.finish("Scrape intervals", judged);
         alerts::judge_firing(inquiry, &rules);
-        let judged = alerts::judge_silent(inquiry, &rules).await;
-        inquiry.finish("Alerts that never fire", judged);
+        if has_history {
+            let judged = alerts::judge_silent(inquiry, &rules).await;
+            inquiry.finish("Alerts that never fire", judged);
+        }
 
         let mut report = std::mem::take(&mut inquiry.report);
         report
@@ -146,9 +154,42 @@ impl Adviser {
     }
 }
 
+/// A warning if the samples from before the history have expired, which no waiting changes.
+fn beyond_retention(history_ms: i64, limits: &LimitsInForce) -> Option<String> {
+    let mut all = limits.limits.iter();
+    let retention = all.find(|one| one.limit.name == RETENTION.name)?;
+    let retention_ms = i64::try_from(retention.value).ok()?;
+    (history_ms >= retention_ms).then(|| {
+        format!(
+            "Unused metrics and alerts that never fire can't be judged: the history of {} must be shorter than the \
+             tenant's retention of {}. Ask for a shorter history, or raise the retention.",
+            format_duration(history_ms),
+            format_duration(retention_ms)
+        )
+    })
+}
+
 #[cfg(test)]
 mod tests {
+    use quorate_api::LimitValue;
+
+    use super::inquiry::DAY_MS;
     use super::*;
+
+    #[test]
+    fn the_history_must_be_shorter_than_the_retention() {
+        let limits = LimitsInForce {
+            limits: vec![LimitValue {
+                limit: &RETENTION,
+                value: 3 * DAY_MS as u64,
+                own: true,
+            }],
+            tenants: Vec::new(),
+        };
+        assert_eq!(beyond_retention(3 * DAY_MS - 1, &limits), None);
+        let warning = beyond_retention(3 * DAY_MS, &limits).unwrap();
+        assert!(warning.contains("retention of 3d"), "{warning}");
+    }
 
     #[test]
     fn a_tenant_has_one_place() {

@@ -21,7 +21,7 @@ use super::rules::Rules;
 /// Metrics of scrapes and of alerts. Monitoring itself depends on them.
 const BUILT_IN: [&str; 3] = ["up", "ALERTS", "ALERTS_FOR_STATE"];
 const BUILT_IN_PREFIXES: [&str; 3] = ["scrape_", "traces_spanmetrics_", "traces_service_graph_"];
-const TO_CLEANING: &str = "# Append to the tenant's cleaning file. Apply the whole file again.";
+const HOW_TO_ADD: &str = "# Don't repeat a key that is there already. Apply the whole file again.";
 
 #[derive(Default)]
 pub(super) struct Sources {
@@ -97,9 +97,10 @@ impl Sources {
         self.recorded.contains(metric)
     }
 
-    /// Whether aggregation reads any of these series. Its results would end or count twice after a change.
-    pub(super) fn are_aggregated(&self, series: &[Labels]) -> bool {
-        series.iter().any(|labels| self.cleaning.aggregates(labels))
+    /// Whether aggregation may read a metric, so that its results would end or count twice after a change. The stored
+    /// series can't tell, because the inputs aren't among them.
+    pub(super) fn may_be_aggregated(&self, metric: &str) -> bool {
+        self.cleaning.may_aggregate(metric)
     }
 
     /// Whether a further rule of aggregation would replace its inputs.
@@ -147,12 +148,14 @@ impl Sources {
         if !jobs.is_empty() {
             let jobs = jobs.join(" and ");
             parts.push(format!(
-                "# In the tenant's prometheus.yml, append to {jobs}. Apply the whole file again.\n\
-                 metric_relabel_configs:\n{rule}"
+                "# In the tenant's prometheus.yml, add this item at the end of `metric_relabel_configs` of {jobs}.\n\
+                 {HOW_TO_ADD}\nmetric_relabel_configs:\n{rule}"
             ));
         }
         if origin.may_be_pushed {
-            parts.push(format!("{TO_CLEANING}\nrelabel_configs:\n{rule}"));
+            // Only the last rule sees the name under which the metric is stored.
+            let place = self.place_in_cleaning("`relabel_configs`");
+            parts.push(format!("{place}\nrelabel_configs:\n{rule}"));
         }
         parts.join("\n")
     }
@@ -165,12 +168,24 @@ impl Sources {
             true => "# This has no effect on series that a job with honor_labels scrapes.\n",
             false => "",
         };
+        let place = self.place_in_cleaning("`rules` under `aggregation`");
         format!(
-            "{TO_CLEANING}\n{caveat}\
+            "{place}\n{caveat}\
              # The sums have one sample a minute. Samples that arrive later than aggregation's `delay` are rejected.\n\
              aggregation:\n  rules:\n    - match: {selector}\n      interval: 1m\n      without: [{labels}]\n      \
              outputs: [total]\n      keep_metric_names: true"
         )
+    }
+
+    /// The comment that says where an item of this list goes.
+    fn place_in_cleaning(&self, list: &str) -> String {
+        let first = match self.cleaning.is_list() {
+            true => {
+                "# The cleaning file is a plain list. First move that list to `rules` under `aggregation`.\n"
+            }
+            false => "",
+        };
+        format!("{first}# In the tenant's cleaning file, add this item at the end of {list}.\n{HOW_TO_ADD}")
     }
 }
 
@@ -230,14 +245,51 @@ mod tests {
         }
     }
 
+    fn cleaned_by(file: &str) -> Sources {
+        Sources {
+            cleaning: Cleaning::read(file).unwrap(),
+            ..Sources::default()
+        }
+    }
+
+    #[test]
+    fn only_the_name_rules_out_that_a_metric_is_aggregated() {
+        for (matching, expected) in [
+            (r#"match: 'm{env="prod"}',"#, [true, false]),
+            (r#"match: '{__name__=~"m|n",__name__!="m"}',"#, [false, true]),
+            ("match: [other, n],", [false, true]),
+            (r#"match: '{env="prod"}',"#, [true, true]),
+            ("", [true, true]),
+        ] {
+            let sources = cleaned_by(&format!("- {{{matching} interval: 1m, outputs: [total]}}"));
+            let found = ["m", "n"].map(|metric| sources.may_be_aggregated(metric));
+            assert_eq!(found, expected, "{matching}");
+        }
+        assert!(!Sources::default().may_be_aggregated("m"));
+    }
+
+    #[test]
+    fn a_snippet_says_where_its_item_goes_and_works_there() {
+        let pushed = Origin {
+            may_be_pushed: true,
+            ..Origin::default()
+        };
+        let renaming = "relabel_configs:\n  - {source_labels: [__name__], regex: old, target_label: __name__, replacement: m}\n";
+        let snippet = cleaned_by(renaming).drop_snippet("m", &pushed);
+        let (comment, item) = snippet.split_once("relabel_configs:\n").unwrap();
+        assert!(comment.contains("at the end of `relabel_configs`") && !comment.contains("plain list"));
+        let merged = Cleaning::read(&format!("{renaming}{item}")).unwrap();
+        assert_eq!(merged.explain("old").unwrap(), ["is dropped"]);
+
+        let listing = cleaned_by("- {match: other, interval: 1m, outputs: [total]}");
+        assert!(listing.drop_snippet("m", &pushed).contains("plain list"));
+    }
+
     #[test]
     fn what_aggregation_reads_and_makes_is_left_alone() {
         let file = "aggregation: {keep_input: true, rules: [{match: m, interval: 1m, outputs: [total]}]}";
-        let sources = Sources {
-            cleaning: Cleaning::read(file).unwrap(),
-            ..Sources::default()
-        };
-        assert!(sources.are_aggregated(&[series("a", "b")]));
+        let sources = cleaned_by(file);
+        assert!(sources.may_be_aggregated("m"));
         assert!(!sources.can_aggregate(&Origin::default()));
         assert!(sources.is_built_in("m:1m_total") && sources.is_built_in("up") && !sources.is_built_in("m"));
     }

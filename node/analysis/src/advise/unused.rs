@@ -28,16 +28,33 @@ pub(super) async fn judge(
         ));
         return Ok(());
     }
+    let old = inquiry.old_metrics().await?;
+    if old.is_empty() {
+        inquiry.warn(format!(
+            "Unused metrics can't be judged yet: the tenant has less than the history of {}.",
+            inquiry.history()
+        ));
+        return Ok(());
+    }
     let used = inquiry
         .metrics_of(observed.reads.keys().cloned().collect())
         .await?;
     let is_used = |metric: &str| used.contains(metric) || rules.inputs.contains(metric);
-    let mut too_large = Vec::new();
+    let is_aggregated = |metric: &str| sources.may_be_aggregated(metric);
+    let (mut too_large, mut aggregated) = (Vec::new(), Vec::new());
     for (metric, local_series) in &statistics.head.series_by_metric {
         if inquiry.is_full(Kind::UnusedMetric) {
             break;
         }
-        if sources.is_built_in(metric) || is_used(metric) || completes(metric, is_used) {
+        if !old.contains(metric)
+            || sources.is_built_in(metric)
+            || is_used(metric)
+            || completes(metric, is_used)
+        {
+            continue;
+        }
+        if off_worker(true, || is_aggregated(metric) || completes(metric, is_aggregated)) {
+            aggregated.push(metric.clone());
             continue;
         }
         if !inquiry.has_room(*local_series) {
@@ -51,7 +68,7 @@ pub(super) async fn judge(
         let found = inquiry.series(selector, inquiry.now_ms - HOUR_MS).await?;
         let series = &found.value;
         let Some(action) = off_worker(true, || match sources.is_recorded(metric) {
-            _ if series.is_empty() || sources.are_aggregated(series) => None,
+            _ if series.is_empty() => None,
             true => Some(deletion_of_rules(metric, rules)),
             false => Some(sources.drop_snippet(metric, &sources.origin(series))),
         }) else {
@@ -72,6 +89,10 @@ pub(super) async fn judge(
     inquiry.warn_of(
         "These metrics look unused, but have too many series for one report",
         &too_large,
+    );
+    inquiry.warn_of(
+        "Nothing has read these metrics, but aggregation may use them",
+        &aggregated,
     );
     if let Some(time_ms) = observed.reads.get(&Read::Everything)
         && !inquiry.advised.is_empty()
