@@ -20,7 +20,7 @@ const UNSETTLED: usize = 12 * HOUR;
 const USUAL_SHARE: f64 = 0.995;
 /// How far the limit is beyond the usual deviations. Without a margin, what happens every week would exceed it every
 /// other week.
-const MARGIN: f64 = 1.25;
+const MARGIN: f64 = 1.3;
 /// The further margin of a series whose single samples last long enough for an alert.
 const SPARSE_MARGIN: f64 = 1.15;
 /// The least limit in median absolute deviations: two standard deviations of a normal distribution.
@@ -55,7 +55,7 @@ impl Band {
             .collect();
         let mut lasting = present(deviations[..WEEK - UNSETTLED].windows(LASTING).map(lasting));
         let margin = MARGIN
-            * if history.hold > LASTING {
+            * if is_sparse(&history.values) {
                 SPARSE_MARGIN
             } else {
                 1.0
@@ -102,6 +102,13 @@ impl Band {
         let deviation = beyond(value, self.core(part_at(time_ms)));
         (!deviation.is_nan()).then(|| crate::score(deviation, self.limit))
     }
+}
+
+/// Whether a value lasts longer than [`LASTING`] points on average: because samples are rare, or because a function such as
+/// `last_over_time` repeats them.
+fn is_sparse(values: &[f64]) -> bool {
+    let known = present(values.iter().copied());
+    known.chunk_by(|one, next| one == next).count() * LASTING < known.len()
 }
 
 fn part_at(time_ms: i64) -> usize {
