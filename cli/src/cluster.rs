@@ -1,24 +1,16 @@
 //! `quorate cluster`: inspects and administers the cluster.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
-use anyhow::bail;
 use clap::{Args, Subcommand};
-use quorate_client::{GroupChecksum, GroupStatus, StatusResponse};
+use quorate_client::{GroupStatus, StatusResponse};
 use serde_json::{Value, json};
 
 use super::connect::{ConnectArgs, NodesArgs};
 use super::invite::{self, InviteArgs};
 use super::limits::{self, LimitsCommand};
-use super::membership::{self, FIRST_SPAN_GROUP, MembershipCommand, StatusPart};
+use super::membership::{self, MembershipCommand, StatusPart};
 use super::recover::{self, RecoverArgs};
 use super::table;
-use crate::{backup, print};
-
-/// How many times checksums are requested while replicas are at different log indexes.
-const CHECKSUM_ROUNDS: u32 = 5;
-const CHECKSUM_PAUSE: Duration = Duration::from_millis(500);
+use crate::{backup, checksums, print};
 
 const LEGEND: &str = "Numbered groups are shards; meta keeps the cluster's settings. Last, committed, applied and flushed\n\
                       are Raft log indexes. Committed entries are durable on a majority, even before they are flushed.";
@@ -41,6 +33,8 @@ enum ClusterCommand {
         connect: ConnectArgs,
     },
     /// Compare the data of all replicas of each shard and span group. Fails if any differ or are missing.
+    ///
+    /// The shards come first. Each span group may then take an hour, or --timeout if that is longer.
     Checksums {
         /// Print JSON.
         #[arg(long)]
@@ -86,7 +80,7 @@ enum ClusterCommand {
 pub async fn run(args: ClusterArgs) -> anyhow::Result<()> {
     match args.command {
         ClusterCommand::Status { json, connect } => status(&connect, json).await,
-        ClusterCommand::Checksums { json, connect } => checksums(&connect, json).await,
+        ClusterCommand::Checksums { json, connect } => checksums::run(&connect, json).await,
         ClusterCommand::Invite(args) => invite::run(args).await,
         ClusterCommand::Membership(command) => membership::run(command).await,
         ClusterCommand::Limits(command) => limits::run(command).await,
@@ -271,299 +265,11 @@ fn status_json(status: &StatusResponse) -> Value {
     })
 }
 
-/// Each node's checksums by group, or the error of its request.
-type Checksums = BTreeMap<u64, anyhow::Result<BTreeMap<u32, GroupChecksum>>>;
-
-/// How the replicas of a group compare.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Comparison {
-    Equal,
-    /// The replicas are at different log indexes, so they can't be compared.
-    Moving,
-    Different,
-}
-
-async fn checksums(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
-    let StatusResponse { nodes, groups, .. } = connect.client().await?.status().await?;
-    let mut responses = Checksums::new();
-    for round in 0..CHECKSUM_ROUNDS {
-        if round > 0 {
-            tokio::time::sleep(CHECKSUM_PAUSE).await;
-        }
-        let mut requests = Vec::new();
-        for node in &nodes {
-            let (connect, endpoint) = (connect.clone(), node.grpc.clone());
-            let response = async move { Ok(connect.client_for(endpoint).await?.checksum(&[]).await?) };
-            requests.push((node.id, tokio::spawn(response)));
-        }
-        responses.clear();
-        for (id, response) in requests {
-            let by_group = |response: quorate_client::ChecksumResponse| {
-                response
-                    .groups
-                    .into_iter()
-                    .map(|group| (group.group, group))
-                    .collect()
-            };
-            responses.insert(id, response.await?.map(by_group));
-        }
-        if comparisons(&responses)
-            .values()
-            .all(|comparison| *comparison != Comparison::Moving)
-        {
-            break;
-        }
-    }
-    let comparisons = comparisons(&responses);
-    if json {
-        print::line(checksums_json(&responses, &comparisons))?;
-    } else {
-        print::text(describe_checksums(&responses, &comparisons))?;
-    }
-    verdict(&responses, &comparisons)?;
-    check_complete(&responses, &groups)
-}
-
-/// Fails if a node hasn't reported a replica that it should have, as one that has just started with an empty disk.
-fn check_complete(responses: &Checksums, groups: &[GroupStatus]) -> anyhow::Result<()> {
-    // The meta group has no checksum.
-    for group in groups.iter().filter(|group| group.group != 0) {
-        for replica in &group.replicas {
-            let reported = responses
-                .get(&replica.node)
-                .and_then(|response| response.as_ref().ok());
-            if !reported.is_some_and(|reported| reported.contains_key(&group.group)) {
-                bail!(
-                    "node {} has no replica of shard {} yet; run the command again when the node is ready",
-                    replica.node,
-                    group.group
-                );
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Fails if replicas differ, or if those of a node could not be compared. Operators delete old disks on this result.
-fn verdict(responses: &Checksums, comparisons: &BTreeMap<u32, Comparison>) -> anyhow::Result<()> {
-    let different = comparisons
-        .values()
-        .filter(|comparison| **comparison == Comparison::Different)
-        .count();
-    if different > 0 {
-        bail!(
-            "the replicas of {} differ",
-            table::counted(different as u64, "group")
-        );
-    }
-    if let Some((node, _)) = responses.iter().find(|(_, response)| response.is_err()) {
-        bail!("the replicas of node {node} were not compared; run the command again when the node answers");
-    }
-    Ok(())
-}
-
-fn comparisons(responses: &Checksums) -> BTreeMap<u32, Comparison> {
-    let mut groups: BTreeMap<u32, Vec<&GroupChecksum>> = BTreeMap::new();
-    for group in responses.values().flatten().flat_map(BTreeMap::values) {
-        groups.entry(group.group).or_default().push(group);
-    }
-    let comparison = |found: Vec<&GroupChecksum>| {
-        let content = |group: &GroupChecksum| (group.checksum, group.series, group.samples);
-        let pairs = || {
-            found
-                .iter()
-                .enumerate()
-                .flat_map(|(at, a)| found[..at].iter().map(move |b| (*a, *b)))
-        };
-        if pairs().any(|(a, b)| a.applied_index == b.applied_index && content(a) != content(b)) {
-            Comparison::Different
-        } else if pairs().any(|(a, b)| a.applied_index != b.applied_index) {
-            Comparison::Moving
-        } else {
-            Comparison::Equal
-        }
-    };
-    groups
-        .into_iter()
-        .map(|(group, found)| (group, comparison(found)))
-        .collect()
-}
-
-fn describe_checksums(responses: &Checksums, comparisons: &BTreeMap<u32, Comparison>) -> String {
-    let mut rows = table::table(
-        [
-            "group", "node", "applied", "checksum", "series", "samples", "verdict",
-        ],
-        &[2, 4, 5],
-    );
-    for (group, comparison) in comparisons {
-        let comparison = match comparison {
-            Comparison::Equal => "equal",
-            Comparison::Moving => "still moving",
-            Comparison::Different => "DIFFERENT",
-        };
-        let has_spans = *group >= FIRST_SPAN_GROUP;
-        for (node, response) in responses {
-            let Some(found) = response.as_ref().ok().and_then(|groups| groups.get(group)) else {
-                continue;
-            };
-            rows.add_row([
-                group.to_string(),
-                node.to_string(),
-                found.applied_index.to_string(),
-                format!("{:016x}", found.checksum),
-                if has_spans {
-                    "-".to_owned()
-                } else {
-                    found.series.to_string()
-                },
-                format!("{}{}", found.samples, if has_spans { " spans" } else { "" }),
-                comparison.to_owned(),
-            ]);
-        }
-    }
-    let mut text = format!("{rows}\n");
-    for (node, response) in responses {
-        if let Err(error) = response {
-            text.push_str(&format!("node {node} gave no checksums: {error:#}\n"));
-        }
-    }
-    text
-}
-
-fn checksums_json(responses: &Checksums, comparisons: &BTreeMap<u32, Comparison>) -> Value {
-    let name = |comparison: &Comparison| match comparison {
-        Comparison::Equal => "equal",
-        Comparison::Moving => "moving",
-        Comparison::Different => "different",
-    };
-    let group = |(group, comparison): (&u32, &Comparison)| {
-        let replicas = responses.iter().filter_map(|(node, response)| {
-            let found = response.as_ref().ok()?.get(group)?;
-            let (samples, spans) = match *group >= FIRST_SPAN_GROUP {
-                true => (0, found.samples),
-                false => (found.samples, 0),
-            };
-            Some(json!({
-                "node": node, "applied": found.applied_index, "checksum": format!("{:016x}", found.checksum),
-                "series": found.series, "samples": samples, "spans": spans,
-            }))
-        });
-        json!({"group": group, "verdict": name(comparison), "replicas": replicas.collect::<Value>()})
-    };
-    let errors = responses.iter().filter_map(|(node, response)| {
-        let error = response.as_ref().err()?;
-        Some(json!({"node": node, "error": format!("{error:#}")}))
-    });
-    json!({"groups": comparisons.iter().map(group).collect::<Value>(), "errors": errors.collect::<Value>()})
-}
-
 #[cfg(test)]
 mod tests {
     use quorate_client::{NodeStatus, ReplicaStatus};
 
     use super::*;
-
-    fn response(group: u32, applied_index: u64, checksum: u64) -> GroupChecksum {
-        GroupChecksum {
-            group,
-            applied_index,
-            checksum,
-            series: 1,
-            samples: 2,
-        }
-    }
-
-    fn responses(nodes: &[(u64, &[GroupChecksum])]) -> Checksums {
-        let by_group = |groups: &[GroupChecksum]| groups.iter().map(|group| (group.group, *group)).collect();
-        nodes
-            .iter()
-            .map(|(node, groups)| (*node, Ok(by_group(groups))))
-            .collect()
-    }
-
-    #[test]
-    fn a_node_without_an_answer_fails_the_comparison() {
-        let mut all = responses(&[(1, &[response(1, 10, 7)]), (2, &[response(1, 10, 7)])]);
-        verdict(&all, &comparisons(&all)).unwrap();
-        all.insert(3, Err(anyhow::anyhow!("it is away")));
-        let error = verdict(&all, &comparisons(&all)).unwrap_err().to_string();
-        assert!(error.contains("node 3 were not compared"), "{error}");
-    }
-
-    #[test]
-    fn a_node_that_lacks_a_replica_fails_the_comparison() {
-        let replica = |node| ReplicaStatus {
-            replica: node,
-            node,
-            voter: true,
-        };
-        let group = |group| GroupStatus {
-            group,
-            replicas: vec![replica(1), replica(2)],
-            ..Default::default()
-        };
-        let groups = [group(0), group(1)];
-        let shard = [response(1, 10, 7)];
-        check_complete(&responses(&[(1, &shard), (2, &shard), (3, &[])]), &groups).unwrap();
-        let error = check_complete(&responses(&[(1, &shard), (2, &[])]), &groups).unwrap_err();
-        assert!(
-            error.to_string().contains("node 2 has no replica of shard 1"),
-            "{error}"
-        );
-    }
-
-    #[test]
-    fn only_replicas_at_the_same_position_can_differ() {
-        let mut all = responses(&[
-            (
-                1,
-                &[
-                    response(1, 10, 7),
-                    response(2, 10, 7),
-                    response(3, 10, 7),
-                    response(4, 10, 7),
-                ],
-            ),
-            (
-                2,
-                &[
-                    response(1, 10, 7),
-                    response(2, 11, 8),
-                    response(3, 10, 8),
-                    response(4, 11, 1),
-                ],
-            ),
-            (
-                3,
-                &[
-                    response(1, 10, 7),
-                    response(2, 12, 9),
-                    response(3, 11, 7),
-                    response(4, 11, 2),
-                ],
-            ),
-        ]);
-        all.insert(4, Err(anyhow::anyhow!("it is away")));
-        let comparisons = comparisons(&all);
-        let expected = [
-            (1, Comparison::Equal),
-            (2, Comparison::Moving),
-            (3, Comparison::Different),
-            (4, Comparison::Different),
-        ];
-        assert_eq!(comparisons, BTreeMap::from(expected));
-        let text = describe_checksums(&all, &comparisons);
-        assert!(
-            text.contains("0000000000000007") && text.contains("DIFFERENT"),
-            "{text}"
-        );
-        assert!(text.contains("node 4 gave no checksums"), "{text}");
-        assert_eq!(
-            checksums_json(&all, &comparisons)["groups"][1]["verdict"],
-            "moving"
-        );
-    }
 
     #[test]
     fn the_status_shows_nodes_groups_and_what_is_missing() {

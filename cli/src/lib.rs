@@ -11,6 +11,7 @@ pub mod backup;
 pub mod cert;
 mod chart;
 pub mod check;
+mod checksums;
 pub mod cleaning;
 pub mod cluster;
 mod command;

@@ -1,6 +1,6 @@
 //! `quorate cluster recover`: revives a cluster from its survivors.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -23,8 +23,9 @@ const PLAN_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
 /// Flags of `quorate cluster recover`.
 #[derive(Debug, Args)]
 pub(crate) struct RecoverArgs {
-    /// The ids of the nodes that are gone for good, separated by commas. All other nodes must run.
-    #[arg(long, required = true, value_delimiter = ',', value_name = "NODES")]
+    /// The ids of the nodes that are gone for good, separated by commas. All other nodes must run. Leave it out if only
+    /// replicas are lost, which their nodes can't open.
+    #[arg(long, value_delimiter = ',', value_name = "NODES")]
     lost: Vec<u64>,
     /// Only show what may be missing afterwards.
     #[arg(long)]
@@ -53,7 +54,7 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
         "node {} still answers, so it isn't lost",
         first.node
     );
-    let (mut survivors, mut surveys) = (BTreeMap::new(), Vec::new());
+    let (mut survivors, mut surveys, mut origins) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
     for (node, address) in first
         .members
         .into_iter()
@@ -73,6 +74,7 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
             survey.node
         );
         surveys.push(survey.survey);
+        origins.insert(node, survey.origin);
         survivors.insert(node, survivor);
     }
     let request = PlanRecoveryRequest {
@@ -84,7 +86,7 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
     print::note("Planning. For groups without a survivor, this reads their whole backup.");
     let patient = client.with_timeout(PLAN_TIMEOUT.max(args.connect.timeout()));
     let plan = patient.plan_recovery(&request).await?;
-    print::line(describe(&plan))?;
+    print::line(describe(&plan, &args.lost))?;
     for warning in &plan.warnings {
         print::line(format_args!("WARNING: {warning}."))?;
     }
@@ -104,7 +106,15 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
             .with_context(failed)?;
         print::note(format_args!("Node {node} has stored the plan, and restarts."));
     }
+    if args.lost.is_empty() {
+        await_groups(&plan, &survivors, &origins).await?;
+    }
     await_leaders(&client, &args.lost).await?;
+    if args.lost.is_empty() {
+        return print::line(
+            "The groups work again. `quorate cluster status` shows how their other replicas are rebuilt. Make a backup.",
+        );
+    }
     print::line(
         "The cluster works again. Its groups may have only one replica: make a backup, and add nodes with \
          `quorate cluster invite`. Disable the service on the lost nodes before you erase their disks: with their old \
@@ -112,7 +122,7 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
     )
 }
 
-fn describe(plan: &RecoveryPlan) -> String {
+fn describe(plan: &RecoveryPlan, lost: &[u64]) -> String {
     if plan.has_begun && plan.nodes.is_empty() {
         return "An earlier recovery has removed these nodes, and all survivors have its plan.".into();
     }
@@ -123,10 +133,15 @@ fn describe(plan: &RecoveryPlan) -> String {
     for group in &plan.groups {
         rows.add_row([group.name.clone(), source(group), lack(group)]);
     }
-    format!(
-        "These groups have lost their majority:\n{rows}\n\
-         What only the lost nodes had is gone, even if it was acknowledged. Those nodes are removed, and can't come back."
-    )
+    let loss = match lost {
+        [] => {
+            "Their other replicas are erased. What only those had is gone, even if it was acknowledged. Every node restarts."
+        }
+        _ => {
+            "What only the lost nodes had is gone, even if it was acknowledged. Those nodes are removed, and can't come back."
+        }
+    };
+    format!("These groups have lost their majority:\n{rows}\n{loss}")
 }
 
 fn source(group: &RecoveredGroup) -> String {
@@ -168,11 +183,40 @@ async fn await_leaders(client: &Client, lost: &[u64]) -> anyhow::Result<()> {
                 .iter()
                 .all(|group| group.leader_node.is_some_and(|node| !lost.contains(&node)))
     };
+    wait(async || client.status().await.is_ok_and(works)).await
+}
+
+/// Waits until the nodes have restarted, which changes their `origins`, and the plan's groups have leaders. Without lost
+/// nodes, the status shows neither: it lists no span groups.
+async fn await_groups(
+    plan: &RecoveryPlan,
+    survivors: &BTreeMap<u64, Client>,
+    origins: &BTreeMap<u64, String>,
+) -> anyhow::Result<()> {
+    wait(async || {
+        let mut led = BTreeSet::new();
+        for (node, client) in survivors {
+            let (Ok(survey), Ok(members)) = (client.survey().await, client.membership().await) else {
+                return false;
+            };
+            if plan.nodes.contains(node) && origins.get(node) == Some(&survey.origin) {
+                return false;
+            }
+            // A node may not know the leader of a group of which it has no replica.
+            let groups = members.groups.iter();
+            led.extend(groups.filter_map(|group| group.leader_node.map(|_| group.group)));
+        }
+        plan.groups.iter().all(|group| led.contains(&group.group))
+    })
+    .await
+}
+
+/// The nodes are restarting, so `works` has to expect errors.
+async fn wait(works: impl AsyncFn() -> bool) -> anyhow::Result<()> {
     let deadline = Instant::now() + PATIENCE;
     loop {
         tokio::time::sleep(POLL).await;
-        // The nodes are restarting, so errors are expected.
-        if client.status().await.is_ok_and(works) {
+        if works().await {
             return Ok(());
         }
         ensure!(

@@ -153,6 +153,14 @@ impl Client {
         client
     }
 
+    /// The same client, but a call gives up after this many attempts, and at least one, even if it has time left.
+    #[must_use]
+    pub fn with_max_attempts(&self, attempts: u32) -> Self {
+        let mut client = self.clone();
+        client.options.max_attempts = attempts.max(1);
+        client
+    }
+
     /// The same client, but a call whose token is rejected gives up after this time. By default a write is retried
     /// until its deadline, because the token may be replaced meanwhile. Write streams always do that.
     #[must_use]

@@ -17,7 +17,7 @@ impl Client {
     }
 
     /// Checksums of the answering node's replicas, rescanned from storage. With several endpoints any of
-    /// them answers: use a client per node to compare replicas. No groups means all.
+    /// them answers: use a client per node to compare replicas. No groups means all shards; span groups have to be named.
     pub async fn checksum(&self, groups: &[u32]) -> Result<v1::ChecksumResponse, ClientError> {
         self.call(AttemptLimit::WholeCall, async |attempt| {
             let message = v1::ChecksumRequest {

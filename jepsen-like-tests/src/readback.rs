@@ -235,7 +235,11 @@ async fn settled_sums(nodes: &[Node], limit: Duration) -> Result<Sums> {
                 let nodes = group.replicas.iter().map(|replica| replica.node);
                 holders.entry(group.group).or_default().extend(nodes);
             }
-            for sum in client.checksum(&[]).await?.groups {
+            let of_spans = client
+                .checksum(&Vec::from_iter(crate::spans::GROUPS))
+                .await?
+                .groups;
+            for sum in client.checksum(&[]).await?.groups.into_iter().chain(of_spans) {
                 by_group.entry(sum.group).or_default().push((*node, sum));
             }
         }

@@ -202,6 +202,31 @@ fn rot(dir: &Path) {
     std::fs::write(path, bytes).unwrap();
 }
 
+/// Keeps the replica of the only span group from being opened on a node that doesn't run. Returns its directory.
+pub(crate) fn destroy_manifest(nodes: &Nodes, node: u64) -> PathBuf {
+    let dir = replica_dir(nodes, node);
+    std::fs::write(dir.join("MANIFEST"), "rot").unwrap();
+    dir
+}
+
+/// Waits until the status and the searches of each of these nodes name the remedy for a span group without a quorum.
+pub(crate) fn await_advice(nodes: &Nodes, ids: &[u64]) {
+    const REMEDY: &str = "`quorate cluster recover`";
+    wait_for("the advice in the status", || {
+        nodes
+            .try_run("cluster status")
+            .stdout
+            .contains(REMEDY)
+            .then_some(())
+    });
+    for &node in ids {
+        wait_for("the advice in the error of a search", || {
+            let (status, text) = get(nodes.http(node), "/tempo/api/search", &[("q", "{}")]);
+            (status == 503 && text.contains(REMEDY)).then_some(())
+        });
+    }
+}
+
 fn verify(nodes: &Nodes, node: u64) -> (bool, String) {
     let output = quorate()
         .args(["storage", "verify"])
@@ -264,13 +289,58 @@ fn damaged_span_replicas_are_reported_and_repaired_and_their_nodes_are_ready() {
     // Nodes serve metrics even if no replica is left to repair from.
     (1..=3).for_each(|node| nodes.stop(node));
     for node in 1..=3 {
-        std::fs::write(replica_dir(&nodes, node).join("MANIFEST"), "rot").unwrap();
+        destroy_manifest(&nodes, node);
         nodes.start_again(node);
     }
     nodes.await_all_ready();
     await_value(&nodes, "absent(up)", "1");
     nodes.assert_refused("cluster checksums", "were not compared");
     nodes.assert_refused("cluster scrub", "damage remains in 3 replicas");
+
+    // Only the operator gives the spans up.
+    nodes.assert_refused("cluster recover --yes", "--no-backup");
+    assert!(
+        nodes
+            .run("cluster recover --yes --no-backup")
+            .contains("ALL ITS DATA")
+    );
+    send(&nodes, 1, &body(21..22, 10));
+    assert_eq!(search(&nodes, 2, "{}"), [21]);
+}
+
+/// Checks IDS-6.
+#[test]
+fn a_span_group_with_one_replica_left_keeps_no_node_unready_and_is_recovered_from_it() {
+    let mut nodes = with_flags(&["--traces-groups=1"]).founded(3, 3);
+    send(&nodes, 1, &body(1..21, 10));
+    for node in 1..=3 {
+        assert_eq!(search(&nodes, node, "{}").len(), 20);
+    }
+    nodes.assert_refused("cluster recover --yes", "nothing has to be recovered");
+    (1..=3).for_each(|node| nodes.stop(node));
+    let dirs = [1, 2].map(|node| destroy_manifest(&nodes, node));
+    (1..=3).for_each(|node| nodes.start_again(node));
+    nodes.await_all_ready();
+    await_advice(&nodes, &[3]);
+
+    let compared = nodes.try_run("cluster checksums --json");
+    let found: Value = serde_json::from_str(&compared.stdout).unwrap();
+    let count = |list: &Value| list.as_array().unwrap().len();
+    let (of_shard, errors) = (count(&found["groups"][0]["replicas"]), count(&found["errors"]));
+    assert_eq!((compared.is_success, of_shard, errors), (false, 3, 2), "{found}");
+
+    nodes.assert_refused("cluster recover", "add --yes");
+    assert!(dirs.iter().all(|dir| dir.exists()));
+    assert!(nodes.run("cluster recover --yes").contains("node 3"));
+    wait_for("the erasure", || {
+        dirs.iter().all(|dir| !dir.exists()).then_some(())
+    });
+    nodes.await_voters(&[1, 2, 3]);
+    send(&nodes, 1, &body(21..22, 10));
+    for node in 1..=3 {
+        assert_eq!(search(&nodes, node, "{}"), Vec::from_iter(1..=21));
+    }
+    nodes.assert_refused("cluster recover --yes", "nothing has to be recovered");
 }
 
 #[test]
@@ -309,6 +379,19 @@ fn span_groups_move_by_snapshots_and_are_erased() {
     for node in 1..=2 {
         assert_eq!(search(&nodes, node, "{}"), Vec::from_iter(1..=1_901));
     }
+
+    // Only the purged logs tell that the spans are lost, before and after a start has made empty stores.
+    nodes.stop(2);
+    assert!(verify(&nodes, 2).0);
+    std::fs::remove_dir_all(nodes.data_dir(2).join("db/records")).unwrap();
+    let assert_lost = |nodes: &Nodes| {
+        let (is_sound, said) = verify(nodes, 2);
+        assert!(!is_sound && said.contains("the log no longer has"), "{said}");
+    };
+    assert_lost(&nodes);
+    nodes.restart(2);
+    nodes.stop(2);
+    assert_lost(&nodes);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::entry::Position;
 use crate::error::{Result, StoreError};
 use crate::files::{self, FileId, OpenFile, Place, name_of};
 use crate::manifest::Decoded;
@@ -87,20 +88,33 @@ pub struct Verified {
     pub files: u64,
     /// Their size.
     pub bytes: u64,
-    /// One for the manifest, or one for each file that is damaged or can't be read.
+    /// One for a manifest that is damaged or behind the log, and one for each file that is damaged or can't be read.
     pub problems: Vec<StoreError>,
 }
 
 /// Reads all files of a store that isn't open, and changes nothing. A store whose erasure has begun has no files.
-pub fn verify_directory(dir: &Path) -> Verified {
+///
+/// `purged` is where the purged part of its log ends. Only that tells a store that is lost as a whole from a new one.
+pub fn verify_directory(dir: &Path, purged: Option<Position>) -> Verified {
     let mut verified = Verified::default();
     if files::is_erased(dir) {
         return verified;
     }
-    let manifest = read_manifest(dir).unwrap_or_else(|error| {
+    let read = match dir.try_exists() {
+        Ok(false) => Ok(None),
+        _ => read_manifest(dir),
+    };
+    let manifest = read.unwrap_or_else(|error| {
         verified.problems.push(error);
         None
     });
+    let durable = manifest.as_ref().and_then(|manifest| manifest.progress.position);
+    if verified.problems.is_empty() && durable < purged {
+        let problem = "it is missing, empty or outdated, and the log no longer has the entries that it lacks";
+        verified
+            .problems
+            .push(StoreError::damaged(dir.display(), problem));
+    }
     for id in manifest.iter().flat_map(Decoded::files) {
         verified.files += 1;
         verified.bytes = verified.bytes.saturating_add(id.bytes);

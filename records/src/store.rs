@@ -317,9 +317,15 @@ impl Store {
 
     /// Reads all visible spans.
     pub fn checksum(&self) -> Result<Checksum, StoreError> {
+        self.checksum_unless(&|| false)
+    }
+
+    /// Like [`Self::checksum`], but it polls `stop`, and fails with [`StoreError::Stopped`].
+    pub fn checksum_unless(&self, stop: &dyn Fn() -> bool) -> Result<Checksum, StoreError> {
         let (scanner, mut scratch) = (Scanner::new(self.view()), Vec::new());
         let (position, mut sum, mut spans) = (scanner.view.position, 0u128, 0);
         let add = |source| {
+            StoreError::unless(stop)?;
             if let Some((table, selection)) = scanner.select(&source, &Filter::EVERY_SPAN, Window::ALL)? {
                 let rows = Rows::of(&table)?;
                 let hashes = selected(&selection).map(|row| rows.hash(row, source.tenant(), &mut scratch));

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_records::{Options, Store, verify_directory};
+use quorate_records::{Options, Position, Store, StoreError, verify_directory};
 use quorate_span::{Attribute, Span, TraceId};
 
 use crate::random::Random;
@@ -84,13 +84,14 @@ fn a_store_that_has_met_damage_says_so_and_sends_no_snapshot() {
     assert!(store.snapshot().unwrap().next_chunk().is_ok());
 }
 
+/// Checks SCB-3.
 #[test]
 fn each_file_that_is_damaged_or_missing_is_found_whether_the_store_is_open_or_not() {
     let replica = with_one_span();
     let (store, dir) = (&replica.store, replica.dir.path());
     let orphan = dir.join("7.tmp");
     std::fs::write(&orphan, "left by a crash").unwrap();
-    let sound = verify_directory(dir);
+    let sound = verify_directory(dir, None);
     assert_eq!(
         (sound.files, sound.bytes, sound.problems.len()),
         (2, store.stats().disk_bytes, 0)
@@ -105,7 +106,7 @@ fn each_file_that_is_damaged_or_missing_is_found_whether_the_store_is_open_or_no
         for harm in harms {
             harm(&path);
             assert!(scrub(store).is_err());
-            let mut found = verify_directory(dir).problems;
+            let mut found = verify_directory(dir, None).problems;
             found.extend(store.damage());
             let names_it = found
                 .iter()
@@ -116,5 +117,30 @@ fn each_file_that_is_damaged_or_missing_is_found_whether_the_store_is_open_or_no
         }
     }
     Store::erase(dir).unwrap();
-    assert!(verify_directory(dir).problems.is_empty());
+    assert!(verify_directory(dir, None).problems.is_empty());
+}
+
+#[test]
+fn a_store_that_lacks_purged_entries_is_not_sound() {
+    let problems = |dir: &Path, purged| verify_directory(dir, purged).problems.len();
+    let replica = with_one_span();
+    let (dir, durable) = (replica.dir.path(), replica.store.durable().0);
+    let later = durable.map(|Position { term, index }| Position {
+        term,
+        index: index + 1,
+    });
+    assert_eq!((problems(dir, durable), problems(dir, later)), (0, 1));
+    let parent = tempfile::tempdir().unwrap();
+    let lost = parent.path().join("lost");
+    assert_eq!((problems(&lost, None), problems(&lost, durable)), (0, 1));
+    drop(Store::open(&lost, Options::default()).unwrap());
+    assert_eq!((problems(&lost, None), problems(&lost, durable)), (0, 1));
+}
+
+#[test]
+fn a_checksum_that_is_stopped_is_no_damage() {
+    let replica = with_one_span();
+    let stopped = replica.store.checksum_unless(&|| true);
+    assert!(matches!(stopped, Err(StoreError::Stopped)), "{stopped:?}");
+    assert!(replica.store.damage().is_none());
 }

@@ -26,7 +26,7 @@ use progress::Goal;
 use settings::{Assignment, Changes};
 
 /// From this format level on, nodes can change.
-const MEMBERS_LEVEL: u32 = 6;
+pub(crate) const MEMBERS_LEVEL: u32 = 6;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MembershipCommand {

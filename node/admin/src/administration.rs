@@ -11,7 +11,7 @@ use quorate_api::{
     LimitChanges, LimitsInForce, NodeStatus, Overview, ReplicaStatus,
 };
 use quorate_cluster::groups::Replicas;
-use quorate_cluster::meta::is_scrubbed;
+use quorate_cluster::meta::{is_scrubbed, is_shard};
 use quorate_cluster::{Audit, CurrentView, Leaders, LevelKeeper, Peers, View, level};
 use quorate_proto::ErrorCode;
 use quorate_replica::{Group, Shards};
@@ -90,8 +90,18 @@ impl Administration {
         answer
     }
 
+    /// The error for a replica without a checksum. Clients don't repeat the request, which wouldn't help.
+    fn damaged(&self, group: u32, damage: &str) -> ApiError {
+        let (name, own) = (self.replicas.describe(group), self.peers.own());
+        ApiError::new(
+            ErrorCode::NotFound,
+            format!("the replica of {name} on node {own} is damaged: {damage}"),
+        )
+    }
+
     async fn checksums(&self, wanted: Vec<u32>) -> Result<Vec<GroupChecksum>, ApiError> {
-        let is_wanted = |group: u32| wanted.is_empty() || wanted.contains(&group);
+        // Released clients name no group, and take each one that they get for a shard.
+        let is_wanted = |group: u32| wanted.contains(&group) || wanted.is_empty() && is_shard(group);
         let mut open = self.replicas.with_successors();
         open.dedup_by_key(|replica| replica.id());
         open.retain(|replica| is_wanted(replica.id()));
@@ -104,22 +114,30 @@ impl Administration {
                 && let Some(voter) = info.on(own)
                 && !open.iter().any(|replica| replica.id() == group)
             {
-                let name = self.replicas.describe(group);
-                // Clients repeat a request while a node starts, which wouldn't help with damage.
-                let (code, why) = match self.replicas.damage(group, voter) {
-                    Some(damage) => (ErrorCode::NotFound, damage),
-                    None => (ErrorCode::Starting, "retry".to_owned()),
-                };
-                return Err(ApiError::new(
-                    code,
-                    format!("node {own} has not opened {name}: {why}"),
-                ));
+                let what = format!(
+                    "node {own} has not opened {}; retry",
+                    self.replicas.describe(group)
+                );
+                return Err(match self.replicas.damage(group, voter) {
+                    Some(damage) => self.damaged(group, &damage),
+                    None => ApiError::new(ErrorCode::Starting, what),
+                });
             }
         }
+        // It is dropped with this future, when the caller has gone.
+        let waiting = Arc::new(());
         let mut groups = Vec::new();
         for replica in open {
-            let group = replica.id();
-            let sum = reading(move || replica.checksum()).await?;
+            let (group, waiting) = (replica.id(), Arc::downgrade(&waiting));
+            // A client would repeat the error of the read, and each attempt can take long.
+            if let Some(damage) = self
+                .replicas
+                .damage(group, replica.replica())
+                .filter(|_| !is_shard(group))
+            {
+                return Err(self.damaged(group, &damage));
+            }
+            let sum = reading(move || replica.checksum(&|| waiting.strong_count() == 0)).await?;
             groups.extend(sum.map(|sum| GroupChecksum {
                 group,
                 applied_index: sum.applied_index,

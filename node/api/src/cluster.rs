@@ -142,7 +142,7 @@ pub trait ClusterApi: Send + Sync {
     fn status(&self) -> Result<ClusterStatus, ApiError>;
     /// The status with a recent report of every node. Nodes that don't answer in time are named.
     fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>>;
-    /// Computes the checksums of the local replicas of these shards and span groups, or of all if none is named.
+    /// Computes the checksums of the local replicas of these shards and span groups, or of all shards if none is named.
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>>;
     /// What the series of a tenant look like, in lists of at most `limit` entries. Looks at every series here.
     fn head_stats(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<HeadStats, ApiError>>;

@@ -44,6 +44,8 @@ pub(crate) enum BackupError {
     Emptied(String),
     #[error("no replica of {group} was uploaded: {reasons}")]
     Group { group: String, reasons: String },
+    #[error("{0}")]
+    NoQuorum(String),
 }
 
 /// A backup that is to be made.
@@ -243,9 +245,18 @@ impl Coordinator<'_> {
                     }
                 }
             }
+            if let Some(why) = self.lost_quorum(group) {
+                return Err(BackupError::NoQuorum(why));
+            }
             deadline.get_or_insert(Instant::now() + PATIENCE);
             sleep(RETRY).await;
         }
+    }
+
+    /// Says so if damage has left a group no quorum. Waiting doesn't help then.
+    fn lost_quorum(&self, group: GroupId) -> Option<String> {
+        let parts = &self.node.parts;
+        parts.replicas.explain_lost_quorum(&*parts.view.get()?, group)
     }
 
     /// Another replica would upload the whole shard again, so a node that answers gets time to overcome a failure.
@@ -255,6 +266,7 @@ impl Coordinator<'_> {
             match self.upload_at(node, group).await {
                 Err(UploadError::Unavailable(_) | UploadError::Request(_))
                     if self.node.context.peers.reachable(node)
+                        && self.lost_quorum(group).is_none()
                         && Instant::now() < *deadline.get_or_insert(Instant::now() + NODE_PATIENCE) => {}
                 ended => return ended,
             }

@@ -70,7 +70,7 @@ async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey
         // A replica may be moved away or demoted while the node waits for it.
         let needs_vote = |key: &LogKey| meta.machine.is(|state| needs_vote(state, *key));
         replicas.retain(|key| key.group == META_GROUP || needs_vote(key));
-        replicas.retain(|key| !host.replicas.is_dispensed_with(*key));
+        replicas.retain(|key| !is_given_up(host, *key));
         let lacks = replicas.iter().map(|key| lack(&host.log, *key, needs_vote(key)));
         let lacks = futures_util::future::join_all(lacks).await;
         let mut groups: BTreeMap<Lack, Vec<GroupId>> = BTreeMap::new();
@@ -90,6 +90,19 @@ async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey
         readiness.wait_for(SUBJECT, reasons.join("; "));
         tokio::time::sleep(POLL).await;
     }
+}
+
+/// Whether the node is ready without a replica, because damage keeps it closed or has left its group no quorum.
+fn is_given_up(host: &GroupHost, key @ LogKey { group, replica }: LogKey) -> bool {
+    let lacks_quorum = || {
+        let view = host.view.get()?;
+        let open = host.log.group(group, replica).ok();
+        let voteless = open.filter(|open| !open.has_vote()).map(|_| replica);
+        let info = view.groups.get(&group)?;
+        Some(view.members.scrubs.lacks_quorum(group, info, voteless))
+    };
+    host.replicas.is_dispensed_with(key)
+        || host.replicas.is_dispensable(group) && lacks_quorum() == Some(true)
 }
 
 /// Whether a replica should be a voter. A meta replica that its own state doesn't name yet is taken for one.

@@ -147,7 +147,7 @@ impl ReplicaState for OpenShard {
         }))
     }
 
-    fn checksum(&self) -> io::Result<Option<Checksum>> {
+    fn checksum(&self, _: &(dyn Fn() -> bool + Sync)) -> io::Result<Option<Checksum>> {
         let sum = self.replica.storage().checksum().map_err(failed)?;
         Ok(Some(Checksum {
             applied_index: sum.position.map_or(0, |position| position.index),

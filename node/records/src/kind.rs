@@ -1,5 +1,6 @@
 //! Span groups as a kind of group. Each replica has a directory of its own.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,8 +14,8 @@ use quorate_cluster::groups::{
     storage_error,
 };
 use quorate_cluster::meta::SPAN_GROUPS;
-use quorate_raft_log::{GroupId, LogKey, run_blocking};
-use quorate_records::{Options, Store, StoreError, Verified, verify_directory};
+use quorate_raft_log::{GroupId, LogKey, LogPosition, run_blocking};
+use quorate_records::{Options, Position, Store, StoreError, Verified, verify_directory};
 use quorate_runtime::at_low_priority;
 use tokio_util::sync::CancellationToken;
 
@@ -35,12 +36,23 @@ pub fn group_kind(database_dir: &Path) -> Arc<dyn GroupKind> {
 }
 
 /// Reads the files of the replicas of a node that doesn't run: those of `group`, or of all span groups. It changes nothing.
-pub fn verify_replicas(database_dir: &Path, group: Option<GroupId>) -> io::Result<Vec<(LogKey, Verified)>> {
+/// `purged` says how far the node's logs are purged, and so what the files must have.
+pub fn verify_replicas(
+    database_dir: &Path,
+    purged: &BTreeMap<LogKey, LogPosition>,
+    group: Option<GroupId>,
+) -> io::Result<Vec<(LogKey, Verified)>> {
     let kind = SpanKind::new(database_dir);
-    let mut stored = kind.stored_replicas()?;
+    let mut stored = BTreeSet::from_iter(kind.stored_replicas()?);
+    stored.extend(purged.keys().filter(|key| SPAN_GROUPS.contains(&key.group)));
     stored.retain(|key| group.is_none_or(|group| group == key.group));
-    stored.sort_unstable();
-    let verify = |key| (key, verify_directory(&kind.dir_of(key)));
+    let verify = |key| {
+        let purged = purged.get(&key).map(|at| Position {
+            term: at.term,
+            index: at.index,
+        });
+        (key, verify_directory(&kind.dir_of(key), purged))
+    };
     Ok(stored.into_iter().map(verify).collect())
 }
 
@@ -160,8 +172,9 @@ impl ReplicaState for OpenReplica {
         }))
     }
 
-    fn checksum(&self) -> io::Result<Option<Checksum>> {
-        let found = self.0.store.checksum().map_err(failed)?;
+    fn checksum(&self, stop: &(dyn Fn() -> bool + Sync)) -> io::Result<Option<Checksum>> {
+        let store = &self.0.store;
+        let found = at_low_priority(|| store.checksum_unless(stop)).map_err(failed)?;
         Ok(Some(Checksum {
             applied_index: found.position.map_or(0, |position| position.index),
             hash: (found.sum >> 64) as u64 ^ found.sum as u64,

@@ -64,6 +64,16 @@ impl Node {
         GroupClient::new(group, replicas, peers.clone(), view.clone())
     }
 
+    /// Names the remedy in the error of a request to a group, if the cause is that damage has left the group no quorum.
+    pub(crate) fn explained(&self, group: GroupId, mut error: ApiError) -> ApiError {
+        let view = self.parts.view.get();
+        let why = view.and_then(|view| self.parts.replicas.explain_lost_quorum(&view, group));
+        if let Some(why) = why.filter(|_| error.code.retryable()) {
+            error.message = why;
+        }
+        error
+    }
+
     /// The open replicas of span groups, in any role.
     pub(crate) fn stores(&self) -> Vec<(Arc<Replica>, Arc<Store>)> {
         let with_store = |replica: Arc<Replica>| store_of(&replica).map(|store| (replica, store));

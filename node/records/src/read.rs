@@ -179,7 +179,7 @@ impl Reads {
             }
             match outcome {
                 Err(error) if error.code.retryable() && Instant::now() + RETRY < give_up_at => {}
-                outcome => return outcome,
+                outcome => return outcome.map_err(|error| self.node.explained(group, error)),
             }
             tokio::time::sleep(RETRY).await;
         }

@@ -159,9 +159,9 @@ impl Writer {
                 format!("{name} has not committed the request in time; retry"),
             )
         };
-        tokio::time::timeout_at(deadline.into(), committed)
-            .await
-            .map_err(late)?
+        let ended = tokio::time::timeout_at(deadline.into(), committed).await;
+        let ended = ended.map_err(late).flatten();
+        ended.map_err(|error| self.node.explained(group, error))
     }
 
     async fn forward(

@@ -1,7 +1,7 @@
 //! Span groups are backed up like shards.
 
 use super::{Store, metric};
-use crate::traces::{body, search, send};
+use crate::traces::{await_advice, body, destroy_manifest, search, send};
 
 #[test]
 fn spans_are_uploaded_once_and_restored_without_the_deleted_ones() {
@@ -29,4 +29,20 @@ fn spans_are_uploaded_once_and_restored_without_the_deleted_ones() {
     for node in 1..=3 {
         assert_eq!(search(&restored, node, "{}"), Vec::from_iter(2..=1_011));
     }
+}
+
+#[test]
+fn a_span_group_that_cannot_be_opened_is_recovered_from_the_backup_and_backups_work_again() {
+    let store = Store::directory();
+    let mut nodes = store.nodes(&["--traces-groups=1"]).founded(1, 1);
+    send(&nodes, 1, &body(1..21, 10));
+    nodes.run("backup create");
+    nodes.stop(1);
+    destroy_manifest(&nodes, 1);
+    nodes.restart(1);
+    await_advice(&nodes, &[1]);
+    nodes.assert_refused("backup create", "`quorate cluster recover`");
+    nodes.run("cluster recover --yes");
+    assert_eq!(search(&nodes, 1, "{}"), Vec::from_iter(1..=20));
+    nodes.run("backup create");
 }

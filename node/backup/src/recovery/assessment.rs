@@ -1,4 +1,4 @@
-//! Decides how a cluster goes on without its lost nodes. It does no I/O.
+//! Decides how a cluster goes on without its lost nodes, and without the replicas that can't be opened. It does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,10 +62,11 @@ pub(super) fn unfinished(surveys: &[Survey]) -> Option<(Plan, Vec<u64>)> {
         })
 }
 
-/// The plan that has removed all of `lost`, if the survivors have applied one.
+/// The plan that has removed all of `lost`, if the survivors have applied one. Without lost nodes, nothing ties a plan
+/// to this request.
 pub(super) fn finished<'a>(lost: &BTreeSet<u64>, surveys: &'a [Survey]) -> Option<&'a Plan> {
     let mut plans = surveys.iter().filter_map(|survey| survey.applied.as_ref());
-    plans.find(|plan| lost.is_subset(&plan.roster.removed))
+    plans.find(|plan| !lost.is_empty() && lost.is_subset(&plan.roster.removed))
 }
 
 /// A surviving replica.

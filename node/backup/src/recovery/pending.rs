@@ -24,11 +24,11 @@ pub enum PendingError {
     Directory(#[from] IdentityError),
     /// The file can't be decoded.
     #[error(
-        "the file {0} in the data directory is damaged ({1}); remove it, and run `quorate cluster recover --lost NODES` again"
+        "the file {0} in the data directory is damaged ({1}); remove it, and run `quorate cluster recover` again"
     )]
     Damaged(&'static str, String),
     /// The log of a chosen replica can't be changed.
-    #[error("the plan of `quorate cluster recover --lost NODES` can't be applied: {0}")]
+    #[error("the plan of `quorate cluster recover` can't be applied: {0}")]
     Log(#[from] std::io::Error),
 }
 

@@ -308,6 +308,7 @@ impl RecoveryApi for Recovery {
         };
         Ok(SurveyResponse {
             node: survey.node,
+            origin: survey.origin.clone(),
             members: peers
                 .nodes()
                 .into_iter()

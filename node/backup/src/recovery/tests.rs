@@ -6,7 +6,7 @@ use quorate_cluster::meta::{Command, Recovery, ReplicaInfo, Revival, StoredChang
 use quorate_cluster::{Identity, NodeInfo, framed};
 use quorate_raft_log::{LogKey, LogPosition};
 
-use super::assessment::{Assessment, PlanError, unfinished};
+use super::assessment::{Assessment, PlanError, finished, unfinished};
 use super::plan::{MAGIC, Plan};
 use super::survey::{Placement, ReplicaSurvey, Survey};
 use crate::documents::tests::check_golden;
@@ -126,6 +126,33 @@ fn a_meta_group_with_a_majority_keeps_its_replicas() {
         plan.roster.meta_replicas,
         BTreeMap::from([(1, 1), (2, 2), (5, 5)])
     );
+}
+
+#[test]
+fn groups_whose_replicas_cannot_be_opened_are_recovered_without_a_lost_node() {
+    let mut surveys = [1, 2, 3, 4, 5].map(|node| survey(node, (1, 10)));
+    assert_eq!(plan(&[], &surveys).err(), Some(PlanError::Needless));
+    for survey in &mut surveys {
+        let is_open = |held: &ReplicaSurvey| held.group != 3 && ![11, 12, 22].contains(&held.replica);
+        survey.replicas.retain(is_open);
+    }
+    assert_eq!(plan(&[], &surveys[..4]).err(), Some(PlanError::Silent(5)));
+    let (plan, recovery) = plan(&[], &surveys).unwrap();
+    assert_eq!(
+        plan.forced,
+        [(
+            3,
+            LogKey {
+                group: 1,
+                replica: 13
+            }
+        )]
+    );
+    assert_eq!((recovery.survivors.len(), plan.roster.removed.len()), (5, 0));
+    assert_eq!(Vec::from_iter(recovery.groups.keys().copied()), [1, 3]);
+    assert!(matches!(&recovery.groups[&3], Revival::Founded(founders) if founders.len() == 3));
+    surveys[0].applied = Some(plan);
+    assert_eq!(finished(&BTreeSet::new(), &surveys), None);
 }
 
 #[test]

@@ -77,7 +77,7 @@ impl Seeder {
         // Nodes that haven't restarted still know the series of the lost shard by ids that the new one gives to others.
         if self.founding != seeds.founding && !is_recovered_from(&self.founding, &seeds.founding) {
             return Err(io::Error::other(
-                "it waits for this node to apply the plan of `quorate cluster recover --lost NODES`",
+                "it waits for this node to apply the plan of `quorate cluster recover`",
             ));
         }
         let Some(&Some(backup)) = seeds.groups.get(&replica.group) else {

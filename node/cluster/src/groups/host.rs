@@ -15,7 +15,7 @@ use super::kind::{InUse, Loaded};
 use super::replica::Replica;
 use super::replicas::Replicas;
 use crate::identity::REJOIN;
-use crate::meta::is_scrubbed;
+use crate::meta::{UNOPENED, is_scrubbed};
 use crate::view::CurrentView;
 
 /// Why a replica can't be opened.
@@ -56,7 +56,7 @@ impl GroupHost {
     pub(crate) async fn open(&self, key: LogKey) -> Result<Arc<Replica>, OpenReplicaError> {
         let opened = self.load_and_join(key).await;
         let damage = match &opened {
-            Err(OpenReplicaError::DamagedState(damage)) => Some(damage.clone()),
+            Err(OpenReplicaError::DamagedState(damage)) => Some(format!("{UNOPENED}{damage}")),
             _ => None,
         };
         self.replicas.set_unopened(key, damage);

@@ -29,7 +29,8 @@ pub struct KindSpec {
     pub uses_disk_reserve: bool,
     /// Whether the cluster's status lists its groups. Released clients take every listed group but 0 for a shard.
     pub is_in_status: bool,
-    /// Whether a node is ready without a replica whose state is damaged or lost, because its other groups don't need it.
+    /// Whether a node is ready without a replica whose state is damaged or lost, and without a quorum that such replicas
+    /// have cost, because its other groups don't need them.
     pub is_dispensable: bool,
     /// How long a former leader may go on with work that its successor has to wait for. A replica that has lost its vote
     /// stays in the placement for that long, so that the successor can ask it.
@@ -150,8 +151,9 @@ pub trait ReplicaState: Any + Send + Sync {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Reads all of the replica, and blocks meanwhile. `None` if replicas of its kind aren't compared.
-    fn checksum(&self) -> io::Result<Option<Checksum>> {
+    /// Reads all of the replica, and blocks meanwhile. `None` if replicas of its kind aren't compared. It may fail early
+    /// once `stop` says that nobody waits for it.
+    fn checksum(&self, _stop: &(dyn Fn() -> bool + Sync)) -> io::Result<Option<Checksum>> {
         Ok(None)
     }
 }

@@ -175,8 +175,8 @@ impl Replica {
     }
 
     /// See [`ReplicaState::checksum`].
-    pub fn checksum(&self) -> io::Result<Option<Checksum>> {
-        self.state.checksum()
+    pub fn checksum(&self, stop: &(dyn Fn() -> bool + Sync)) -> io::Result<Option<Checksum>> {
+        self.state.checksum(stop)
     }
 
     pub(crate) fn is_initialized(&self) -> bool {

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use super::kind::GroupKind;
 use super::replica::Replica;
-use crate::meta::META_GROUP;
+use crate::meta::{META_GROUP, NO_QUORUM};
 use crate::view::View;
 
 /// The open replicas of this node, of all kinds.
@@ -86,10 +86,19 @@ impl Replicas {
 
     /// Whether damage keeps a replica from being opened, and the node is ready without it.
     pub(crate) fn is_dispensed_with(&self, key: LogKey) -> bool {
-        let is_dispensable = self
-            .kind(key.group)
-            .is_some_and(|kind| kind.spec().is_dispensable);
-        is_dispensable && self.unopened.read().contains_key(&key)
+        self.is_dispensable(key.group) && self.unopened.read().contains_key(&key)
+    }
+
+    /// Whether the node is ready although damage keeps a group out of service.
+    pub(crate) fn is_dispensable(&self, group: GroupId) -> bool {
+        self.kind(group).is_some_and(|kind| kind.spec().is_dispensable)
+    }
+
+    /// What an error has to say of a group to which damage has left no quorum. `None` for other groups.
+    pub fn explain_lost_quorum(&self, view: &View, group: GroupId) -> Option<String> {
+        let info = view.groups.get(&group)?;
+        let is_lost = view.members.scrubs.lacks_quorum(group, info, None);
+        is_lost.then(|| format!("{} {NO_QUORUM}", self.describe(group)))
     }
 
     /// Notes the damage that keeps a replica from being opened, or that there is none any more.

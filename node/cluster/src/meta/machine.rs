@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use quorate_raft_log::{
-    Durable, LogPosition, Payload, ReplicaId, SnapshotOut, SnapshotReader, SnapshotWriter, StateMachine,
+    Durable, LogKey, LogPosition, Payload, ReplicaId, SnapshotOut, SnapshotReader, SnapshotWriter,
+    StateMachine,
 };
 use rocksdb::{ColumnFamilyDescriptor, Options, WriteBatch, WriteOptions};
 use tokio::sync::watch;
@@ -65,6 +66,21 @@ pub fn decode_command(bytes: &[u8]) -> Result<Command, String> {
 /// Decodes the reply to a command.
 pub fn decode_reply(bytes: &[u8]) -> Result<Reply, String> {
     framed::decode(REPLY_MAGIC, VERSION, bytes)
+}
+
+/// Whether the stored meta state of a node that doesn't run has taken a replica out of its group. A crash may have interrupted
+/// the erasure of such a replica. `false` if no state can be read.
+pub fn has_left(db: &Db, LogKey { group, replica }: LogKey) -> bool {
+    let newest = || {
+        let own = stored_replicas(db).ok()?.into_iter().max()?;
+        let bytes = db.get_cf(&meta_family(db).ok()?, key(own)).ok()??;
+        Row::decode(&bytes).ok()?.state.cluster
+    };
+    newest().is_some_and(|cluster| {
+        let info = cluster.groups.get(&group);
+        replica < cluster.next_replica
+            && info.is_none_or(|info| info.members().all(|(held, _)| held.replica != replica))
+    })
 }
 
 impl MetaMachine {

@@ -28,7 +28,7 @@ pub use documents::{
 };
 pub use invitations::{Invitation, Invitations};
 pub use limits::{ClusterLimits, LeaseRequest, QuotaReturn, Tenants};
-pub use machine::{MetaMachine, column_family, decode_command, decode_reply, encode_command};
+pub use machine::{MetaMachine, column_family, decode_command, decode_reply, encode_command, has_left};
 pub(crate) use machine::{key as row_key, stored_replicas};
 pub use membership::{MemberCommand, Setting};
 pub use moves::MoveCommand;
@@ -42,6 +42,7 @@ pub use repairs::ScrubCommand;
 pub use row::{cluster_of_snapshot, snapshot_of_cluster};
 pub use scraping::{ScrapeText, ScrapeTexts};
 pub use scrubs::{Damage, RepairState, ScrubPass, ScrubRecord, Scrubs, scrubbed};
+pub(crate) use scrubs::{NO_QUORUM, UNOPENED};
 pub(crate) use state::UNFINISHED;
 #[cfg(test)]
 pub(crate) use state::tests::cluster as test_cluster;

@@ -108,17 +108,17 @@ fn report(
     // A report may arrive again after a later one.
     let pass = pass.filter(|pass| record.pass.is_none_or(|last| last.epoch <= pass.epoch));
     record.pass = pass.or(record.pass);
-    match damage {
-        Some(what) if record.damage.is_none() => {
+    let damage = damage.map(|what| String::from_iter(what.chars().take(MAX_DAMAGE_CHARS)));
+    match (damage, &mut record.damage) {
+        (Some(what), None) => {
             scrubs.epoch += 1;
-            record.damage = Some(Damage {
-                epoch: scrubs.epoch,
-                what: what.chars().take(MAX_DAMAGE_CHARS).collect(),
-            });
+            let epoch = scrubs.epoch;
+            record.damage = Some(Damage { epoch, what });
         }
-        Some(_) => {}
+        (Some(what), Some(known)) if known.is_outdated_by(&what) => known.what = what,
+        (Some(_), Some(_)) => {}
         // The damaged rows may have expired. A pass that began earlier may have read them before they were damaged.
-        None => {
+        (None, _) => {
             let began = pass.map_or(0, |pass| pass.epoch);
             record.damage.take_if(|damage| damage.epoch <= began);
         }
@@ -177,7 +177,7 @@ mod tests {
     use super::*;
     use crate::meta::moves::{self, MoveCommand};
     use crate::meta::placement::{FIRST_ALLOTTED_REPLICA, ReplicaInfo, ReplicaRole};
-    use crate::meta::scrubs::RepairState;
+    use crate::meta::scrubs::{RepairState, UNOPENED};
     use crate::meta::test_cluster;
 
     const SHARD: GroupId = 1;
@@ -237,6 +237,28 @@ mod tests {
         assert_eq!(try_repair(&mut cluster, 1, 3), Err(RepairError::Unverified(3)));
         cluster.groups.get_mut(&SHARD).unwrap().replicas.truncate(1);
         assert_eq!(state(&cluster, 1, true), RepairState::OnlyCopy);
+    }
+
+    #[test]
+    fn only_replicas_that_cannot_be_opened_cost_a_group_its_quorum() {
+        let mut cluster = test_cluster();
+        let close = |cluster: &mut Cluster, replica| {
+            report(cluster, (SHARD, replica), None, Some(format!("{UNOPENED}a file"))).unwrap();
+        };
+        let lacks_quorum = |cluster: &Cluster, voteless| {
+            let scrubs = &cluster.members.scrubs;
+            scrubs.lacks_quorum(SHARD, &cluster.groups[&SHARD], voteless)
+        };
+        damage(&mut cluster, 1);
+        damage(&mut cluster, 2);
+        assert!(!lacks_quorum(&cluster, Some(3)));
+        close(&mut cluster, 1);
+        assert!(!lacks_quorum(&cluster, None) && lacks_quorum(&cluster, Some(3)));
+        close(&mut cluster, 2);
+        intact(&mut cluster, 3);
+        assert_eq!(state(&cluster, 1, true), RepairState::NoQuorum);
+        damage(&mut cluster, 2);
+        assert_eq!(state(&cluster, 1, true), RepairState::Queued);
     }
 
     /// Checks SCB-2.

@@ -8,6 +8,12 @@ use serde::{Deserialize, Serialize};
 
 use super::placement::{GroupInfo, ReplicaInfo};
 
+/// How the text of a [`Damage`] begins if it keeps its replica from being opened, and so from voting.
+pub(crate) const UNOPENED: &str = "it can't be opened: ";
+/// What operators are told of a group that [lacks its quorum](Scrubs::lacks_quorum).
+pub(crate) const NO_QUORUM: &str = "has no quorum, because too many of its replicas can't be opened; \
+    `quorate cluster recover` continues it from a surviving replica or a backup";
+
 /// One reading of a replica, to its end or to its first damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScrubPass {
@@ -26,6 +32,13 @@ pub struct Damage {
     pub epoch: u64,
     /// The error of the storage.
     pub what: String,
+}
+
+impl Damage {
+    /// Whether a later report of its replica is news: the replica couldn't be opened and now can, or the reverse.
+    pub(crate) fn is_outdated_by(&self, what: &str) -> bool {
+        self.what.starts_with(UNOPENED) != what.starts_with(UNOPENED)
+    }
 }
 
 /// What is known of one replica.
@@ -72,6 +85,9 @@ pub enum RepairState {
     /// The voters that aren't known to be damaged are down.
     #[error("it can't be repaired while the nodes with the other replicas are down; start them")]
     PeersDown,
+    /// The voters that can be opened are no majority, so no leader can replace the others.
+    #[error("it can't be repaired: its group {NO_QUORUM}")]
+    NoQuorum,
 }
 
 impl RepairState {
@@ -79,7 +95,7 @@ impl RepairState {
     pub fn is_blocked(self) -> bool {
         matches!(
             self,
-            Self::Unfinalized | Self::OnlyCopy | Self::AllDamaged | Self::PeersDown
+            Self::Unfinalized | Self::OnlyCopy | Self::AllDamaged | Self::PeersDown | Self::NoQuorum
         )
     }
 }
@@ -107,6 +123,18 @@ impl Scrubs {
         info: &'a GroupInfo,
     ) -> impl Iterator<Item = ReplicaInfo> + 'a {
         scrubbed(info).filter(move |held| self.is_damaged(group, held.replica))
+    }
+
+    /// Whether so many voters can't be opened that the others are no majority. `voteless` is a new voter, which doesn't
+    /// count before a leader has admitted it.
+    pub fn lacks_quorum(&self, group: GroupId, info: &GroupInfo, voteless: Option<ReplicaId>) -> bool {
+        let is_unopened = |voter: &ReplicaInfo| {
+            let damage = self.damage(group, voter.replica);
+            damage.is_some_and(|damage| damage.what.starts_with(UNOPENED))
+        };
+        let voters = &info.replicas;
+        let votes = |voter: &&ReplicaInfo| !is_unopened(voter) && Some(voter.replica) != voteless;
+        voters.iter().any(is_unopened) && voters.iter().filter(votes).count() * 2 <= voters.len()
     }
 
     /// Whether only damaged voters stay if those on the nodes `removed` leave, although one of these may be intact.
@@ -146,6 +174,9 @@ impl Scrubs {
         held: ReplicaInfo,
         is_up: impl Fn(u64) -> bool,
     ) -> RepairState {
+        if self.lacks_quorum(group, info, None) {
+            return RepairState::NoQuorum;
+        }
         let mut peers = info.replicas.clone();
         peers.retain(|peer| peer.replica != held.replica);
         if peers.is_empty() {

@@ -82,7 +82,8 @@ fn log_damage(scrubber: &Scrubber, view: &View, earlier: &Logged) -> Logged {
 /// The report of damage that the meta group doesn't know yet.
 fn report(scrubber: &Scrubber, view: &View, Own { group, held, .. }: Own<'_>) -> Option<ScrubCommand> {
     let damage = scrubber.parts.replicas.damage(group, held.replica)?;
-    let is_new = !view.members.scrubs.is_damaged(group, held.replica);
+    let known = view.members.scrubs.damage(group, held.replica);
+    let is_new = known.is_none_or(|known| known.is_outdated_by(&damage));
     is_new.then_some(ScrubCommand::Report {
         group,
         replica: held.replica,

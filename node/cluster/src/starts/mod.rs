@@ -78,9 +78,7 @@ enum Refusal {
         "a peer belongs to another founding of a cluster; check the peers list, and whether it has an old disk"
     )]
     OtherFounding,
-    #[error(
-        "a peer and this node differ by a recovery; if that lasts, run `quorate cluster recover --lost NODES` again"
-    )]
+    #[error("a peer and this node differ by a recovery; if that lasts, run `quorate cluster recover` again")]
     Recovering,
     #[error("node {0} answers at the address of a peer; correct the peers list")]
     OtherNode(u64),

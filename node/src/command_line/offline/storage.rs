@@ -1,13 +1,15 @@
 //! `quorate storage`: what is stored in a data directory whose node does not run. It never repairs.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufWriter, Write};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
-use quorate_cli::print::printed;
-use quorate_raft_log::LogKey;
+use quorate_cli::print::{self, printed};
+use quorate_cluster::meta::has_left;
+use quorate_raft_log::{LogKey, LogPosition, inspect_logs};
 use quorate_record_groups::{Verified, verify_replicas};
 use quorate_series::show_time_ms;
 use quorate_storage::inspect::{self, ReplicaReport, StoredReplica};
@@ -77,8 +79,16 @@ fn verify(place: &Where) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
     let mut written = Ok(());
     let mut problems = offline.problems;
-    let of_spans =
-        verify_replicas(offline.db.path(), place.shard).context("can't list the replicas of span groups")?;
+    let purged = purged(&offline.db).unwrap_or_else(|error| {
+        print::note(format_args!(
+            "the logs can't be read, so lost spans may go unnoticed: {error}"
+        ));
+        // Damage of the journal may have been counted already.
+        problems = problems.max(u64::from(error.kind() == io::ErrorKind::InvalidData));
+        BTreeMap::new()
+    });
+    let of_spans = verify_replicas(offline.db.path(), &purged, place.shard)
+        .context("can't list the replicas of span groups")?;
     let shards = match place.shard {
         Some(_) if !of_spans.is_empty() => Vec::new(),
         shard => replicas(&offline.db, shard)?,
@@ -95,6 +105,15 @@ fn verify(place: &Where) -> anyhow::Result<()> {
     }
     printed(written)?;
     database::conclude(problems)
+}
+
+/// How far the log of each replica is purged. One that has left its group is erased before its log, so it is left out.
+fn purged(db: &quorate_cluster::Db) -> io::Result<BTreeMap<LogKey, LogPosition>> {
+    let logs = inspect_logs(db, |_, _, _, _| ControlFlow::Break(()))?;
+    let purged = logs
+        .into_iter()
+        .filter_map(|(log, report)| Some((log, report.purged?)));
+    Ok(purged.filter(|(log, _)| !has_left(db, *log)).collect())
 }
 
 fn describe_spans(
