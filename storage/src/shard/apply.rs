@@ -136,7 +136,7 @@ impl Shard {
             }
             Command::Retentions(wanted) => return self.apply_retentions(state, wanted).map(|()| Vec::new()),
             Command::Delete(deletion) => {
-                state.changes.mark_all();
+                state.changes.mark_all(&deletion.tenant);
                 self.apply_deletion(state, &deletion)?;
                 return Ok(Vec::new());
             }
@@ -161,6 +161,7 @@ impl Shard {
         mut outcome: PartOutcome,
     ) -> Result<PartOutcome, StorageError> {
         let part = registration.part;
+        state.changes.begin_part(part.tenant, part.backfill);
         let tenant = state.table.tenant(part.tenant);
         let mut run = PartRun {
             rules: Rules::new(state, part),

@@ -1,11 +1,11 @@
-//! When each time range last changed, for the query cache.
+//! When each time range last changed, for the query cache and the fit cache.
 //!
 //! This is kept in memory only. A stretch that isn't remembered counts as changed by the latest entry that may have
 //! done so: after a start, by the entry at which the state was loaded. An answer that was right at an entry is
 //! right at a later one if nothing it was computed from has changed in between. It doesn't matter which replicas
 //! were asked, as all apply the same log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::error::StorageError;
 use crate::shard::Shard;
@@ -16,37 +16,90 @@ const SPAN_BITS: u32 = 16;
 pub const CHANGE_SPAN_MS: i64 = 1 << SPAN_BITS;
 /// The most stretches that are remembered: three days of samples that come in time, in some 100 KB.
 const SPANS_MAX: usize = 4_096;
+/// The most tenants whose deletions and backfills are told from those of others.
+const TENANTS_MAX: usize = 1_024;
 /// No span lies between these.
 const NONE: (i64, i64) = (i64::MAX, i64::MIN);
 
-/// The last change of each span of time, of all tenants together.
+/// The last changes of samples. Deletions and backfills, which reach far back, don't count for other tenants.
 #[derive(Debug)]
 pub(crate) struct Changes {
+    /// Ordinary writes, of all tenants together.
+    written: Spans,
+    /// Backfills, of all tenants together. They count for the tenants that have made one.
+    backfilled: Spans,
+    tenants: BTreeMap<String, OfTenant>,
+    /// The entry that is being applied.
+    entry: u64,
+    /// Whether the part that is being applied is a backfill.
+    is_backfill: bool,
+    /// The first and the last of some spans in a row that the entry has changed.
+    current: (i64, i64),
+}
+
+/// The last entries that changed one tenant's past.
+#[derive(Debug, Default)]
+struct OfTenant {
+    /// Any sample may have changed.
+    all: u64,
+    backfill: u64,
+}
+
+/// The last change of each span of time.
+#[derive(Debug, Default)]
+struct Spans {
     /// By the span's number, the index of the last entry that changed it.
     spans: BTreeMap<i64, u64>,
     /// An upper bound of the last change of every span that is not in `spans`.
     others: u64,
-    /// The entry that is being applied.
-    entry: u64,
-    /// The first and the last of some spans in a row that it has changed.
-    current: (i64, i64),
+}
+
+impl Spans {
+    fn note(&mut self, span: i64, entry: u64) {
+        self.spans.insert(span, entry);
+        if self.spans.len() > SPANS_MAX {
+            self.forget();
+        }
+    }
+
+    /// Forgets the quarter of the spans that changed longest ago. Most callers ask about a later state.
+    fn forget(&mut self) {
+        let mut entries: Vec<u64> = self.spans.values().copied().collect();
+        let (_, newest_forgotten, _) = entries.select_nth_unstable(SPANS_MAX / 4);
+        self.others = self.others.max(*newest_forgotten);
+        self.spans.retain(|_, entry| *entry > self.others);
+    }
 }
 
 impl Changes {
     /// Starts from a state that was loaded at this entry, with no history of changes.
     pub(crate) fn after(entry: u64) -> Self {
         Self {
-            spans: BTreeMap::new(),
-            others: entry,
+            written: Spans {
+                spans: BTreeMap::new(),
+                others: entry,
+            },
+            backfilled: Spans::default(),
+            tenants: BTreeMap::new(),
             entry,
+            is_backfill: false,
             current: NONE,
         }
     }
 
     /// Attributes the following changes to this entry.
     pub(crate) fn begin(&mut self, entry: u64) {
-        self.entry = entry;
-        self.current = NONE;
+        (self.entry, self.is_backfill, self.current) = (entry, false, NONE);
+    }
+
+    /// Attributes the following samples to a part of the entry.
+    pub(crate) fn begin_part(&mut self, tenant: &str, is_backfill: bool) {
+        if is_backfill != self.is_backfill {
+            (self.is_backfill, self.current) = (is_backfill, NONE);
+        }
+        if is_backfill {
+            self.of(tenant).backfill = self.entry;
+        }
     }
 
     /// A sample of this time was stored. Nearly always its span is noted already.
@@ -65,39 +118,46 @@ impl Changes {
             (first, last) if span + 1 == first => (span, last),
             _ => (span, span),
         };
-        self.spans.insert(span, self.entry);
-        if self.spans.len() > SPANS_MAX {
-            self.forget();
+        match self.is_backfill {
+            true => self.backfilled.note(span, self.entry),
+            false => self.written.note(span, self.entry),
         }
     }
 
-    /// Any sample may have changed.
-    pub(crate) fn mark_all(&mut self) {
-        self.spans.clear();
-        self.others = self.entry;
+    /// Any sample of a tenant may have changed.
+    pub(crate) fn mark_all(&mut self, tenant: &str) {
+        self.of(tenant).all = self.entry;
     }
 
-    /// Forgets the quarter of the spans that changed longest ago. Most callers ask about a later state.
-    fn forget(&mut self) {
-        let mut entries: Vec<u64> = self.spans.values().copied().collect();
-        let (_, newest_forgotten, _) = entries.select_nth_unstable(SPANS_MAX / 4);
-        self.others = self.others.max(*newest_forgotten);
-        self.spans.retain(|_, entry| *entry > self.others);
+    /// Without room for a tenant, the one that changed longest ago is forgotten, and its change counts for all.
+    fn of(&mut self, tenant: &str) -> &mut OfTenant {
+        if self.tenants.len() >= TENANTS_MAX && !self.tenants.contains_key(tenant) {
+            let last = |own: &OfTenant| own.all.max(own.backfill);
+            let oldest = self.tenants.values().map(last).min().unwrap_or(0);
+            self.tenants.retain(|_, own| last(own) > oldest);
+            self.written.others = self.written.others.max(oldest);
+        }
+        self.tenants.entry(tenant.to_owned()).or_default()
     }
 
     /// The stretches of an inclusive window that may have changed after an entry: ascending, inclusive, apart.
-    fn since(&self, entry: u64, (start_ms, end_ms): (i64, i64)) -> Vec<(i64, i64)> {
+    fn since(&self, tenant: &str, entry: u64, (start_ms, end_ms): (i64, i64)) -> Vec<(i64, i64)> {
         if start_ms > end_ms {
             return Vec::new();
         }
-        if self.others > entry {
+        let own = self.tenants.get(tenant);
+        let backfilled = own.filter(|own| own.backfill > entry).map(|_| &self.backfilled);
+        let relevant = || backfilled.into_iter().chain([&self.written]);
+        if own.is_some_and(|own| own.all > entry) || relevant().any(|spans| spans.others > entry) {
             return vec![(start_ms, end_ms)];
         }
+        let within = relevant().flat_map(|of| of.spans.range(start_ms >> SPAN_BITS..=end_ms >> SPAN_BITS));
+        let spans: BTreeSet<i64> = within
+            .filter(|(_, last)| **last > entry)
+            .map(|(span, _)| *span)
+            .collect();
         let mut changed: Vec<(i64, i64)> = Vec::new();
-        for (span, last) in self.spans.range(start_ms >> SPAN_BITS..=end_ms >> SPAN_BITS) {
-            if *last <= entry {
-                continue;
-            }
+        for span in spans {
             let first_ms = span << SPAN_BITS;
             let last_ms = first_ms + (CHANGE_SPAN_MS - 1);
             match changed.last_mut() {
@@ -134,7 +194,7 @@ impl Shard {
         Ok(Changed {
             applied: state.applied.map_or(0, |position| position.index),
             cut_ms: state.cut_ms(tenant),
-            stretches: state.changes.since(entry, window_ms),
+            stretches: state.changes.since(tenant, entry, window_ms),
         })
     }
 }
@@ -154,24 +214,28 @@ mod tests {
     #[test]
     fn only_what_changed_later_is_told() {
         let mut changes = Changes::after(5);
-        assert_eq!(changes.since(4, (3, 7)), [(3, 7)], "nothing is known from before");
-        assert!(changes.since(5, ALL).is_empty());
+        assert_eq!(
+            changes.since("t", 4, (3, 7)),
+            [(3, 7)],
+            "nothing is known from before"
+        );
+        assert!(changes.since("t", 5, ALL).is_empty());
         mark(&mut changes, 6, [0, 1, SPAN, -1]);
         mark(&mut changes, 7, [4 * SPAN, 5 * SPAN - 1]);
         assert_eq!(
-            changes.since(5, ALL),
+            changes.since("t", 5, ALL),
             [(-SPAN, 2 * SPAN - 1), (4 * SPAN, 5 * SPAN - 1)]
         );
-        assert_eq!(changes.since(6, ALL), [(4 * SPAN, 5 * SPAN - 1)]);
-        assert!(changes.since(7, ALL).is_empty());
-        assert!(changes.since(5, (2 * SPAN, 4 * SPAN - 1)).is_empty());
-        assert!(changes.since(0, (1, 0)).is_empty());
+        assert_eq!(changes.since("t", 6, ALL), [(4 * SPAN, 5 * SPAN - 1)]);
+        assert!(changes.since("t", 7, ALL).is_empty());
+        assert!(changes.since("t", 5, (2 * SPAN, 4 * SPAN - 1)).is_empty());
+        assert!(changes.since("t", 0, (1, 0)).is_empty());
         mark(&mut changes, 8, [i64::MIN + 1, i64::MAX]);
-        assert_eq!(changes.since(7, ALL).len(), 2);
+        assert_eq!(changes.since("t", 7, ALL).len(), 2);
         changes.begin(9);
-        changes.mark_all();
-        assert_eq!(changes.since(8, (3, 7)), [(3, 7)]);
-        assert!(changes.since(9, ALL).is_empty());
+        changes.mark_all("t");
+        assert_eq!(changes.since("t", 8, (3, 7)), [(3, 7)]);
+        assert!(changes.since("t", 9, ALL).is_empty());
     }
 
     #[test]
@@ -180,11 +244,44 @@ mod tests {
         let spans = 3 * SPANS_MAX as i64;
         for span in 0..spans {
             mark(&mut changes, span as u64 + 1, [span * SPAN]);
-            assert!(changes.spans.len() <= SPANS_MAX);
+            assert!(changes.written.spans.len() <= SPANS_MAX);
         }
         let last = spans as u64;
-        assert_eq!(changes.since(last / 2, (0, 0)), [(0, 0)]);
+        assert_eq!(changes.since("t", last / 2, (0, 0)), [(0, 0)]);
         let newest = (spans - 100) * SPAN;
-        assert_eq!(changes.since(last - 100, ALL), [(newest, spans * SPAN - 1)]);
+        assert_eq!(changes.since("t", last - 100, ALL), [(newest, spans * SPAN - 1)]);
+    }
+
+    #[test]
+    fn deletions_and_backfills_count_only_for_their_tenant() {
+        let mut changes = Changes::after(0);
+        changes.begin(1);
+        changes.mark_all("deletes");
+        changes.begin_part("imports", true);
+        changes.mark(0);
+        changes.mark(SPAN);
+        changes.begin_part("t", false);
+        changes.mark(SPAN);
+        assert_eq!(changes.since("t", 0, ALL), [(SPAN, 2 * SPAN - 1)]);
+        assert_eq!(changes.since("imports", 0, ALL), [(0, 2 * SPAN - 1)]);
+        assert_eq!(changes.since("deletes", 0, ALL), [ALL]);
+        changes.begin(2);
+        changes.begin_part("imports", true);
+        (0..2 * SPANS_MAX as i64).for_each(|span| changes.mark(span * SPAN));
+        assert_eq!(changes.since("imports", 1, ALL), [ALL]);
+        assert!(changes.since("t", 1, ALL).is_empty());
+    }
+
+    #[test]
+    fn a_forgotten_tenant_counts_for_all() {
+        let mut changes = Changes::after(0);
+        for entry in 1..=TENANTS_MAX as u64 + 1 {
+            assert!(changes.since("t", 0, ALL).is_empty());
+            changes.begin(entry);
+            changes.mark_all(&entry.to_string());
+        }
+        assert_eq!(changes.tenants.len(), TENANTS_MAX);
+        assert_eq!(changes.since("1", 0, ALL), [ALL]);
+        assert!(changes.since("t", 1, ALL).is_empty());
     }
 }

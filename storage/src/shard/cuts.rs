@@ -45,12 +45,16 @@ impl Shard {
         change(state);
         state.tenant_cuts_due_ms = i64::MIN;
         if state.clock.limits().active_series {
-            state.changes.mark_all();
             let on_disk = self.disk_index(&state.flushed).tenants();
             let tenants: BTreeSet<String> = state.table.tenants().chain(on_disk).map(str::to_owned).collect();
             for tenant in tenants {
                 let old_ms = retentions.cut_ms(&tenant, &clock);
+                // Readers see for themselves that a cut has moved forward.
+                if state.cut_ms(&tenant) < retentions.visible_ms(&tenant, &clock) {
+                    state.changes.mark_all(&tenant);
+                }
                 if state.retentions.cut_ms(&tenant, &state.clock) < old_ms {
+                    state.changes.mark_all(&tenant);
                     let expired = Deletion {
                         tenant,
                         matcher_sets: vec![Vec::new()],
