@@ -50,6 +50,8 @@ pub const BACKUPS: u32 = 6;
 pub const SPANS: u32 = 6;
 /// From here on, nodes store which metrics are read.
 pub const USAGE: u32 = 6;
+/// From here on, rules may call Quorate's own functions.
+pub const OWN_FUNCTIONS: u32 = 6;
 
 /// `Err` if this version can't take part in a cluster at `level`.
 pub fn check(level: u32) -> Result<(), String> {

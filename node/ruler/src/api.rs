@@ -14,6 +14,7 @@ use quorate_api::ApiError;
 use quorate_cluster::groups::{CallError, GroupHandler, GroupRequest};
 use quorate_cluster::level;
 use quorate_proto::ErrorCode;
+use quorate_query::ast::functions::FunctionSpec;
 use quorate_raft_log::GroupId;
 use quorate_ruler_api::{RulerApi, RulerRequest, RulerResponse};
 use quorate_runtime::off_worker;
@@ -22,6 +23,7 @@ use tokio::time::Instant;
 
 use crate::group::RULES_TABLE;
 use crate::message::{Call, Message, is_read};
+use crate::plan::may_call;
 use crate::questions;
 use crate::ruler::Ruler;
 
@@ -42,6 +44,9 @@ impl RulerApi for Ruler {
                 let what = "rules and alerts need the newest formats; run `quorate cluster finalize` first";
                 return Err(ApiError::new(ErrorCode::Disabled, what));
             }
+            if view.level < level::OWN_FUNCTIONS {
+                refuse_own_functions(&request)?;
+            }
             let tenant = tenant.to_string();
             match request {
                 request if view.level >= level::STAGED_CHANGES && is_read(&request) => {
@@ -60,6 +65,31 @@ impl RulerApi for Ruler {
         }
         .boxed()
     }
+}
+
+/// During an upgrade the leader may be of a release that can't evaluate Quorate's own functions.
+pub(crate) fn refuse_own_functions(request: &RulerRequest) -> Result<(), ApiError> {
+    let groups: Vec<&RuleGroup> = match request {
+        RulerRequest::PutRules { group, .. } => vec![group],
+        RulerRequest::ReplaceRules { groups, .. } => groups.iter().collect(),
+        RulerRequest::ApplyRules { namespaces, .. } => namespaces.values().flatten().collect(),
+        _ => Vec::new(),
+    };
+    let calls =
+        |text: &str| quorate_query::parse(text).is_ok_and(|expr| expr.calls(FunctionSpec::is_extension));
+    for group in groups {
+        for rule in &group.rules {
+            if may_call(&rule.expr, FunctionSpec::is_extension) && off_worker(true, || calls(&rule.expr)) {
+                let what = format!(
+                    "rule {:?} of group {:?} calls one of Quorate's own functions, which needs the newest formats; run \
+                     `quorate cluster finalize` first",
+                    rule.name, group.name
+                );
+                return Err(ApiError::new(ErrorCode::Disabled, what));
+            }
+        }
+    }
+    Ok(())
 }
 
 impl Ruler {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use quorate_alerting::rules::{Compiled, Rule, RuleGroup, RuleKind};
 use quorate_api::ParsedQuery;
 use quorate_query::Features;
+use quorate_query::ast::functions::{FUNCTIONS, FunctionSpec};
 use quorate_series::Matcher;
 
 /// A rule that is ready to be evaluated.
@@ -64,6 +65,25 @@ pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
         });
     }
     planned
+}
+
+/// Whether an expression or a template may call such a function. It is cheap, because nothing is parsed.
+pub(crate) fn may_call(text: &str, is: fn(&FunctionSpec) -> bool) -> bool {
+    FUNCTIONS.iter().filter(|function| is(function)).any(|function| {
+        let mut rests = text.split(function.name).skip(1);
+        // A comment may follow the name, and in a template an escaped line break.
+        rests.any(|rest| rest.trim_start().starts_with(['(', '#', '\\']))
+    })
+}
+
+/// Whether a group may have to fit series to their history.
+pub(crate) fn may_fit(group: &RuleGroup) -> bool {
+    let of_rules = group.rules.iter().flat_map(|rule| {
+        let templates = rule.labels.values().chain(rule.annotations.values());
+        templates.chain([&rule.expr])
+    });
+    let mut texts = of_rules.chain(group.labels.values());
+    texts.any(|text| may_call(text, FunctionSpec::has_baseline))
 }
 
 /// `None`: it may read any.

@@ -11,6 +11,7 @@ use quorate_alerting::rules::{ActiveAlert, RuleGroup, next_tick, offset_ms};
 
 use crate::Ruler;
 use crate::evaluate::{Job, RuleOutcome, Version, Written};
+use crate::plan::may_fit;
 use crate::tenant::{GroupName, Tenant};
 
 /// Missed ticks are evaluated late, as far back as this.
@@ -36,6 +37,8 @@ struct Scheduled {
     is_suspended: bool,
     /// Whether this leader has completed an evaluation of it.
     has_counted: bool,
+    /// Whether it may fit series. That is slow whenever the fit cache lacks them, however fast its last tick was.
+    may_fit: bool,
 }
 
 impl Scheduled {
@@ -128,6 +131,7 @@ impl Schedule {
             postponed_since_ms: None,
             is_suspended: false,
             has_counted: false,
+            may_fit: may_fit(group),
         };
         self.0.insert(name.clone(), scheduled);
     }
@@ -165,7 +169,11 @@ impl Schedule {
                 .flat_map(|progress| &progress.rules);
             let took_us: u64 = last.map(|(_, took_us)| took_us).sum();
             // A new group may be slow, and one that failed may need a shard that the others don't.
-            if job.last_tick_ms.is_none() || group.retry_at_ms.is_some() || took_us > BUNDLE_US {
+            if job.last_tick_ms.is_none()
+                || group.retry_at_ms.is_some()
+                || took_us > BUNDLE_US
+                || group.may_fit
+            {
                 bundles.push(vec![job]);
                 continue;
             }

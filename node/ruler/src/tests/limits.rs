@@ -9,6 +9,7 @@ use quorate_series::Labels;
 use tokio::time::sleep;
 
 use super::world::{CONFIG, Setting, Storage, World};
+use crate::api::refuse_own_functions;
 use crate::rows::Formats;
 
 /// Lets every rule group have a tick, and the notifications of that arrive.
@@ -97,6 +98,36 @@ fn large_annotations_fail_their_rule_and_leave_room_for_a_small_one() {
         assert_eq!(notified(world), (51, 0));
         another_tenant_goes_on(world).await;
     });
+}
+
+#[test]
+fn own_functions_are_found_in_every_change_of_rules() {
+    for (expr, is_refused) in [
+        ("abs(anomaly_score(a))", true),
+        ("outlier_score(a[1h])", true),
+        ("forecast{a=\"forecast(a, 1)\"}", false),
+    ] {
+        let group = super::group(&format!("{{name: g, rules: [{{record: r, expr: '{expr}'}}]}}"));
+        let (namespace, groups) = (String::from("n"), vec![group.clone()]);
+        for request in [
+            RulerRequest::ApplyRules {
+                namespaces: [(namespace.clone(), groups.clone())].into(),
+                prune: false,
+            },
+            RulerRequest::ReplaceRules {
+                namespace: namespace.clone(),
+                groups,
+            },
+            RulerRequest::PutRules { namespace, group },
+        ] {
+            let answer = refuse_own_functions(&request);
+            assert_eq!(
+                answer.is_err_and(|error| error.message.contains("finalize")),
+                is_refused,
+                "{expr}"
+            );
+        }
+    }
 }
 
 #[test]

@@ -54,3 +54,42 @@ async fn slow_and_failing_groups_hold_up_no_others() {
     assert_eq!(shown(&schedule.take_due(&ruler, &tenant)), ["b5", "d1", "a2c2"]);
     assert_eq!(ruler.metrics.missed_ticks.get(), 3);
 }
+
+/// Checks ALR-6.
+#[tokio::test(start_paused = true)]
+async fn a_group_that_fits_series_is_evaluated_alone() {
+    let ruler = new_ruler(1, VirtualClock(Instant::now()));
+    let (mut tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    for expr in ["a", "anomaly_score (a)", "forecast(a, 1)", "forecast_total"] {
+        let group = super::group(&format!(
+            "{{name: g, interval: 1s, rules: [{{record: r, expr: '{expr}'}}]}}"
+        ));
+        let name = GroupName {
+            namespace: String::new(),
+            group: expr.into(),
+        };
+        let progress = Progress {
+            last_tick_ms: ruler.clock.now_ms(),
+            rules: vec![(String::new(), 100)],
+        };
+        tenant.progress.put(name.clone(), progress);
+        schedule.add(
+            &ruler,
+            ("t", &tenant),
+            (&name, &group),
+            vec!["r".into()],
+            vec![None],
+        );
+    }
+    advance(Duration::from_secs(5)).await;
+    let bundles = schedule.take_due(&ruler, &tenant);
+    let names = bundles
+        .iter()
+        .map(|jobs| Vec::from_iter(jobs.iter().map(|job| job.version.name.group.as_str())));
+    let expected = [
+        vec!["anomaly_score (a)"],
+        vec!["forecast(a, 1)"],
+        vec!["a", "forecast_total"],
+    ];
+    assert_eq!(Vec::from_iter(names), expected);
+}
