@@ -134,8 +134,9 @@ fn modifiers_move_the_history_too() {
         ("anomaly_score(rate(m[step() + 5m]))", "step()"),
         ("forecast(anomaly_score(m), 60)", "recording rule"),
     ] {
-        let error = evaluate(&source, query, NOW_MS).unwrap_err();
-        assert!(error.contains(refusal), "{query}: {error}");
+        let error = parse(query).unwrap_err();
+        assert!(error.message().contains(refusal), "{query}: {error}");
+        assert_eq!(error.line_column(), (1, query.find('(').unwrap() + 2), "{query}");
     }
     for time_ms in [i64::MIN / 4 + 1, i64::MAX / 4] {
         assert_eq!(values(&source, "forecast(vector(2), 1e300)", time_ms), [2.0]);
@@ -226,4 +227,27 @@ fn histories_and_windows_count_for_the_limits() {
         let error = eval_instant(&parse(query).unwrap(), &source, NOW_MS, &options).unwrap_err();
         assert!(error.to_string().contains("max_memory_bytes"), "{query}: {error}");
     }
+}
+
+#[test]
+fn a_past_point_at_which_the_argument_fails_is_a_gap() {
+    // The second series of `info` lives for an hour yesterday, and again shortly before the end.
+    let source =
+        loaded("load 5m\n m 1+1x600\n info{v=\"1\"} 1x600\n info{v=\"2\"} _x300 1x11 _x285 1 stale\n");
+    let (failing, with_gaps) = ("m * on () group_left () info", "m unless on () info{v=\"2\"}");
+    assert!(evaluate(&source, failing, NOW_MS - 15 * MINUTE_MS).is_err());
+    for call in ["anomaly_upper(_)", "forecast(_, 600)"] {
+        let found = values(&source, &call.replace("(_", &format!("({failing}")), NOW_MS);
+        assert_eq!(found.len(), 1);
+        assert_eq!(
+            found,
+            values(&source, &call.replace("(_", &format!("({with_gaps}")), NOW_MS)
+        );
+    }
+    let now_failing = evaluate(
+        &source,
+        &format!("anomaly_score({failing})"),
+        NOW_MS - 15 * MINUTE_MS,
+    );
+    assert!(now_failing.unwrap_err().contains("duplicate series"));
 }

@@ -8,7 +8,9 @@ use futures_util::future::try_join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_api::{ApiError, ParsedQuery};
 use quorate_cluster::View;
+use quorate_proto::ErrorCode;
 use quorate_query::ast::Expr;
+use quorate_query::ast::functions::FunctionSpec;
 use quorate_query::eval_range;
 use quorate_query::part::{PartAnswer, PartRequest, PartSpec};
 use quorate_query::source::{
@@ -210,7 +212,12 @@ impl Source for ClusterSource {
         }
         let evaluated = evaluate_in_shards(&self.reader, session, &shards, query, request.spec);
         let evaluated = self.runtime.block_on(unless_aborted(request.abort, evaluated));
-        evaluated.map_err(SourceError::new)
+        let has_baseline = || query.expr.calls(FunctionSpec::has_baseline);
+        match evaluated {
+            // The engine must meet the failure itself to treat it as a gap in the past.
+            Err(error) if error.code == ErrorCode::Execution && has_baseline() => Ok(None),
+            other => other.map_err(SourceError::new),
+        }
     }
 }
 

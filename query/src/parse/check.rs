@@ -6,6 +6,7 @@ use crate::ast::{
     VectorSelector,
 };
 use crate::parse::ParseError;
+use crate::parse::baseline::unpinned;
 use crate::parse::quote::quote;
 use crate::parse::selector::METRIC_NAME;
 
@@ -128,6 +129,9 @@ impl Checker<'_> {
             } else {
                 self.expect(arg, wanted, &context)?;
             }
+        }
+        if func.has_baseline() {
+            unpinned(node).map_err(|message| self.error(node.args[0].span(), message))?;
         }
         Ok(func.return_type)
     }

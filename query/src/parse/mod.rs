@@ -1,5 +1,6 @@
 //! From query text to syntax tree and back.
 
+mod baseline;
 mod check;
 mod duration;
 mod duration_expr;
@@ -19,6 +20,7 @@ mod token;
 use std::fmt;
 
 pub use crate::ast::functions;
+pub(crate) use baseline::unpinned;
 pub use duration::{DurationContext, DurationError, DurationExprError, format_duration, parse_duration};
 pub use features::{Features, UnknownFeature};
 pub use number::format_number;

@@ -1,4 +1,7 @@
 //! Restricts an expression to some of its series, so that their history can be read without that of the others.
+//!
+//! What is read for a series depends on its own labels alone, and a batch reads at least that. So an expression that
+//! doesn't fail for a batch wouldn't fail for any of its series, and gaps don't depend on how series are batched.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +17,7 @@ const MAX_LABELS: usize = 16;
 /// Tells the series of an expression apart by the labels that their inputs have too.
 pub(super) struct Splitter<'a> {
     expr: &'a Expr,
-    names: Vec<&'a str>,
+    names: BTreeSet<&'a str>,
 }
 
 impl<'a> Splitter<'a> {
@@ -23,31 +26,43 @@ impl<'a> Splitter<'a> {
         let names = names.into_iter().filter(|name| separates(expr, name));
         Splitter {
             expr,
-            names: names.take(MAX_LABELS).collect(),
+            names: names.collect(),
         }
     }
 
-    /// The numbers of some series, in groups that can only be evaluated together.
+    /// The names of the labels that tell a series from others.
+    pub(super) fn names_of<'s>(&self, labels: &'s Labels) -> Vec<&'s str> {
+        let names = labels.into_iter().map(|(name, _)| name);
+        names
+            .filter(|name| self.names.contains(*name))
+            .take(MAX_LABELS)
+            .collect()
+    }
+
+    /// The numbers of some series, in groups that can only be evaluated together. Those with the same names are adjacent.
     pub(super) fn groups(&self, series: &[Labels], numbers: impl Iterator<Item = usize>) -> Vec<Vec<usize>> {
-        let mut groups: BTreeMap<Vec<Option<&str>>, Vec<usize>> = BTreeMap::new();
+        let mut groups = BTreeMap::<_, Vec<usize>>::new();
         for number in numbers {
-            let values = self.names.iter().map(|name| series[number].get(name));
-            groups.entry(values.collect()).or_default().push(number);
+            let names = self.names_of(&series[number]);
+            let values = Vec::from_iter(names.iter().map(|name| series[number].get(name)));
+            groups.entry((names, values)).or_default().push(number);
         }
         groups.into_values().collect()
     }
 
-    /// An expression that gives these series the same values, and gives few other series.
-    pub(super) fn restricted(&self, series: &[Labels]) -> Expr {
-        let matcher = |name: &&str| {
-            let values: BTreeSet<&str> = series
-                .iter()
-                .map(|labels| labels.get(name).unwrap_or(""))
-                .collect();
+    /// An expression that gives these series the same values. It gives few others if they have the same names.
+    pub(super) fn restricted(&self, series: &[&Labels]) -> Expr {
+        let names = series.iter().map(|labels| self.names_of(labels));
+        let shared = names.reduce(|mut shared, names| {
+            shared.retain(|name| names.contains(name));
+            shared
+        });
+        let matcher = |name: &str| {
+            let values: BTreeSet<&str> = series.iter().filter_map(|labels| labels.get(name)).collect();
             let pattern = values.into_iter().map(literal).collect::<Vec<_>>().join("|");
             (pattern.len() <= MAX_PATTERN_BYTES).then(|| Matcher::new(MatchOp::Re, name, &pattern).ok())?
         };
-        let matchers: Vec<Matcher> = self.names.iter().filter_map(matcher).collect();
+        let matchers: Vec<Matcher> = shared.into_iter().flatten().filter_map(matcher).collect();
         let mut expr = self.expr.clone();
         let mut left = vec![&mut expr];
         while let Some(next) = left.pop() {
@@ -108,15 +123,15 @@ mod tests {
     fn selectors_get_the_labels_that_pass_through() {
         let series = [
             Labels::from_pairs([("a", "x.y"), ("b", "1")]).unwrap(),
-            Labels::from_pairs([("a", "z")]).unwrap(),
+            Labels::from_pairs([("a", "z"), ("b", "2"), ("c", "3")]).unwrap(),
         ];
         let restricted = |query: &str| {
             let expr = parse_with(query, Features::ALL).unwrap();
-            Splitter::new(&expr, series.iter()).restricted(&series)
+            Splitter::new(&expr, series.iter()).restricted(&series.each_ref())
         };
         assert_eq!(
             restricted("rate(m[5m])").to_string(),
-            r#"rate(m{a=~"x\\.y|z",b=~"|1"}[5m])"#
+            r#"rate(m{a=~"x\\.y|z",b=~"1|2"}[5m])"#
         );
         for (query, expected) in [
             ("m / n * time()", "a b"),

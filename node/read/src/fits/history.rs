@@ -1,5 +1,8 @@
 //! Reads the values of some series at the points of their history, a day at a time.
+//!
+//! A series has a gap at a point if the expression fails there when it is restricted to the series' group.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use quorate_api::ApiError;
@@ -14,6 +17,11 @@ use quorate_series::Labels;
 use quorate_statistics::history::{DAY, HOUR, POINT_MS};
 use quorate_statistics::scattered;
 use quorate_storage::Changed;
+
+use super::batch::Splitter;
+
+/// A failed evaluation counts as this many samples, so that batches shrink where many fail.
+const FAILURE_SAMPLES: u64 = 20_000;
 
 /// The samples that histories are read from.
 pub(crate) trait Stored {
@@ -47,11 +55,11 @@ pub(super) struct Histories {
 }
 
 impl Histories {
-    /// Evaluates `expr`, which has at least the ascending `series`. Points before `retained` stay empty.
+    /// Evaluates the request's expression for some ascending `series`. Points before `retained` stay empty.
     pub(super) fn read(
         stored: &dyn Stored,
         request: &FitRequest<'_>,
-        (expr, series): (&Expr, &[Labels]),
+        series: &[Labels],
         points: Range<i64>,
         retained: i64,
     ) -> Result<Histories, EvalError> {
@@ -62,39 +70,80 @@ impl Histories {
             values: vec![vec![f64::NAN; count]; series.len()],
             samples_read: 0,
         };
-        let wanted = FitRequest { series, ..*request };
         let options = EvalOptions {
             fixed_order: true,
             ..*request.options
         };
+        let wanted = FitRequest {
+            series,
+            options: &options,
+            ..*request
+        };
+        let splitter = Splitter::new(request.expr, series.iter());
+        let expr = splitter.restricted(&Vec::from_iter(series));
         let (mut first, mut slice) = (points.start.max(retained), DAY as i64);
         while first < points.end {
             // Storage keeps the samples of a day together.
             let end = points.end.min(first - first.rem_euclid(slice) + slice);
-            match stored.range(expr, (first * POINT_MS, (end - 1) * POINT_MS, POINT_MS), &options) {
-                Ok(evaluated) => {
-                    histories.add(&wanted, evaluated);
-                    first = end;
+            let read = match evaluate(stored, &wanted, &expr, first..end) {
+                Ok(Some(evaluated)) => {
+                    histories.add(&wanted, evaluated, |_| true);
+                    Ok(())
                 }
+                Ok(None) => histories.add_around_failures(stored, &wanted, &splitter, first..end),
+                Err(error) => Err(error),
+            };
+            match read {
+                Ok(()) => first = end,
                 Err(error) if is_too_large(&error) && slice > HOUR as i64 => slice /= 2,
-                Err(EvalError::Execution(error)) => {
-                    return Err(EvalError::Execution(format!(
-                        "in the history of the last week: {error}"
-                    )));
-                }
                 Err(error) => return Err(error),
             }
         }
         Ok(histories)
     }
 
-    fn add(&mut self, wanted: &FitRequest<'_>, evaluated: Evaluated) {
+    /// Halves the groups of an evaluation that has failed, and then the points, until one group fails at one point. That
+    /// takes less than two evaluations for each group and point, and about twenty for a single failure.
+    fn add_around_failures(
+        &mut self,
+        stored: &dyn Stored,
+        wanted: &FitRequest<'_>,
+        splitter: &Splitter<'_>,
+        points: Range<i64>,
+    ) -> Result<(), EvalError> {
+        let groups = splitter.groups(wanted.series, 0..wanted.series.len());
+        let mut failed = vec![(&groups[..], points)];
+        while let Some((groups, points)) = failed.pop() {
+            self.samples_read += FAILURE_SAMPLES;
+            let ((low, high), middle) = (
+                groups.split_at(groups.len() / 2),
+                points.start.midpoint(points.end),
+            );
+            let halves = match (groups.len(), points.end - points.start) {
+                (2.., _) => [(low, points.clone()), (high, points)],
+                (_, 2..) => [(groups, points.start..middle), (groups, middle..points.end)],
+                _ => continue,
+            };
+            for (groups, points) in halves {
+                let numbers: BTreeSet<usize> = groups.iter().flatten().copied().collect();
+                let series = Vec::from_iter(numbers.iter().map(|number| &wanted.series[*number]));
+                match evaluate(stored, wanted, &splitter.restricted(&series), points.clone())? {
+                    // Other series may have lacked some of their inputs.
+                    Some(evaluated) => self.add(wanted, evaluated, |number| numbers.contains(number)),
+                    None => failed.push((groups, points)),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, wanted: &FitRequest<'_>, evaluated: Evaluated, is_meant: impl Fn(&usize) -> bool) {
         self.samples_read += evaluated.stats.samples_read;
         let Value::Matrix(matrix) = evaluated.value else {
             return;
         };
         for mut series in matrix {
-            let Some(number) = wanted.number_of(&series.labels) else {
+            let Some(number) = wanted.number_of(&series.labels).filter(&is_meant) else {
                 continue;
             };
             for (at, _) in &series.histograms {
@@ -127,6 +176,33 @@ impl Histories {
             }
         }
         digests
+    }
+}
+
+/// `None` if the expression fails on the samples of these points.
+fn evaluate(
+    stored: &dyn Stored,
+    request: &FitRequest<'_>,
+    expr: &Expr,
+    points: Range<i64>,
+) -> Result<Option<Evaluated>, EvalError> {
+    if let Some(abort) = (request.options.abort)() {
+        return Err(EvalError::Aborted(abort));
+    }
+    let times = (points.start * POINT_MS, (points.end - 1) * POINT_MS, POINT_MS);
+    match stored.range(expr, times, request.options) {
+        Err(error) if is_failure(&error) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+fn is_failure(error: &EvalError) -> bool {
+    match error {
+        // It has failed in a part that a shard evaluated.
+        EvalError::Source(error) => error
+            .get::<ApiError>()
+            .is_some_and(|error| error.code == ErrorCode::Execution),
+        other => matches!(other, EvalError::Execution(_)),
     }
 }
 

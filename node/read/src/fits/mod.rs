@@ -2,7 +2,8 @@
 //!
 //! A fit applies for an hour. It is used only after the replicas have confirmed that the week before it is unchanged, so
 //! the cache never changes a result. Replicas know when samples changed but not whose, so those hours are read again and
-//! compared by a hash, and only fits whose input differs are dropped.
+//! compared by a hash, and only fits whose input differs are dropped. What one evaluation can't compare in time is left
+//! for the next.
 //!
 //! A history ends well before its hour begins. A rule uses that time to fit the next hour, a few series at each evaluation.
 
@@ -12,9 +13,8 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -34,7 +34,7 @@ use quorate_statistics::history::{DAY, HOUR, POINT_MS, WEEK};
 use batch::Splitter;
 use history::Histories;
 pub(crate) use history::Stored;
-use store::{Block, Entry, Key, Store, bytes_of};
+use store::{Block, Doubted, Entry, Key, Store, bytes_of};
 
 /// About how many stored samples one batch reads: some tens of milliseconds.
 const BATCH_SAMPLES: u64 = 8_000_000;
@@ -131,7 +131,7 @@ impl FitCache {
         }
         let known = hours.iter().map(Hour::known).min().unwrap_or(0);
         if known < request.series.len() {
-            return Err(job.out_of_time(known));
+            return Err(job.out_of_time(known, &hours));
         }
         if asker.is_rule
             && let Err(error) = job.fit_ahead(next)
@@ -167,7 +167,7 @@ fn refusal(message: String) -> EvalError {
 /// The fits of a request for one hour.
 struct Hour {
     key: Key,
-    blocks: Vec<Arc<Block>>,
+    blocks: Vec<(Arc<Block>, Doubted)>,
     /// For each series, its fit or that it has too little history, if that is known yet.
     fits: Vec<Option<Option<Arc<Fit>>>>,
 }
@@ -268,10 +268,11 @@ impl<'a> Job<'a> {
         ))
     }
 
-    fn out_of_time(&self, known: usize) -> EvalError {
-        let advice = match self.is_cached && known > 0 {
+    fn out_of_time(&self, known: usize, hours: &[Hour]) -> EvalError {
+        let advice = match hours.iter().any(|hour| !hour.blocks.is_empty()) {
             true => {
-                "the next evaluation continues with the others, if read.fit_cache_bytes has room for them"
+                "evaluations in the same hour continue with the others, if read.fit_cache_bytes has room for them, so a \
+                 rule needs an interval well below an hour"
             }
             false => "ask for fewer series or a shorter range, or store the argument with a recording rule",
         };
@@ -282,7 +283,7 @@ impl<'a> Job<'a> {
         ))
     }
 
-    /// The cached fits for an hour that are still valid. Those that can't be checked in time count as invalid.
+    /// The cached fits for an hour that are still valid. Those that can't be checked in time are kept, but not used.
     fn load(&self, end: i64, until: Instant) -> Result<Hour, EvalError> {
         let mut hour = Hour {
             key: self.key(end),
@@ -298,18 +299,19 @@ impl<'a> Job<'a> {
             return Ok(hour);
         };
         let changed = self.changed(&entry, &hour.key)?;
-        for block in entry.blocks {
-            match changed.is_empty()
-                || (Instant::now() < until && self.is_unchanged(&block, end, &changed)?)
-            {
-                true => hour.blocks.push(block),
-                false => _ = self.cache.invalidated.inc_by(block.series.len() as u64),
+        for (block, mut doubted) in entry.blocks {
+            doubted
+                .iter_mut()
+                .zip(changed)
+                .for_each(|(is_doubted, is_changed)| *is_doubted |= is_changed);
+            match self.differs(&block, end, &mut doubted, until) {
+                Ok(true) => _ = self.cache.invalidated.inc_by(block.series.len() as u64),
+                Err(error) if !is_timeout(&error) => return Err(error),
+                _ => hour.blocks.push((block, doubted)),
             }
         }
-        let cached = hour
-            .blocks
-            .iter()
-            .flat_map(|block| block.series.iter().zip(&block.fits));
+        let valid = hour.blocks.iter().filter(|(_, doubted)| !doubted.contains(&true));
+        let cached = valid.flat_map(|(block, _)| block.series.iter().zip(&block.fits));
         let cached: HashMap<&Labels, &Option<Arc<Fit>>> = cached.collect();
         for (fit, labels) in hour.fits.iter_mut().zip(self.request.series) {
             *fit = cached.get(labels).map(|fit| (*fit).clone());
@@ -318,8 +320,8 @@ impl<'a> Job<'a> {
         Ok(hour)
     }
 
-    /// The hours of an entry's week whose values may have changed, as runs of their numbers.
-    fn changed(&self, entry: &Entry, key: &Key) -> Result<Vec<Range<usize>>, EvalError> {
+    /// The hours of an entry's week whose values may have changed.
+    fn changed(&self, entry: &Entry, key: &Key) -> Result<Doubted, EvalError> {
         let Reach { oldest_ms, newest_ms } = self.reach;
         let window_ms = (
             key.first.saturating_mul(POINT_MS).saturating_add(oldest_ms),
@@ -329,7 +331,7 @@ impl<'a> Job<'a> {
             let point = time_ms.div_euclid(POINT_MS) - (key.end - WEEK_POINTS);
             point.clamp(0, WEEK_POINTS - 1) as usize / HOUR
         };
-        let mut hours = BTreeSet::new();
+        let mut hours = [false; WEEK / HOUR];
         for ((_, applied), mut changed) in entry
             .applied
             .iter()
@@ -340,33 +342,46 @@ impl<'a> Job<'a> {
                 changed.stretches = vec![window_ms];
             }
             for (first_ms, last_ms) in changed.stretches {
-                hours.extend(
-                    hour_of(first_ms.saturating_sub(newest_ms))..=hour_of(last_ms.saturating_sub(oldest_ms)),
-                );
+                let touched =
+                    hour_of(first_ms.saturating_sub(newest_ms))..=hour_of(last_ms.saturating_sub(oldest_ms));
+                touched.for_each(|hour| hours[hour] = true);
             }
         }
-        let hours = Vec::from_iter(hours);
-        let runs = hours.chunk_by(|before, hour| before + 1 == *hour);
-        Ok(runs.map(|run| run[0]..run[0] + run.len()).collect())
+        Ok(hours)
     }
 
-    fn is_unchanged(&self, block: &Block, end: i64, hours: &[Range<usize>]) -> Result<bool, EvalError> {
-        let expr = Splitter::new(self.request.expr, block.series.iter()).restricted(&block.series);
+    /// Reads a block's doubted hours again until the time is up, and says whether one of them has other values.
+    fn differs(
+        &self,
+        block: &Block,
+        end: i64,
+        doubted: &mut Doubted,
+        until: Instant,
+    ) -> Result<bool, EvalError> {
         let point = |hour: usize| end - WEEK_POINTS + (hour * HOUR) as i64;
-        for run in hours {
+        while let Some(first) = doubted.iter().position(|is_doubted| *is_doubted)
+            && Instant::now() < until
+        {
+            let run = first
+                ..first
+                    + doubted[first..]
+                        .iter()
+                        .take_while(|is_doubted| **is_doubted)
+                        .count();
             let points = point(run.start)..point(run.end);
             let read = Histories::read(
                 self.stored,
                 self.request,
-                (&expr, &block.series),
+                &block.series,
                 points.clone(),
                 self.retained,
             )?;
             if read.digests(0..block.series.len(), points) != block.digests[run.clone()] {
-                return Ok(false);
+                return Ok(true);
             }
+            doubted[run].fill(false);
         }
-        Ok(true)
+        Ok(false)
     }
 
     /// Stores the fits of an hour, unless a shard was missing from their histories.
@@ -375,7 +390,7 @@ impl<'a> Job<'a> {
             return Ok(());
         };
         let (blocks, is_rule) = (hour.blocks.clone(), self.asker.is_rule);
-        let bytes = blocks.iter().map(|block| bytes_of(&block.series)).sum();
+        let bytes = blocks.iter().map(|(block, _)| bytes_of(&block.series)).sum();
         let entry = Entry { applied, blocks };
         match self
             .cache
@@ -403,7 +418,9 @@ impl<'a> Job<'a> {
         let is_missing = |number: &usize| hours.iter().any(|hour| hour.fits[*number].is_none());
         let missing: Vec<usize> = (0..series.len()).filter(is_missing).collect();
         let mut due = share * series.len() as f64 - (series.len() - missing.len()) as f64;
-        if due <= 0.0 {
+        // A block that is still doubted means that the time is up.
+        let mut blocks = hours.iter().flat_map(|hour| &hour.blocks);
+        if due <= 0.0 || blocks.any(|(_, doubted)| doubted.contains(&true)) {
             return Ok(());
         }
         let splitter = Splitter::new(self.request.expr, missing.iter().map(|number| &series[*number]));
@@ -417,10 +434,12 @@ impl<'a> Job<'a> {
         let points = (hours[hours.len() - 1].key.end - hours[0].key.end) as usize + WEEK;
         let mut size = 1;
         while Instant::now() < until {
-            let mut batch = Vec::new();
-            while let Some(group) =
-                groups.next_if(|group| batch.len() < size && group.len() as f64 * turn <= due)
-            {
+            let mut batch: Vec<usize> = Vec::new();
+            let names = |number: usize| splitter.names_of(&series[number]);
+            while let Some(group) = groups.next_if(|group| {
+                let is_alike = batch.first().is_none_or(|first| names(*first) == names(group[0]));
+                batch.len() < size && is_alike && group.len() as f64 * turn <= due
+            }) {
                 due -= group.len() as f64;
                 batch.extend(group);
             }
@@ -428,7 +447,7 @@ impl<'a> Job<'a> {
                 break;
             }
             batch.sort_unstable();
-            let samples = self.fit_batch(&splitter, &batch, hours)?;
+            let samples = self.fit_batch(&batch, hours)?;
             let affordable = (BATCH_SAMPLES * batch.len() as u64 / samples.max(1)) as usize;
             size = affordable.min(4 * batch.len()).min(BATCH_VALUES / points).max(1);
         }
@@ -436,12 +455,7 @@ impl<'a> Job<'a> {
     }
 
     /// Fits the series of these numbers for the hours that lack them. Returns how many samples it read.
-    fn fit_batch(
-        &self,
-        splitter: &Splitter<'_>,
-        batch: &[usize],
-        hours: &mut [Hour],
-    ) -> Result<u64, EvalError> {
+    fn fit_batch(&self, batch: &[usize], hours: &mut [Hour]) -> Result<u64, EvalError> {
         let series: Vec<Labels> = batch
             .iter()
             .map(|number| self.request.series[*number].clone())
@@ -449,8 +463,7 @@ impl<'a> Job<'a> {
         let lacks = |hour: &&mut Hour| batch.iter().any(|number| hour.fits[*number].is_none());
         let hours: Vec<&mut Hour> = hours.iter_mut().filter(lacks).collect();
         let points = hours[0].key.end - WEEK_POINTS..hours[hours.len() - 1].key.end;
-        let expr = splitter.restricted(&series);
-        let read = Histories::read(self.stored, self.request, (&expr, &series), points, self.retained)?;
+        let read = Histories::read(self.stored, self.request, &series, points, self.retained)?;
         for hour in hours {
             let week = hour.key.end - WEEK_POINTS..hour.key.end;
             let missing: Vec<usize> = (0..batch.len())
@@ -467,11 +480,12 @@ impl<'a> Job<'a> {
             }
             self.cache.fitted.inc_by(fits.len() as u64);
             if self.is_cached {
-                hour.blocks.push(Arc::new(Block {
+                let block = Block {
                     series: missing.iter().map(|at| series[*at].clone()).collect(),
                     fits,
                     digests: read.digests(missing.into_iter(), week),
-                }));
+                };
+                hour.blocks.push((Arc::new(block), [false; WEEK / HOUR]));
                 self.keep(hour)?;
             }
         }

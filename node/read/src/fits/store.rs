@@ -2,6 +2,7 @@
 //!
 //! A tenant may use room that others leave free. When the room is needed, only tenants that have more than an equal share
 //! lose fits. The fits of a rule are *pinned*: they make way for nothing but the rules of a tenant within its share.
+//! Once they are idle, as those of a deleted rule are, they make way for other rules before any fit that is in use by a rule.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,12 +13,14 @@ use quorate_series::Labels;
 use quorate_statistics::fit::{Fit, Model};
 use quorate_statistics::history::{HOUR, WEEK};
 
-/// Fits that weren't used for this long are dropped.
+/// Fits that weren't used for this long are dropped, unless they are pinned.
 const IDLE: Duration = Duration::from_secs(15 * 60);
+/// The same for pinned fits. A rule pins those of the next hour too, which can be needed two hours later.
+const PINNED_IDLE: Duration = Duration::from_secs(130 * 60);
 /// How often they are looked for.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// About what a block takes besides its series, and an entry besides its blocks and its expression.
-const OVERHEAD_BYTES: usize = 256 + WEEK / HOUR * size_of::<u64>();
+const OVERHEAD_BYTES: usize = 256 + size_of::<Doubted>() + WEEK / HOUR * size_of::<u64>();
 
 /// Everything that a fit depends on, except for the series and its samples.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -43,12 +46,15 @@ pub(super) struct Block {
     pub(super) digests: Vec<u64>,
 }
 
+/// For each hour of the week, whether it may have changed and has yet to be compared with its digest.
+pub(super) type Doubted = [bool; WEEK / HOUR];
+
 /// The fits of one expression for one hour.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entry {
-    /// For each shard, the entry of its log up to which all changes are in the fits.
+    /// For each shard, the entry of its log up to which all changes are in the fits or among the doubted hours.
     pub(super) applied: Vec<(u32, u64)>,
-    pub(super) blocks: Vec<Arc<Block>>,
+    pub(super) blocks: Vec<(Arc<Block>, Doubted)>,
 }
 
 /// About what the fits of these series take.
@@ -116,14 +122,16 @@ impl Store {
     /// Makes the slots of some keys of one tenant and expression at least this large.
     fn resize(&mut self, keys: &[Key], bytes: u64, is_rule: bool, now: Instant) -> bool {
         if now.duration_since(self.swept) >= SWEEP_INTERVAL {
-            self.slots.retain(|_, slot| now.duration_since(slot.used) < IDLE);
+            let limit = |slot: &Slot| if slot.is_pinned { PINNED_IDLE } else { IDLE };
+            self.slots
+                .retain(|_, slot| now.duration_since(slot.used) < limit(slot));
             self.bytes = self.slots.values().map(|slot| slot.bytes).sum();
             self.swept = now;
         }
         let bytes = bytes + (OVERHEAD_BYTES + keys[0].expr.len()) as u64;
         let growth = |key: &Key| bytes.saturating_sub(self.slots.get(key).map_or(0, |slot| slot.bytes));
         let growth: u64 = keys.iter().map(growth).sum();
-        let Some(victims) = self.victims(keys, growth, is_rule) else {
+        let Some(victims) = self.victims(keys, growth, is_rule, now) else {
             return false;
         };
         for key in victims {
@@ -145,7 +153,7 @@ impl Store {
     }
 
     /// The slots that must go so that those of `keys` can grow. `None` if too few may go.
-    fn victims(&self, keys: &[Key], growth: u64, is_rule: bool) -> Option<Vec<Key>> {
+    fn victims(&self, keys: &[Key], growth: u64, is_rule: bool, now: Instant) -> Option<Vec<Key>> {
         let mut excess = (self.bytes + growth).saturating_sub(self.max_bytes);
         if excess == 0 {
             return Some(Vec::new());
@@ -157,11 +165,20 @@ impl Store {
         }
         let share = self.max_bytes / held.len() as u64;
         let mut candidates: Vec<_> = self.slots.iter().filter(|(key, _)| !keys.contains(key)).collect();
-        candidates.sort_by_key(|(key, slot)| (slot.is_pinned, held[&*key.tenant] <= share, slot.used));
+        let is_idle = |slot: &Slot| now.duration_since(slot.used) >= IDLE;
+        candidates.sort_by_key(|(key, slot)| {
+            (
+                slot.is_pinned,
+                slot.is_pinned && !is_idle(slot),
+                held[&*key.tenant] <= share,
+                slot.used,
+            )
+        });
         let mut victims = Vec::new();
         for (key, slot) in candidates {
             let (is_own, is_over) = (*key.tenant == *tenant, held[&*key.tenant] > share);
             let may_go = match slot.is_pinned {
+                true if is_idle(slot) => is_rule && (is_own || is_over),
                 true => is_rule && is_over && held[tenant] <= share,
                 false => is_own || is_over,
             };
@@ -234,5 +251,19 @@ mod tests {
         assert!(!store.pin(&both, UNIT / 2, now));
         assert!(store.pin(&both, UNIT / 2, now + IDLE));
         assert_eq!(held(&store, "a"), 2);
+    }
+
+    #[test]
+    fn a_rule_with_a_long_interval_keeps_its_fits() {
+        let start = Instant::now();
+        let mut store = Store::new(10 * UNIT, start);
+        assert_eq!(
+            fill(&mut store, "rule", 0..1, true) + fill(&mut store, "query", 0..1, false),
+            2
+        );
+        for (idle, expected) in [(8 * IDLE, (1, 0)), (PINNED_IDLE, (0, 0))] {
+            assert!(store.pin(&[key("other", 0)], 1, start + idle));
+            assert_eq!((held(&store, "rule"), held(&store, "query")), expected);
+        }
     }
 }

@@ -341,3 +341,79 @@ fn without_room_a_rule_is_refused_and_a_query_is_answered() {
     assert_eq!(query.ask(UPPER), world.seen(None).ask(UPPER));
     assert!(cache.bytes.get() <= 8_000);
 }
+
+#[test]
+fn a_failure_in_the_past_is_a_gap_for_its_group_alone() {
+    let mut world = World::new();
+    let since = |first_ms: i64, points: i64| (0..points).map(move |at| (first_ms + at * POINT_MS - 10, 0.0));
+    for series in 0..SERIES {
+        world.write("info", series, since(START_MS + POINT_MS, 60 * HOUR_POINTS));
+    }
+    let joined = r#"anomaly_upper(m + on (b) group_left () {__name__=~"info|twin"})"#;
+    let cache = FitCache::new(1 << 20);
+    let before = world.seen(Some(&cache)).ask(joined);
+    world.write("twin", 2, since(world.now_ms - 30 * HOUR_MS, 40));
+    let expected = world.seen(None).ask("anomaly_upper(m unless on (b) twin)");
+    assert!(expected.is_ok() && expected != before);
+    assert_eq!(world.seen(Some(&cache)).ask(joined), expected);
+    let sliced = Seen {
+        max_steps: 40,
+        ..world.seen(Some(&cache))
+    };
+    assert_eq!(sliced.ask(&joined.replace("twin", "twin|none")), expected);
+    // Alone, the series has the same gaps as in a batch.
+    let alone = joined.replace("(m +", r#"(m{b="2"} +"#);
+    assert_eq!(
+        world.seen(Some(&cache)).ask(&alone),
+        world
+            .seen(None)
+            .ask(r#"anomaly_upper(m{b="2"} unless on (b) twin)"#)
+    );
+}
+
+#[test]
+fn checking_continues_after_a_timeout() {
+    let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
+    world.check(&cache, UPPER);
+    world.delete(SERIES, START_MS, world.now_ms);
+    // The time suffices to read the week of one of the three blocks.
+    let answers = Vec::from_iter((0..3).map(|_| {
+        let hurried = Seen {
+            in_time: AtomicU64::new(9),
+            ..world.seen(Some(&cache))
+        };
+        hurried.ask(UPPER)
+    }));
+    assert!(
+        answers[0].as_ref().unwrap_err().contains("continue"),
+        "{answers:?}"
+    );
+    assert_eq!(answers[2], world.seen(None).ask(UPPER));
+    assert_eq!((cache.fitted.get(), cache.invalidated.get()), (SERIES as u64, 0));
+}
+
+#[test]
+fn another_tenant_causes_no_reads() {
+    let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
+    let limits = Limits {
+        retention_ms: 1000 * HOUR_MS as u64,
+        active_series: true,
+        ..Limits::default()
+    };
+    world.apply(&encode_limits_entry(world.now_ms, &limits));
+    world.check(&cache, UPPER);
+    let deletion = Deletion {
+        tenant: "other".to_owned(),
+        matcher_sets: vec![Vec::new()],
+        start_ms: START_MS,
+        end_ms: world.now_ms,
+    };
+    world.apply(&encode_deletion_entry(world.now_ms, &deletion));
+    let retentions = [("other".to_owned(), HOUR_MS as u64)].into();
+    world.apply(&encode_retentions_entry(world.now_ms, &retentions));
+    let hurried = Seen {
+        in_time: AtomicU64::new(0),
+        ..world.seen(Some(&cache))
+    };
+    assert_eq!(hurried.ask(UPPER), world.seen(None).ask(UPPER));
+}

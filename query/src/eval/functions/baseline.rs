@@ -4,14 +4,15 @@
 //! may provide the fits of that week, since it can cache them.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_series::Labels;
 use quorate_statistics::fit::{Fit, Fitted, Model};
 use quorate_statistics::history::{MIN_VALUES, POINT_MS, RECENT, WEEK, end_at, point_at};
 
-use crate::ast::functions::{BaselineFunction, FunctionSpec, TimeUse};
-use crate::ast::{At, Call, DurationValue, Expr};
+use crate::ast::functions::BaselineFunction;
+use crate::ast::{Call, Expr};
 use crate::eval::annotate;
 use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
@@ -21,7 +22,7 @@ use crate::eval::memory::{Charge, labels_bytes};
 use crate::eval::packed::Packed;
 use crate::eval::scalar::{self, Scalar};
 use crate::eval::vector::{Ready, Vector, duplicate_labels};
-use crate::parse::DurationContext;
+use crate::parse::unpinned;
 use crate::source::{FIT_BYTES, FitRequest, Fits};
 use crate::value::EvalError;
 
@@ -33,7 +34,7 @@ pub(super) fn evaluate<'q>(
     grid: Grid,
     function: BaselineFunction,
 ) -> Result<Vector<'q>, EvalError> {
-    let unpinned = unpinned(call)?;
+    let unpinned = unpinned(call).map_err(EvalError::Execution)?;
     let seconds = call
         .args
         .get(1)
@@ -60,81 +61,60 @@ pub(super) fn evaluate<'q>(
     Vector::new(&ctx.memory, labels, Ready::new(columns))
 }
 
-/// The argument without its `@`, if it has one, which then applies to the call. Refuses an argument whose past would
-/// depend on the query.
-fn unpinned(call: &Call) -> Result<Option<(Expr, At)>, EvalError> {
-    let refuse = |what: &str| {
-        Err(EvalError::Execution(format!(
-            "the argument of {} {what}",
-            call.func.name
-        )))
-    };
-    let argument = &call.args[0];
-    if argument.calls(FunctionSpec::has_baseline) {
-        return refuse(
-            "can't use forecast or an anomaly function; store the inner result with a recording rule",
-        );
-    }
-    if argument.descendants().any(depends_on_query) {
-        return refuse("can't use start(), end(), step() or range(); write a fixed duration");
-    }
-    let Some(at) = argument.descendants().find_map(at_of) else {
-        return Ok(None);
-    };
-    let mut expr = argument.clone();
-    let (mut left, mut all_pinned) = (vec![&mut expr], true);
-    while let Some(next) = left.pop() {
-        match next {
-            Expr::VectorSelector(selector) => all_pinned &= selector.at.take() == Some(at),
-            Expr::MatrixSelector(matrix) => all_pinned &= matrix.selector.at.take() == Some(at),
-            Expr::Subquery(subquery) => all_pinned &= subquery.at.take() == Some(at),
-            other => left.extend(other.children_mut()),
-        }
-    }
-    if !all_pinned || expr.descendants().any(|inner| at_of(inner).is_some()) {
-        return refuse("must have the same @ on all of its outermost selectors and subqueries, and no other");
-    }
-    Ok(Some((expr, at)))
-}
-
-fn at_of(expr: &Expr) -> Option<At> {
-    match expr {
-        Expr::VectorSelector(selector) => selector.at,
-        Expr::MatrixSelector(matrix) => matrix.selector.at,
-        Expr::Subquery(subquery) => subquery.at,
-        _ => None,
-    }
-}
-
-fn depends_on_query(expr: &Expr) -> bool {
-    let durations = match expr {
-        Expr::Call(call) => return call.func.facts.time == TimeUse::Query,
-        Expr::VectorSelector(selector) => [selector.offset.as_ref(), None, None],
-        Expr::MatrixSelector(matrix) => [matrix.selector.offset.as_ref(), Some(&matrix.range), None],
-        Expr::Subquery(node) => [node.offset.as_ref(), Some(&node.range), node.step.as_ref()],
-        _ => return false,
-    };
-    let varies = |duration: &DurationValue| {
-        let with = |step_ms, range_ms| duration.resolve_ms(DurationContext { step_ms, range_ms }).ok();
-        with(0, 0) != with(1 << 35, 1 << 37)
-    };
-    durations.into_iter().flatten().any(varies)
-}
-
 fn grid_of(start_ms: i64, step_ms: i64, count: usize) -> Result<Grid, EvalError> {
     let out_of_range = || EvalError::BadRequest("the time of the query is out of range".to_owned());
     Grid::of(start_ms, step_ms, count).ok_or_else(out_of_range)
 }
 
-/// The points from `first` up to `end`, exclusive.
-fn points(ctx: &Context<'_>, first: i64, end: i64) -> Result<Grid, EvalError> {
-    let (first_ms, last_ms) = (first.saturating_mul(POINT_MS), (end - 1).saturating_mul(POINT_MS));
+/// The numbers of the wanted series at some points, by their labels without the metric's name; NaN where there is none.
+/// A point at which the expression fails is a gap, which takes at most two evaluations for each point.
+fn at_points<'a>(
+    ctx: &'a Context<'a>,
+    expr: &'a Expr,
+    is_wanted: impl Fn(&Labels) -> bool,
+    points: Range<i64>,
+    charge: &mut Charge<'a>,
+) -> Result<BTreeMap<Labels, Vec<f64>>, EvalError> {
+    let time_ms = |point: i64| point.saturating_mul(POINT_MS);
+    let (first_ms, last_ms) = (time_ms(points.start), time_ms(points.end - 1));
     let count = Grid::range(first_ms, last_ms, POINT_MS, ctx.options.max_steps)?.count;
-    grid_of(first_ms, POINT_MS, count)
+    let (mut all, mut left) = (BTreeMap::<Labels, Vec<f64>>::new(), vec![(0usize, count)]);
+    while let Some((first, end)) = left.pop() {
+        let grid = grid_of(time_ms(points.start + first as i64), POINT_MS, end - first)?;
+        let mut read = || -> Result<(), EvalError> {
+            let mut vector = ctx.vector(expr, grid)?;
+            let mut column = Column::new(&ctx.memory, grid.count)?;
+            for labels in std::mem::take(&mut vector.labels) {
+                vector.next(&mut column)?;
+                column.drop_histograms();
+                let labels = drop_metadata(&labels);
+                if column.present().iter().next().is_none() || !is_wanted(&labels) {
+                    continue;
+                }
+                if !all.contains_key(&labels) {
+                    charge.grow(labels.as_bytes().len() + count * size_of::<f64>(), 0)?;
+                }
+                let values = &mut all.entry(labels).or_insert_with(|| vec![f64::NAN; count])[first..];
+                column
+                    .iter()
+                    .for_each(|(at, value)| values[at] = values[at].max(value));
+            }
+            Ok(())
+        };
+        match read() {
+            Err(EvalError::Execution(_)) => {
+                ctx.work(WEEK + all.len())?;
+                all.values_mut()
+                    .for_each(|values| values[first..end].fill(f64::NAN));
+                if end - first > 1 {
+                    left.extend([(first.midpoint(end), end), (first, first.midpoint(end))]);
+                }
+            }
+            other => other?,
+        }
+    }
+    Ok(all)
 }
-
-/// The numbers of a series at the steps, and at the points before them.
-type Observed<'a> = [Packed<'a>; 2];
 
 /// A call, and the evaluation that its results belong to.
 struct Results<'q> {
@@ -155,10 +135,21 @@ impl<'q> Results<'q> {
     ) -> Result<(Vec<Labels>, Vec<Packed<'q>>), EvalError> {
         let last_ms = grid.time_ms(grid.count - 1);
         let first_point = point_at(grid.time_ms(0)) + 1 - RECENT as i64;
-        let grids = [grid, points(ctx, first_point, point_at(last_ms) + 1)?];
         let mut charge = ctx.memory.nothing();
-        let (labels, observed): (Vec<_>, Vec<_>) =
-            self.observe(ctx, expr, grids, &mut charge)?.into_iter().unzip();
+        let mut observed = self.observe(ctx, expr, grid, &mut charge)?;
+        let before = at_points(
+            ctx,
+            expr,
+            |_| true,
+            first_point..point_at(last_ms) + 1,
+            &mut charge,
+        )?;
+        for labels in before.keys() {
+            observed
+                .entry(labels.clone())
+                .or_insert(Packed::new(&ctx.memory, false)?);
+        }
+        let (labels, observed): (Vec<_>, Vec<_>) = observed.into_iter().unzip();
         let mut ends: Vec<i64> = (0..grid.count).map(|step| end_at(grid.time_ms(step))).collect();
         ends.dedup();
         charge.grow(labels.len().saturating_mul(ends.len() * FIT_BYTES), 0)?;
@@ -175,7 +166,8 @@ impl<'q> Results<'q> {
         };
         let fits = fits(ctx, &request)?;
         let (mut columns, mut unfitted, mut unusable) = (Vec::new(), false, false);
-        for (series, [at_steps, at_points]) in observed.into_iter().enumerate() {
+        for (series, at_steps) in observed.into_iter().enumerate() {
+            let before = before.get(&labels[series]);
             ctx.work(self.steps * RECENT)?;
             let mut out = Packed::new(&self.ctx.memory, false)?;
             for step in 0..self.steps {
@@ -186,9 +178,8 @@ impl<'q> Results<'q> {
                     continue;
                 };
                 let first = (point_at(time_ms) + 1 - first_point) as usize - RECENT;
-                let recent: [f64; RECENT] = std::array::from_fn(|at| {
-                    at_points.numbers().get(first + at).copied().unwrap_or(f64::NAN)
-                });
+                let recent: [f64; RECENT] =
+                    std::array::from_fn(|at| before.map_or(f64::NAN, |values| values[first + at]));
                 if let Some(value) = value.or_else(|| fit.between_samples(&recent)) {
                     match self.result(fit, (step, time_ms), value, &recent) {
                         Some(result) => out.set_cell(step, Cell::Number(result))?,
@@ -218,45 +209,44 @@ impl<'q> Results<'q> {
         }
     }
 
-    /// Evaluates the argument on both grids. Series are known by their labels without the metric's name.
+    /// Evaluates the argument at the steps. Series are known by their labels without the metric's name.
     fn observe<'a>(
         &self,
         ctx: &'a Context<'a>,
         expr: &'a Expr,
-        grids: [Grid; 2],
+        grid: Grid,
         charge: &mut Charge<'a>,
-    ) -> Result<BTreeMap<Labels, Observed<'a>>, EvalError> {
+    ) -> Result<BTreeMap<Labels, Packed<'a>>, EvalError> {
         let mut all = BTreeMap::new();
         let is_raw = self.function != BaselineFunction::Forecast
             && matches!(expr.without_parens(), Expr::VectorSelector(_));
-        for (which, grid) in grids.into_iter().enumerate() {
-            let mut vector = ctx.vector(expr, grid)?;
-            let mut column = Column::new(&ctx.memory, grid.count)?;
-            charge.grow(labels_bytes(&vector.labels), 0)?;
-            for labels in std::mem::take(&mut vector.labels) {
-                vector.next(&mut column)?;
-                if column.drop_histograms() {
-                    annotate::left_out(ctx, self.call, annotate::HISTOGRAMS);
-                }
-                if column.present().iter().next().is_none() {
-                    continue;
-                }
-                if is_raw && which == 0 {
-                    annotate::possible_counter(ctx, self.call, metric_name(&labels));
-                }
-                let nothing = [Packed::new(&ctx.memory, false)?, Packed::new(&ctx.memory, false)?];
-                let held = &mut all.entry(drop_metadata(&labels)).or_insert(nothing)[which];
-                if column.present().overlaps(|word| held.word(word)) {
-                    return Err(duplicate_labels());
-                }
-                held.take_in(&column)?;
+        let mut vector = ctx.vector(expr, grid)?;
+        let mut column = Column::new(&ctx.memory, grid.count)?;
+        charge.grow(labels_bytes(&vector.labels), 0)?;
+        for labels in std::mem::take(&mut vector.labels) {
+            vector.next(&mut column)?;
+            if column.drop_histograms() {
+                annotate::left_out(ctx, self.call, annotate::HISTOGRAMS);
             }
+            if column.present().iter().next().is_none() {
+                continue;
+            }
+            if is_raw {
+                annotate::possible_counter(ctx, self.call, metric_name(&labels));
+            }
+            let held = all
+                .entry(drop_metadata(&labels))
+                .or_insert(Packed::new(&ctx.memory, false)?);
+            if column.present().overlaps(|word| held.word(word)) {
+                return Err(duplicate_labels());
+            }
+            held.take_in(&column)?;
         }
         Ok(all)
     }
 }
 
-/// The fits from the source, or else from one evaluation of the whole history.
+/// The fits from the source, or else from the history of all series together.
 fn fits(ctx: &Context<'_>, request: &FitRequest<'_>) -> Result<Fits, EvalError> {
     let FitRequest { series, ends, .. } = *request;
     if series.is_empty() {
@@ -267,27 +257,18 @@ fn fits(ctx: &Context<'_>, request: &FitRequest<'_>) -> Result<Fits, EvalError> 
     }
     // The annotations of the history are not those of the query.
     let ctx = &ctx.within(request.expr);
-    let first = ends[0] - WEEK as i64;
-    let grid = points(ctx, first, ends[ends.len() - 1])?;
-    let _charge = ctx
-        .memory
-        .charge(series.len().saturating_mul(grid.count * size_of::<f64>()), 0)?;
-    let mut histories = vec![vec![f64::NAN; grid.count]; series.len()];
-    let mut vector = ctx.vector(request.expr, grid)?;
-    let mut column = Column::new(&ctx.memory, grid.count)?;
-    for labels in std::mem::take(&mut vector.labels) {
-        vector.next(&mut column)?;
-        if let Some(history) = request.number_of(&labels).map(|series| &mut histories[series]) {
-            column
-                .iter()
-                .for_each(|(at, value)| history[at] = history[at].max(value));
-        }
-    }
-    let fit = |history: &[f64], end: i64| {
+    let (points, mut charge) = (ends[0] - WEEK as i64..ends[ends.len() - 1], ctx.memory.nothing());
+    let is_wanted = |labels: &Labels| series.binary_search(labels).is_ok();
+    let histories = at_points(ctx, request.expr, is_wanted, points, &mut charge)?;
+    let fit = |labels: &Labels, end: i64| {
         ctx.work(WEEK)?;
-        let week = &history[(end - ends[0]) as usize..][..WEEK];
-        Ok(Fit::new(request.model, week, end).map(Arc::new))
+        let week = histories
+            .get(labels)
+            .map(|history| &history[(end - ends[0]) as usize..][..WEEK]);
+        Ok(week
+            .and_then(|week| Fit::new(request.model, week, end))
+            .map(Arc::new))
     };
-    let at_end = |end: &i64| histories.iter().map(|history| fit(history, *end)).collect();
+    let at_end = |end: &i64| series.iter().map(|labels| fit(labels, *end)).collect();
     ends.iter().map(at_end).collect()
 }
