@@ -49,7 +49,7 @@ pub struct Notification {
     pub group_key: String,
     /// The labels by which the alerts are grouped.
     pub group_labels: Labels,
-    /// The alerts in Alertmanager's order; there is at least one.
+    /// The alerts in Alertmanager's order, except that one with a diagnosis is sent first; there is at least one.
     pub alerts: Vec<Arc<Alert>>,
     /// Why it is sent.
     pub reason: Reason,
