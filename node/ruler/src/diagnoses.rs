@@ -57,7 +57,7 @@ impl Diagnoses {
         *self.diagnoser.lock() = Some(diagnoser);
     }
 
-    /// The notification with the diagnosis in the annotation, or without the annotation if there is no diagnosis.
+    /// The notification with the diagnosis in the annotation of the diagnosed alert, and without `auto` in any other.
     /// `None` if no alert asks for one.
     pub(crate) async fn fill_in(
         &self,
@@ -65,39 +65,35 @@ impl Diagnoses {
         notification: &Notification,
         metrics: &RulerMetrics,
     ) -> Option<Notification> {
-        let asking = || notification.alerts.iter().filter(|alert| asks(alert));
-        asking().next()?;
-        let firing = asking().filter(|alert| !alert.is_resolved(notification.decided_at_ms));
-        let mut text = None;
-        if let Some(first) = firing.min_by_key(|alert| alert.starts_at_ms) {
-            let (found, outcome) = match self.text_of(tenant, &first.labels) {
+        notification.alerts.iter().find(|alert| asks(alert))?;
+        let asking = notification
+            .alerts
+            .iter()
+            .enumerate()
+            .filter(|(_, alert)| asks(alert));
+        let firing = asking.filter(|(_, alert)| !alert.is_resolved(notification.decided_at_ms));
+        let mut diagnosed = None;
+        if let Some((at, first)) = firing.min_by_key(|(_, alert)| alert.starts_at_ms) {
+            let (text, outcome) = match self.text_of(tenant, &first.labels) {
                 Some(text) => text
                     .await
                     .map_or((None, "failed"), |text| (Some(text), "included")),
                 None => (None, "skipped"),
             };
             metrics.diagnosis(outcome);
-            // All alerts get the same text, so that it is among the common annotations.
-            text = found.map(|text| match asking().nth(1) {
-                Some(_) => format!("For {}: {text}", first.labels),
-                None => text.to_string(),
-            });
+            diagnosed = text.map(|text| (at, text));
         }
-        let filled = |alert: &Arc<Alert>| {
-            let mut alert = alert.clone();
-            if asks(&alert) {
-                let annotations = Arc::make_mut(&mut Arc::make_mut(&mut alert).annotations);
-                match &text {
-                    Some(text) => annotations.insert(ANNOTATION.to_owned(), text.clone()),
-                    None => annotations.remove(ANNOTATION),
-                };
-            }
-            alert
-        };
-        Some(Notification {
-            alerts: notification.alerts.iter().map(filled).collect(),
-            ..notification.clone()
-        })
+        let mut filled = notification.clone();
+        for alert in filled.alerts.iter_mut().filter(|alert| asks(alert)) {
+            Arc::make_mut(&mut Arc::make_mut(alert).annotations).remove(ANNOTATION);
+        }
+        if let Some((at, text)) = diagnosed {
+            // Receivers limit the length of messages. So the text is there once, and first, where it isn't cut off.
+            filled.alerts[..=at].rotate_right(1);
+            let annotations = Arc::make_mut(&mut Arc::make_mut(&mut filled.alerts[0]).annotations);
+            annotations.insert(ANNOTATION.to_owned(), text.to_string());
+        }
+        Some(filled)
     }
 
     /// The recent diagnosis of an alert, or a new one. `None` beyond the limits.
@@ -170,7 +166,7 @@ mod tests {
                 match labels.get("alertname") {
                     Some("Hangs") => std::future::pending().await,
                     Some("Fails") => Err(ApiError::new(ErrorCode::NoLeader, "no leader")),
-                    _ => Ok("the disk".to_owned()),
+                    _ => Ok(format!("the disk of {}", labels.get("host").unwrap())),
                 }
             })
         }
@@ -224,7 +220,7 @@ mod tests {
         }
 
         async fn is_included(&self, tenant: &str, name: &str, host: usize) -> bool {
-            self.send(tenant, &[alert(name, host, ASKED)]).await == [Some("the disk".to_owned())]
+            self.send(tenant, &[alert(name, host, ASKED)]).await == [Some(format!("the disk of {host}"))]
         }
 
         fn runs(&self) -> usize {
@@ -247,11 +243,11 @@ mod tests {
             resolved,
             alert("Slow", 4, "ask Kim"),
         ];
-        let text = Some("For {alertname=\"Slow\", host=\"2\"}: the disk".to_owned());
+        let text = Some("the disk of 2".to_owned());
         for _retry in 0..3 {
             assert_eq!(
                 fixture.send("a", &alerts).await,
-                [text.clone(), text.clone(), text.clone(), Some("ask Kim".into())]
+                [text.clone(), None, None, Some("ask Kim".into())]
             );
         }
         assert_eq!(fixture.runs(), 1);
