@@ -1,5 +1,7 @@
 //! Finds the alert that a request means: an active one of a rule, one that was sent from elsewhere, or a resolved one.
 
+use std::cmp::Reverse;
+
 use futures_util::TryStreamExt as _;
 use quorate_api::{ApiError, parsing};
 use quorate_proto::ErrorCode;
@@ -27,11 +29,35 @@ pub(super) enum Sought {
 
 /// An alert, and where it comes from.
 pub(super) struct Alert {
-    /// Its labels, without those that its rule sets.
-    pub(super) labels: Labels,
+    pub(super) labels: AlertLabels,
     pub(super) active_at_ms: i64,
     /// `None` if no rule of the tenant makes it.
     pub(super) expr: Option<String>,
+}
+
+/// The labels of an alert, without its name.
+#[derive(Clone)]
+pub(super) struct AlertLabels {
+    pub(super) all: Labels,
+    /// The names of those that its rule sets. A template may pass on the value of the series, or replace it.
+    of_rule: Vec<String>,
+}
+
+impl AlertLabels {
+    /// How well a series fits: first by how few of its labels the rule must have replaced, then by how many it shares.
+    /// `None` if it is not the alert's. The alert may lack labels of the series, if its comparison has `on` or `ignoring`.
+    pub(super) fn fit(&self, series: &Labels) -> Option<(Reverse<usize>, usize)> {
+        let (mut replaced, mut shared) = (0, 0);
+        for (name, value) in series.iter() {
+            match self.all.get(name) {
+                None => {}
+                Some(own) if own == value => shared += 1,
+                Some(_) if self.of_rule.iter().any(|set| set == name) => replaced += 1,
+                Some(_) => return None,
+            }
+        }
+        Some((Reverse(replaced), shared))
+    }
 }
 
 /// An alert that may be meant. The least one is taken.
@@ -115,16 +141,23 @@ pub(super) async fn find(
             "{count} alerts match, and this is {chosen}; for another one, give its labels, such as {others}"
         ));
     }
-    let mut labels = LabelsBuilder::from(&chosen.labels);
+    let mut of_rule = Vec::new();
     let expr = chosen.rule.map(|(group, rule)| {
         let group = &groups[group].group;
-        for name in group.labels.keys().chain(group.rules[rule].labels.keys()) {
-            labels.del(name);
-        }
+        of_rule.extend(
+            group
+                .labels
+                .keys()
+                .chain(group.rules[rule].labels.keys())
+                .cloned(),
+        );
         group.rules[rule].expr.clone()
     });
     Ok(Alert {
-        labels: labels.del(ALERT_NAME).build(),
+        labels: AlertLabels {
+            all: LabelsBuilder::from(&chosen.labels).del(ALERT_NAME).build(),
+            of_rule,
+        },
         active_at_ms: chosen.active_at_ms,
         expr,
     })

@@ -41,6 +41,13 @@ pub(super) fn quantities(expr: &Expr) -> Vec<Quantity> {
                 open.push(inner);
                 continue;
             }
+            (_, Some(("outlier_score", Expr::Subquery(subquery)))) => {
+                open.push(&subquery.expr);
+                continue;
+            }
+            (_, Some(("outlier_score", Expr::MatrixSelector(range)))) => {
+                (Expr::VectorSelector(Box::new(range.selector.clone())), false)
+            }
             (_, Some(("absent", inner))) => (inner.clone(), true),
             (_, Some(("absent_over_time", Expr::MatrixSelector(range)))) => {
                 (Expr::VectorSelector(Box::new(range.selector.clone())), true)

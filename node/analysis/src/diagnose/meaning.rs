@@ -71,6 +71,9 @@ const KINDS: [(Kind, &[&str]); 4] = [
         ],
     ),
 ];
+/// Words of the metrics of [`Kind::Errors`] that measure what goes well.
+const GOOD_WORDS: [&str; 6] = ["up", "availability", "success", "successful", "health", "healthy"];
+const TIME_UNITS: [&str; 5] = ["seconds", "milliseconds", "ms", "microseconds", "nanoseconds"];
 /// Words of the labels that name a service.
 const SERVICE_WORDS: [&str; 11] = [
     "service",
@@ -102,8 +105,9 @@ fn has_word(name: &str, among: &[&str]) -> bool {
 
 /// What a series with these labels measures.
 pub(super) fn kind<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Kind {
-    let mut name = String::new();
+    let (mut name, mut has_quantile) = (String::new(), false);
     for (label, value) in labels {
+        has_quantile |= label == "quantile";
         if label == NAME {
             name = value.to_ascii_lowercase();
         } else if has_word(label, &["code", "status", "result", "outcome"]) && is_failure(value) {
@@ -115,12 +119,32 @@ pub(super) fn kind<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> 
     }
     let is_named =
         |starts: &[&str]| words(&name).any(|word| starts.iter().any(|start| word.starts_with(start)));
-    match KINDS.iter().find(|(_, starts)| is_named(starts)) {
-        // The count of a histogram of durations counts requests.
-        Some((Kind::Latency, _)) if name.ends_with("_count") => Kind::Load,
+    let is_distribution = has_quantile
+        || ["_bucket", "_sum", "_count"]
+            .iter()
+            .any(|end| name.ends_with(end));
+    let is_time = has_word(&name, &TIME_UNITS);
+    let kind = match KINDS.iter().find(|(_, starts)| is_named(starts)) {
+        Some((Kind::Load, _)) if is_time => Kind::Latency,
         Some((kind, _)) => *kind,
+        None if is_time && is_distribution => Kind::Latency,
         None => Kind::Other,
+    };
+    match kind {
+        // The count of a histogram of durations counts requests.
+        Kind::Latency if name.ends_with("_count") => Kind::Load,
+        kind => kind,
     }
+}
+
+/// What the quantiles and the mean of a histogram or a summary with these labels measure.
+pub(super) fn kind_of_distribution(labels: &Labels) -> Kind {
+    kind(labels.iter().chain([("quantile", "")]))
+}
+
+/// Whether it is bad news that a series with these labels exists.
+pub(super) fn counts_failures(labels: &Labels) -> bool {
+    kind(labels) == Kind::Errors && !has_word(labels.get(NAME).unwrap_or_default(), &GOOD_WORDS)
 }
 
 fn is_failure(status: &str) -> bool {

@@ -101,6 +101,7 @@ impl Diagnoser {
             lookback_ms: read.lookback.as_millis().try_into().unwrap_or(i64::MAX),
             limits: ScanLimits {
                 max_series: MAX_SERIES,
+                max_samples: read.max_samples,
                 threads: cores
                     .min(read.max_threads_per_query as usize)
                     .clamp(1, MAX_THREADS),
@@ -183,7 +184,7 @@ impl Diagnoser {
         let near = subject
             .as_ref()
             .map(|subject| subject.fixed.clone())
-            .or(alert_labels);
+            .or(alert_labels.map(|labels| labels.all));
         let selection = Selection {
             sets,
             near: near.unwrap_or_default(),

@@ -1,6 +1,7 @@
 //! Keeps the best candidates, folds those that say the same, and orders them so that the first lines differ.
 //!
-//! Series of different services are never folded: a caller changes just as the component that it calls does.
+//! Series of different services are never folded: a caller changes just as the component that it calls does. Without a
+//! label that names a service, any label may name one, so only copies are folded.
 
 use std::collections::HashMap;
 
@@ -15,8 +16,8 @@ use super::signal::Measure;
 
 /// Lines are folded and cut down when there are this many.
 const MAX_UNFOLDED: usize = 4_096;
-/// The most lines that are kept in all, of one service, and of one component.
-const MAX_KEPT: [usize; 3] = [1_000, 200, 50];
+/// The most lines that are kept in all, of one metric, of one service, and of one component.
+const MAX_KEPT: [usize; 4] = [1_000, 200, 200, 50];
 /// A candidate is compared with this many of the best lines that it could be folded into.
 const MAX_TRIED: usize = 12;
 /// The most queries of folded series that a line lists.
@@ -25,12 +26,18 @@ const MAX_SIMILAR: usize = 10;
 const ALIKE: f64 = 0.8;
 /// The correlation from which two series at about the same levels are duplicates.
 const DUPLICATE: f64 = 0.9;
+/// Two series are copies if no points differ by more than this share of the change.
+const COPY_TOLERANCE: f64 = 0.01;
 /// The weight of the component that the subject itself describes.
 const OWN_WEIGHT: f64 = 0.75;
 /// The weight for each line that a component has already.
 const COMPONENT_WEIGHT: f64 = 0.5;
 /// The weight for each line that another instance of a service has already.
 const SERVICE_WEIGHT: f64 = 0.85;
+/// One metric may have this many lines at full weight, because it often shows a culprit and its callers.
+const FREE_METRIC_LINES: usize = 3;
+/// The weight for the last of those lines, and for each further one.
+const METRIC_WEIGHT: f64 = 0.6;
 
 /// The series that are folded into a line.
 #[derive(Default)]
@@ -108,11 +115,18 @@ impl Ranking {
                 .total_cmp(&a.score)
                 .then_with(|| a.signal.labels.cmp(&b.signal.labels))
         });
+        let mut of_metric: HashMap<Labels, usize> = HashMap::new();
         let mut of_service: HashMap<Labels, Vec<usize>> = HashMap::new();
         let mut of_component: HashMap<Component, Vec<usize>> = HashMap::new();
         for line in lines {
             let head = &line.head;
-            let service = of_service.entry(head.component.service.clone()).or_default();
+            let name = head.signal.labels.filter(|name| name == NAME.as_bytes());
+            let service = match head.component.service.is_empty() {
+                true => &name,
+                false => &head.component.service,
+            };
+            let service = of_service.entry(service.clone()).or_default();
+            let metric = of_metric.entry(name).or_default();
             let component = of_component.entry(head.component.clone()).or_default();
             let kept = |at: &usize| (*at, &self.lines[*at].head);
             let alike = component
@@ -124,16 +138,13 @@ impl Ranking {
                 .map(kept)
                 .filter(|(_, kept)| may_be_replicas(head, kept));
             let into = (alike.take(MAX_TRIED).find(|(_, kept)| is_alike(head, kept)))
-                .or_else(|| {
-                    replicas
-                        .take(MAX_TRIED)
-                        .find(|(_, kept)| is_duplicate(head, &kept.shift, &kept.signal.values))
-                })
+                .or_else(|| replicas.take(MAX_TRIED).find(|(_, kept)| is_replica(head, kept)))
                 .map(|(at, _)| at);
-            let counts = [self.lines.len(), service.len(), component.len()];
+            let counts = [self.lines.len(), *metric, service.len(), component.len()];
             if let Some(at) = into {
                 self.lines[at].folded.add(line);
             } else if counts.iter().zip(MAX_KEPT).all(|(count, max)| *count < max) {
+                *metric += 1;
                 service.push(self.lines.len());
                 component.push(self.lines.len());
                 self.lines.push(line);
@@ -155,12 +166,20 @@ impl Ranking {
             (line.head.score * if is_own { OWN_WEIGHT } else { 1.0 }, line)
         };
         let mut left: Vec<(f64, Line)> = self.lines.into_iter().map(weigh).collect();
-        let mut changes = Vec::new();
+        let mut changes: Vec<Change> = Vec::new();
         while changes.len() < limit
             && let Some(best) = (0..left.len()).min_by(|a, b| left[*b].0.total_cmp(&left[*a].0))
         {
             let (_, Line { head, folded }) = left.remove(best);
+            let name = head.signal.labels.get(NAME);
+            let earlier = changes
+                .iter()
+                .filter(|change| change.metric.get(NAME).map(String::as_str) == name);
+            let is_frequent = earlier.count() + 1 >= FREE_METRIC_LINES;
             for (score, line) in &mut left {
+                if is_frequent && line.head.signal.labels.get(NAME) == name {
+                    *score *= METRIC_WEIGHT;
+                }
                 if line.head.component == head.component {
                     *score *= COMPONENT_WEIGHT;
                 } else if is_same_service(&line.head, &head) {
@@ -193,8 +212,16 @@ fn is_alike(a: &Candidate, b: &Candidate) -> bool {
 fn may_be_replicas(a: &Candidate, b: &Candidate) -> bool {
     a.signal.measure == b.signal.measure
         && has_levels_of(&a.shift, &b.shift)
-        && is_same_service(a, b)
         && a.signal.labels.get(NAME) == b.signal.labels.get(NAME)
+}
+
+fn is_replica(a: &Candidate, b: &Candidate) -> bool {
+    if is_same_service(a, b) {
+        return is_duplicate(a, &b.shift, &b.signal.values);
+    }
+    let tolerance = COPY_TOLERANCE * (b.shift.after - b.shift.before).abs();
+    let mut points = a.signal.values.iter().zip(&b.signal.values);
+    points.all(|(a, b)| (a - b).abs() <= tolerance || (a.is_nan() && b.is_nan()))
 }
 
 fn has_levels_of(a: &Shift, b: &Shift) -> bool {

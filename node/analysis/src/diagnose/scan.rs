@@ -29,6 +29,8 @@ const EDGE_MS: i64 = 30_000;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ScanLimits {
     pub(super) max_series: usize,
+    /// A stream of series has no such limit of its own, because it holds only a few at a time.
+    pub(super) max_samples: u64,
     pub(super) threads: usize,
 }
 
@@ -59,6 +61,7 @@ struct Comparison {
 /// What has been read.
 struct Progress {
     compared: usize,
+    samples: u64,
     first_ms: i64,
     last_ms: i64,
 }
@@ -146,6 +149,7 @@ async fn compare_series(
     );
     let mut progress = Progress {
         compared: 0,
+        samples: 0,
         first_ms: i64::MAX,
         last_ms: i64::MIN,
     };
@@ -162,13 +166,19 @@ async fn compare_series(
             Err(error) => return Err(error),
         };
         series.retain(Measurer::takes);
-        let room = limits.max_series - progress.compared;
-        if series.len() > room {
-            next = Some(series[room].labels.clone());
-            series.truncate(room);
-            left_out = Some("that is the limit of a diagnosis".to_owned());
+        let before = progress.compared;
+        if let Err(why) = series.iter().try_for_each(|series| progress.take(series, limits)) {
+            if progress.compared == 0 {
+                return Err(ApiError::new(
+                    ErrorCode::QueryLimit,
+                    format!("no series can be compared: {why}"),
+                ));
+            }
+            let taken = progress.compared - before;
+            next = Some(series[taken].labels.clone());
+            series.truncate(taken);
+            left_out = Some(why);
         }
-        progress.note(&series);
         if tasks.len() >= limits.threads {
             tasks.try_next().await?;
         }
@@ -253,16 +263,27 @@ fn nearest_first(sets: &[Vec<Matcher>], near: &[(&str, &str)]) -> Vec<Vec<Matche
 }
 
 impl Progress {
-    fn note(&mut self, series: &[RawSeries]) {
-        self.compared += series.len();
-        for timestamps in series.iter().map(|series| &series.samples.timestamps) {
-            self.first_ms = timestamps
-                .first()
-                .map_or(self.first_ms, |first| self.first_ms.min(*first));
-            self.last_ms = timestamps
-                .last()
-                .map_or(self.last_ms, |last| self.last_ms.max(*last));
+    /// Counts a series, or says which limit leaves no room for it.
+    fn take(&mut self, series: &RawSeries, limits: ScanLimits) -> Result<(), String> {
+        let timestamps = &series.samples.timestamps;
+        let samples = self.samples + timestamps.len() as u64;
+        if self.compared == limits.max_series {
+            return Err("that is the limit of a diagnosis".to_owned());
         }
+        if samples > limits.max_samples {
+            return Err(format!(
+                "the range has more samples than read.max_samples={}, so shorten it with before and after",
+                limits.max_samples
+            ));
+        }
+        (self.compared, self.samples) = (self.compared + 1, samples);
+        self.first_ms = timestamps
+            .first()
+            .map_or(self.first_ms, |first| self.first_ms.min(*first));
+        self.last_ms = timestamps
+            .last()
+            .map_or(self.last_ms, |last| self.last_ms.max(*last));
+        Ok(())
     }
 }
 

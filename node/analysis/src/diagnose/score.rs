@@ -17,6 +17,10 @@ const MIN_CORRELATION: f64 = 0.3;
 const MIN_SCORE: f64 = 0.2;
 /// The surprise that gets half of its weight.
 const HALF_SURPRISE: f64 = 3.0;
+/// The weight of a series that is merely new. It fits any step perfectly, and series begin all the time.
+const NEW_WEIGHT: f64 = 0.5;
+/// A change by less than this share of its level loses up to half of its weight.
+const SLIGHT: f64 = 0.05;
 
 /// The subject on the grid.
 #[derive(Debug, Clone)]
@@ -79,12 +83,12 @@ impl Scorer {
         let kind = kind_of(&signal, &shift);
         let score = score * self.weight(signal.measure, kind, &shift, correlation);
         (score >= MIN_SCORE).then(|| Candidate {
+            score: score * importance(&signal, kind, &shift),
             component: Component::of(&signal.labels),
             signal,
             kind,
             shift,
             correlation,
-            score,
         })
     }
 
@@ -172,8 +176,27 @@ impl Scorer {
     }
 }
 
+/// The weight of changes that are clear but mostly harmless. It moves them down the list, and never off it.
+fn importance(signal: &Signal, kind: Kind, shift: &Shift) -> f64 {
+    let may_be_new = matches!(signal.measure, Measure::Presence | Measure::RateOrZero(_));
+    if may_be_new && shift.after > shift.before && !meaning::counts_failures(&signal.labels) {
+        NEW_WEIGHT
+    } else if kind == Kind::Errors {
+        1.0
+    } else {
+        // Memory that grows by one page is a step without any noise.
+        0.5 + 0.5 * (shift.relative() / SLIGHT).min(1.0)
+    }
+}
+
 fn kind_of(signal: &Signal, shift: &Shift) -> Kind {
-    match (signal.measure, meaning::kind(&signal.labels)) {
+    let kind = match signal.measure {
+        Measure::Quantile(..) | Measure::Mean(_) | Measure::Native(..) => {
+            meaning::kind_of_distribution(&signal.labels)
+        }
+        _ => meaning::kind(&signal.labels),
+    };
+    match (signal.measure, kind) {
         (Measure::Presence, _) if shift.after < shift.before => Kind::Errors,
         (Measure::Native(Statistic::Count, _), Kind::Latency) => Kind::Load,
         (_, kind) => kind,
@@ -205,7 +228,10 @@ impl Candidate {
             true => Presence::Appeared,
             false => Presence::Vanished,
         };
+        // A rate shows a step only when the step is well within its window.
+        let onset_ms = grid.time_ms(self.shift.during.start) - measure.rate_window_ms() / 2;
         Change {
+            onset: seconds(onset_ms.max(grid.start_ms)),
             presence: (*measure == Measure::Presence).then_some(presence),
             correlation: self.correlation,
             ..change(

@@ -45,6 +45,18 @@ pub(super) struct Signal {
 }
 
 impl Measure {
+    /// The window of the rates that it is computed from, or 0.
+    pub(super) fn rate_window_ms(self) -> i64 {
+        match self {
+            Measure::Level | Measure::LastLevel(_) | Measure::Presence | Measure::Native(_, None) => 0,
+            Measure::Rate(window_ms)
+            | Measure::RateOrZero(window_ms)
+            | Measure::Quantile(_, window_ms)
+            | Measure::Mean(window_ms)
+            | Measure::Native(_, Some(window_ms)) => window_ms,
+        }
+    }
+
     /// PromQL that draws this measure of a series.
     pub(super) fn query(self, labels: &Labels) -> String {
         let over = |suffix: &str, window_ms: i64| {

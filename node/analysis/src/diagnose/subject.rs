@@ -7,6 +7,7 @@ use quorate_query::ast::ValueType;
 use quorate_query::value::{MatrixSeries, Value};
 use quorate_series::Labels;
 
+use super::alert::AlertLabels;
 use super::expression::Quantity;
 use super::grid::{Grid, MAX_POINTS, usable};
 use super::meaning::NAME;
@@ -34,8 +35,8 @@ const MIN_GAP_POINTS: usize = 12;
 pub(super) struct Wanted {
     /// In the order in which they are tried.
     pub(super) quantities: Vec<Quantity>,
-    /// The labels that the alert has from its expression. Without an alert, the series that changed most is taken.
-    pub(super) labels: Option<Labels>,
+    /// Without an alert, the series that changed most is taken.
+    pub(super) labels: Option<AlertLabels>,
     pub(super) time_ms: i64,
 }
 
@@ -48,6 +49,8 @@ struct Found {
     is_filled: bool,
     /// How many series the quantity has.
     among: usize,
+    /// How many of them could be meant.
+    matching: usize,
 }
 
 /// The change of the subject that is meant.
@@ -136,10 +139,15 @@ pub(super) async fn find(
     let Some((quantity, search, found)) = best else {
         return Ok(None);
     };
-    if found.among > 1 && wanted.labels.is_none() {
-        let (among, labels) = (found.among, &found.labels);
+    if found.matching > 1 {
+        let (matching, labels) = (found.matching, &found.labels);
+        let which = if wanted.labels.is_some() {
+            " that fit the alert's labels"
+        } else {
+            ""
+        };
         warnings.push(format!(
-            "the expression has {among} series; the subject is the one that changed most, {labels}"
+            "the expression has {matching} series{which}; the subject is the one that changed most, {labels}"
         ));
     }
     let (grid, values) = compared_part(request, search.grid, &found, wanted.time_ms);
@@ -238,21 +246,12 @@ fn points(series: &MatrixSeries, grid: Grid) -> Vec<f64> {
 }
 
 /// The series of the alert with these labels, or else the one that changed most.
-fn choose(all: &[MatrixSeries], alert: Option<&Labels>, grid: Grid, time_ms: i64) -> Option<Found> {
-    // The alert may lack labels of the series, if its comparison has `on` or `ignoring`.
-    let shared = |series: &MatrixSeries| {
-        let Some(alert) = alert else {
-            return Some(0);
-        };
-        let mut pairs = series
-            .labels
-            .iter()
-            .filter_map(|(name, value)| Some((value, alert.get(name)?)));
-        pairs.try_fold(0, |shared, (own, alerts)| (own == alerts).then_some(shared + 1))
-    };
-    let most_shared = all.iter().filter_map(shared).max()?;
-    let matching = all.iter().filter(|series| shared(series) == Some(most_shared));
-    let changed = matching.filter_map(|series| {
+fn choose(all: &[MatrixSeries], alert: Option<&AlertLabels>, grid: Grid, time_ms: i64) -> Option<Found> {
+    let fit =
+        |series: &MatrixSeries| alert.map_or(Some(Default::default()), |alert| alert.fit(&series.labels));
+    let best = all.iter().filter_map(fit).max()?;
+    let matching: Vec<_> = all.iter().filter(|series| fit(series) == Some(best)).collect();
+    let changed = matching.iter().filter_map(|series| {
         let (values, incident, is_filled) = change_in(points(series, grid), grid.index_of(time_ms))?;
         let Incident { shift, .. } = &incident;
         let size = (1.0 - CLEAR_SURPRISE / (CLEAR_SURPRISE + shift.surprise)) * (1.0 + shift.relative());
@@ -265,6 +264,7 @@ fn choose(all: &[MatrixSeries], alert: Option<&Labels>, grid: Grid, time_ms: i64
                 incident,
                 is_filled,
                 among: all.len(),
+                matching: matching.len(),
             },
         ))
     });

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use quorate_analysis_api::diagnose::{Diagnosis, Presence, Subject};
+use quorate_analysis_api::diagnose::{Diagnosis, Kind, Presence, Subject};
 use quorate_api::RawSeries;
 use quorate_series::histogram::Span;
 use quorate_series::{Histogram, Metadata, MetricType, SampleColumns};
 
-use super::world::{ONSET_MS, World, labels, query, step};
+use super::world::{ONSET_MS, World, labels, params, query, step};
 
 const NONE: f64 = f64::NAN;
 
@@ -280,4 +280,103 @@ async fn counters_are_told_by_metadata_then_by_name_and_shape() {
             "workers_total{job=\"d\"}"
         ]
     );
+}
+
+#[tokio::test]
+async fn no_metric_fills_the_list() {
+    let mut world = World::new(15, -40..10);
+    for nth in 0..1_100 {
+        world.gauge(&format!("crowd{{n=\"{nth}\"}}"), 0.0, step(NONE, f64::from(nth)));
+        world.gauge(
+            &format!("errors{{m=\"{nth}\"}}"),
+            0.05,
+            step(1.0, 10.0 + f64::from(nth)),
+        );
+        world.gauge(&format!("failures{{job=\"{nth}\"}}"), 0.0, step(1.0, 10.0));
+    }
+    world.counter("cpu_seconds_total{host=\"web\"}", 0.05, step(0.2, 0.6));
+    world.gauge("wait_seconds", 0.1, step(0.25, 4.4));
+    let mut asked = params(Subject::Time(ONSET_MS));
+    asked.limit = 15;
+    let changes = world.ask(asked).await.unwrap().changes;
+    let folded = |name: &str| -> Vec<usize> {
+        let lines = changes.iter().filter(|change| change.metric["__name__"] == name);
+        lines.map(|change| change.similar_count).collect()
+    };
+    assert_eq!(folded("crowd"), [1_099]);
+    for name in ["cpu_seconds_total", "wait_seconds"] {
+        assert_eq!(folded(name).len(), 1, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn components_with_an_unknown_label_keep_their_lines() {
+    let mut world = World::new(300, -24..3);
+    for (part, before) in [("front", 0.2), ("api", 0.11), ("proxy", 0.105), ("db", 0.1)] {
+        world.gauge(
+            &format!("latency{{part={part:?}}}"),
+            0.0,
+            step(before, before + 0.2),
+        );
+    }
+    world.gauge("latency{part=\"twin\"}", 0.0, step(0.1, 0.1 + 0.2));
+    world.gauge("threads{part=\"other\"}", 0.0, step(1.0, 9.0));
+    let diagnosis = world.diagnose(query("latency{part=\"front\"}")).await;
+    let lines = diagnosis
+        .changes
+        .iter()
+        .map(|change| (&*change.metric["part"], change.similar_count));
+    assert_eq!(
+        lines.collect::<Vec<_>>(),
+        [("db", 1), ("proxy", 0), ("api", 0), ("other", 0)]
+    );
+}
+
+#[tokio::test]
+async fn what_is_merely_new_or_slight_ranks_below_a_noisy_change() {
+    let mut world = World::new(15, -100..20);
+    world.gauge("latency{job=\"front\"}", 0.05, step(1.0, 2.0));
+    world.gauge("queue_length{job=\"real\"}", 0.8, step(1.0, 9.0));
+    world.counter("failures_total{job=\"real_new\"}", 0.1, step(NONE, 3.0));
+    world.gauge("workers{job=\"real_gone\"}", 0.0, step(3.0, NONE));
+    world.counter("written_bytes_total{job=\"backup\"}", 0.0, step(NONE, 3.0));
+    world.gauge("up{job=\"added\"}", 0.0, step(NONE, 1.0));
+    world.gauge("memory_bytes{job=\"grown\"}", 0.0, step(1e7, 1e7 + 4_096.0));
+    let diagnosis = world.diagnose(query("latency")).await;
+    let is_real = diagnosis
+        .changes
+        .iter()
+        .map(|change| change.metric["job"].starts_with("real"));
+    assert_eq!(
+        is_real.collect::<Vec<_>>(),
+        [true, true, true, false, false, false],
+        "{:#?}",
+        queries(&diagnosis)
+    );
+}
+
+#[tokio::test]
+async fn rates_have_the_onset_of_their_step_and_durations_are_latencies() {
+    let mut world = World::new(60, -60..20);
+    for name in ["db_query_seconds", "render_seconds"] {
+        world.counter(&format!("{name}_sum{{job={name:?}}}"), 0.02, step(0.5, 9.0));
+        world.counter(&format!("{name}_count{{job={name:?}}}"), 0.0, |_| 10.0);
+    }
+    world.counter("db_query_seconds_count{job=\"busy\"}", 0.02, step(1.0, 9.0));
+    // The first larger increase is that of the minute before the sample 0.
+    let stepped_ms = world.time_ms(-1);
+    for later_ms in [1_000, 25_000, 59_000] {
+        let mut asked = params(Subject::Time(stepped_ms + later_ms));
+        // The range ends between two samples, so the points lie between them too.
+        asked.after_ms = Some(600_000);
+        let changes = world.ask(asked).await.unwrap().changes;
+        let kinds: Vec<Kind> = changes.iter().map(|change| change.kind).collect();
+        assert_eq!(kinds, [Kind::Latency, Kind::Latency, Kind::Load]);
+        for change in changes {
+            assert!(
+                (change.onset - stepped_ms as f64 / 1e3).abs() < 60.0,
+                "{change:?}"
+            );
+        }
+    }
 }

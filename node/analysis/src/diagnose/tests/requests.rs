@@ -40,6 +40,10 @@ async fn the_subject_is_the_series_of_the_alert_without_its_threshold() {
         ("calm > 100 or lag > 5", lag),
         ("(lag > bool 5) == 1", lag),
         ("max by (pod) (lag) > 5", "max by (pod) (lag{pod=\"a\"})"),
+        ("anomaly_score(lag) > 1", lag),
+        ("abs(anomaly_score(lag)) > 1", lag),
+        ("outlier_score(lag[1h]) > 1", lag),
+        ("outlier_score(lag[1h:1m]) > 1", lag),
         ("up == 0", "up"),
         ("count(up == 0) > 0", "sum(count(up == 0)) or vector(0)"),
         ("rate(new_total[1m]) > 0", "sum(rate(new_total[1m])) or vector(0)"),
@@ -91,6 +95,44 @@ async fn an_ambiguous_name_takes_the_first_alert_and_says_how_to_get_the_others(
             .ends_with("among the active alerts are \"Behind\""),
         "{unknown}"
     );
+}
+
+#[tokio::test]
+async fn a_label_that_the_rule_passes_on_tells_the_series_apart() {
+    let mut world = World::new(15, -200..20);
+    world.gauge("lag{job=\"x\", service=\"a\"}", 0.05, step(1.0, 90.0));
+    world.gauge("lag{job=\"x\", service=\"b\"}", 0.05, step(1.0, 9.0));
+    // The rule also replaces `job`. In the second alert, its template has given a value that no series has.
+    world.rule("Behind", "lag > 5", &["service=\"b\"", "service=\"B\""]);
+    let rule = &mut world.groups[0].group.rules[0];
+    rule.labels
+        .insert("service".to_owned(), "{{ $labels.service }}".to_owned());
+    let passed = world.diagnose(alert("Behind{service=\"b\"}")).await;
+    assert_eq!(
+        (&*passed.subject.unwrap().metric["service"], passed.warnings),
+        ("b", vec![])
+    );
+    let replaced = world.diagnose(alert("Behind{service=\"B\"}")).await;
+    assert_eq!(replaced.subject.unwrap().metric["service"], "a");
+    assert!(replaced.warnings[0].contains("2 series that fit the alert's labels"));
+}
+
+#[tokio::test]
+async fn an_alert_from_elsewhere_is_a_bare_time_while_it_fires() {
+    let mut world = world();
+    world.receive("{alertname=\"Remote\", pod=\"a\"}", ONSET_MS, 0);
+    world.receive("{alertname=\"Remote\", pod=\"b\"}", ONSET_MS - 60_000, ONSET_MS);
+    let diagnosis = world.diagnose(alert("Remote")).await;
+    assert!(diagnosis.subject.is_none() && diagnosis.warnings.len() == 1);
+    assert_eq!(diagnosis.time, ONSET_MS as f64 / 1e3);
+    assert!(
+        diagnosis
+            .changes
+            .iter()
+            .any(|change| change.query == "pool_used{job=\"db\"}")
+    );
+    let ended = world.ask(params(alert("Remote{pod=\"b\"}"))).await;
+    assert_eq!(ended.unwrap_err().code, ErrorCode::NotFound);
 }
 
 #[tokio::test]
@@ -180,6 +222,27 @@ async fn beyond_the_limit_the_nearest_series_are_compared() {
     assert!(
         diagnosis.warnings[0]
             .starts_with("only 2 series were compared, first those with instance=\"1\", then job=\"z\"")
+    );
+}
+
+#[tokio::test]
+async fn the_samples_are_limited_as_those_of_a_query() {
+    let mut world = World::new(15, -80..20);
+    world.bystanders(120);
+    let asked = || params(Subject::Time(ONSET_MS));
+    world.max_samples = 12_000;
+    assert_eq!(world.ask(asked()).await.unwrap().warnings, [""; 0]);
+    world.max_samples = 11_999;
+    let warning = world.ask(asked()).await.unwrap().warnings.remove(0);
+    assert!(
+        warning.starts_with("only 119 series") && warning.contains("read.max_samples=11999"),
+        "{warning}"
+    );
+    world.max_samples = 99;
+    let error = world.ask(asked()).await.unwrap_err();
+    assert!(
+        error.code == ErrorCode::QueryLimit && error.message.contains("read.max_samples=99"),
+        "{error}"
     );
 }
 

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::{BoxFuture, ready};
+use quorate_alerting::notify::Alert;
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup, RuleKind};
 use quorate_analysis_api::diagnose::{DiagnoseParams, Diagnosis, Subject};
 use quorate_api::{ApiError, Caller, RawSeries};
 use quorate_query::{Features, Value, parse_selector};
-use quorate_ruler_api::{LoadedGroup, LoadedRule, RulerApi, RulerRequest, RulerResponse};
+use quorate_ruler_api::{LoadedGroup, LoadedRule, RulerApi, RulerRequest, RulerResponse, ToldAlert};
 use quorate_runtime::Clock;
 use quorate_series::{Labels, SampleColumns};
 
@@ -26,7 +27,9 @@ pub(super) struct World {
     /// The numbers of the samples. The incident begins with 0.
     pub(super) samples: std::ops::Range<i64>,
     pub(super) max_series: usize,
-    groups: Vec<LoadedGroup>,
+    pub(super) max_samples: u64,
+    pub(super) groups: Vec<LoadedGroup>,
+    received: Vec<ToldAlert>,
     random: u64,
 }
 
@@ -70,7 +73,9 @@ impl World {
             interval_ms: interval_s * 1_000,
             samples,
             max_series: MAX_SERIES,
+            max_samples: u64::MAX,
             groups: Vec::new(),
+            received: Vec::new(),
             random: 1,
         }
     }
@@ -180,6 +185,24 @@ impl World {
         });
     }
 
+    /// Adds an alert that was sent from elsewhere.
+    pub(super) fn receive(&mut self, selector: &str, starts_at_ms: i64, ends_at_ms: i64) {
+        self.received.push(ToldAlert {
+            alert: Alert {
+                labels: labels(selector),
+                annotations: Arc::default(),
+                starts_at_ms,
+                ends_at_ms,
+                updated_at_ms: starts_at_ms,
+                generator_url: "".into(),
+            },
+            receivers: Vec::new(),
+            silenced_by: Vec::new(),
+            inhibited_by: None,
+            deliveries: Vec::new(),
+        });
+    }
+
     pub(super) fn diagnoser(&self) -> Diagnoser {
         let world = Arc::new(self.clone());
         Diagnoser {
@@ -190,6 +213,7 @@ impl World {
             lookback_ms: 300_000,
             limits: ScanLimits {
                 max_series: self.max_series,
+                max_samples: self.max_samples,
                 threads: 2,
             },
             turns: Turns::new(),
@@ -244,7 +268,7 @@ impl RulerApi for World {
     fn ask(&self, _: Arc<str>, request: RulerRequest) -> BoxFuture<'_, Result<RulerResponse, ApiError>> {
         Box::pin(ready(Ok(match request {
             RulerRequest::Rules => RulerResponse::Rules(self.groups.clone()),
-            _ => RulerResponse::Alerts(Vec::new()),
+            _ => RulerResponse::Alerts(self.received.clone()),
         })))
     }
 }
