@@ -1,9 +1,9 @@
 //! The range of values that is usual for a series at each time of the day.
 //!
-//! The *core* of the band spans the level of the last day and the daily pattern of the week, so a value is unusual only if
-//! it is far from both. A *limit* is added on either side, which follows from how far the series has left the core before.
+//! The *core* of the band spans the daily pattern of the week, and that pattern as the last day has shifted it. A *limit* is
+//! added on either side, which follows from how far the series has left the core before.
 
-use crate::history::{HOUR, History, Profile, WEEK, level, of_day, point_at};
+use crate::history::{self, HOUR, History, Profile, WEEK, of_day, point_at};
 use crate::quantile::{median, present, quantile};
 
 /// The daily pattern has a value for each quarter of an hour.
@@ -34,20 +34,26 @@ pub struct Band {
     level: f64,
     /// Relative to the level.
     pattern: Profile<PARTS>,
+    /// How far the last day was above the pattern.
+    shift: f64,
     limit: f64,
 }
 
 impl Band {
     pub(crate) fn of(history: &History) -> Band {
-        let level = level(&history.values);
+        let level = history::level(&history.values);
         let relative: Vec<f64> = history.values.iter().map(|value| value - level).collect();
         let mut band = Band {
             level,
             pattern: Profile::of(&relative, history.end),
+            shift: 0.0,
             limit: 0.0,
         };
         let first = of_day(history.end);
         let part = |at: usize| (first + at) / WIDTH % PARTS;
+        let residuals = relative.iter().enumerate();
+        let residuals = Vec::from_iter(residuals.map(|(at, value)| value - band.pattern.get(part(at))));
+        band.shift = history::level(&residuals);
         let cores: [(f64, f64); PARTS] = std::array::from_fn(|part| band.core(part));
         let values = history.values.iter().enumerate();
         let deviations: Vec<f64> = values
@@ -60,12 +66,10 @@ impl Band {
             } else {
                 1.0
             };
-        let residuals = relative.iter().enumerate();
-        let residuals = residuals.map(|(at, value)| (value - band.pattern.get(part(at))).abs());
         let limits = [
             // This is NaN, and so ignored, if no values are adjacent.
             margin * quantile(&mut lasting, USUAL_SHARE),
-            MIN_DEVIATIONS * median(&mut present(residuals)),
+            MIN_DEVIATIONS * median(&mut present(residuals.into_iter().map(f64::abs))),
             MIN_SHARE * level.abs(),
             // The rounding of the pattern is no deviation.
             band.pattern.scale * f64::from(f32::EPSILON),
@@ -78,13 +82,18 @@ impl Band {
     fn core(&self, part: usize) -> (f64, f64) {
         let near =
             (part + PARTS - SHIFT_PARTS..=part + PARTS + SHIFT_PARTS).map(|part| self.pattern.get(part));
-        let (low, high) = near.fold((0.0, 0.0), |(low, high), value| (value.min(low), value.max(high)));
-        (self.level + low, self.level + high)
+        let (low, high) = near.fold((f64::INFINITY, f64::NEG_INFINITY), |(low, high), value| {
+            (value.min(low), value.max(high))
+        });
+        (
+            self.level + low + self.shift.min(0.0),
+            self.level + high + self.shift.max(0.0),
+        )
     }
 
     /// The usual value at a time in Unix milliseconds.
     pub fn expected(&self, time_ms: i64) -> f64 {
-        self.level + self.pattern.get(part_at(time_ms))
+        self.level + self.pattern.get(part_at(time_ms)) + self.shift
     }
 
     /// The value that has a score of -1.

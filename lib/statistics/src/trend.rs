@@ -10,6 +10,9 @@ const PARTS: usize = 48;
 const SLOPE_POINTS: usize = 4 * DAY;
 /// A series has a slope only if that change is this many times its median absolute deviation.
 const SLOPE_DEVIATIONS: f64 = 1.5;
+/// Growth has stopped if the changes of this many last points are less than a share of it. After a cleanup, they are large.
+const STOPPED_POINTS: usize = 6 * HOUR;
+const STOPPED_SHARE: f64 = 0.2;
 /// The present departure is the median of this many points, so that a single spike doesn't move the forecast.
 const PRESENT: usize = 3;
 /// The horizons for which persistence is measured, in points.
@@ -117,6 +120,10 @@ fn slope(week: &[f64]) -> f64 {
         return 0.0;
     }
     let change = median(&mut changes);
+    let latest = (WEEK - STOPPED_POINTS..WEEK).map(|at| (week[at] - week[at - DAY]).abs());
+    if median(&mut present(latest)) < STOPPED_SHARE * change.abs() {
+        return 0.0;
+    }
     changes.iter_mut().for_each(|one| *one = (*one - change).abs());
     match change.abs() > SLOPE_DEVIATIONS * median(&mut changes) {
         true => change / DAY as f64,

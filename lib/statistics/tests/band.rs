@@ -43,6 +43,28 @@ fn only_an_incident_fires() {
 }
 
 #[test]
+fn the_load_of_the_night_is_unusual_at_noon_and_the_reverse() {
+    let office = |point: i64| {
+        noise(point)
+            + if (96..204).contains(&point.rem_euclid(D)) {
+                100.0
+            } else {
+                5.0
+            }
+    };
+    for (from, value) in [(144, 5.0), (24, 100.0)] {
+        let series = |point| {
+            if (from..from + 6).contains(&point) {
+                value
+            } else {
+                office(point)
+            }
+        };
+        assert_eq!(firing(series, 0..D), Vec::from_iter(from + 3..from + 6));
+    }
+}
+
+#[test]
 fn the_band_ends_where_the_score_is_one() {
     let (band, time_ms) = (band(traffic, 72).unwrap(), 72 * POINT_MS);
     assert!((band.expected(time_ms) - 140.0).abs() < 3.0);

@@ -47,3 +47,11 @@ fn a_burst_is_not_extrapolated() {
         assert!(error(series, 5, ahead) < 4.0, "{ahead}");
     }
 }
+
+#[test]
+fn growth_that_has_stopped_for_a_day_is_not_extrapolated() {
+    let stopped = |point: i64| 10.0 - 8.0 * point.min(0) as f64 / D as f64 + 0.05 * noise(point);
+    for point in (D + 24..5 * D).step_by(67) {
+        assert!(error(stopped, point, 3 * D) < 5.0, "{point}");
+    }
+}
