@@ -18,7 +18,7 @@ const VISIBLE: Duration = Duration::from_secs(60);
 /// Longer than the month that a dashboard may show.
 const RETENTION: &str = "45d";
 const START: Duration = Duration::from_secs(120);
-const STOP: Duration = Duration::from_secs(60);
+const STOP: Duration = Duration::from_secs(300);
 /// The largest response, in bytes.
 const MAX_ANSWER: u64 = 1 << 30;
 /// The polling interval. It is short compared with a restart, which it times.

@@ -132,6 +132,8 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<Report> {
     // The node compacts at full speed, so that it is soon in the state of one that got the week in a week.
     let node = Product::QuorateServer.start_with(directory, |command| {
         command.env("QUORATE_FLUSH_COMPACTION_RATE", "1GiB");
+        // The last flush has days of samples.
+        command.env("QUORATE_SHUTDOWN_TIMEOUT", "5m");
     })?;
     gauges.write(
         &Tenant::new("watch", node.targets.clone()),

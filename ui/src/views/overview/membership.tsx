@@ -92,7 +92,7 @@ function damageNotices({ scrubs }: Status): Notice[] {
     repair
       ? {
           state: repair.state === 'blocked' ? 'bad' : 'warn',
-          what: `The replica of shard ${group} on node ${node} is damaged. Check that node’s disk.`,
+          what: `The replica of ${group < RULES_GROUP ? 'shard' : 'span group'} ${group} on node ${node} is damaged. Check that node’s disk.`,
           detail: sentence(repair.message),
         }
       : [],
