@@ -134,7 +134,7 @@ fn cells(change: &Change, time: f64) -> [String; 5] {
     let what = match change.presence {
         Some(Presence::Appeared) => "appeared".to_owned(),
         Some(Presence::Vanished) => "vanished".to_owned(),
-        None => format!("{} → {}", show_rounded(change.before), show_rounded(change.after)),
+        None => change.show_means(show_rounded),
     };
     let seconds = (change.onset - time).round();
     let sign = if seconds < 0.0 { '-' } else { '+' };

@@ -87,7 +87,7 @@ pub enum Kind {
     ScrapeInterval,
     /// An alert never stops firing. Alerts.
     AlwaysFiring,
-    /// An alert has never fired. Evaluations a day.
+    /// The expression of an alert holds at no step of the history. Evaluations a day.
     NeverFiring,
 }
 

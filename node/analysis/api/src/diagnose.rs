@@ -117,6 +117,18 @@ pub struct Change {
     pub similar: Vec<String>,
 }
 
+impl Change {
+    /// The means as in `3 → 50`. If `rounded` shows both alike, their difference follows.
+    pub fn show_means(&self, rounded: impl Fn(f64) -> String) -> String {
+        let (before, after) = (rounded(self.before), rounded(self.after));
+        let sign = if self.after > self.before { "+" } else { "" };
+        match before == after {
+            true => format!("{before} → {after} ({sign}{})", rounded(self.after - self.before)),
+            false => format!("{before} → {after}"),
+        }
+    }
+}
+
 /// How the existence of a series changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use quorate_api::ReadOptions;
+use quorate_api::{ApiError, ReadOptions};
+use quorate_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 /// How many series are explained if the request doesn't say.
 pub const DEFAULT_LIMIT: usize = 20;
+/// The end of the year 9999 in Unix milliseconds.
+const MAX_TIME_MS: i64 = 253_402_300_799_999;
 
 /// What is to be explained.
 #[derive(Debug, Clone, PartialEq)]
@@ -19,6 +22,17 @@ pub struct ExplainParams {
     pub limit: usize,
     /// What to read.
     pub read: ReadOptions,
+}
+
+impl ExplainParams {
+    /// Refuses a time that is out of range, which would otherwise look like a fault of the query.
+    pub fn check_time(&self) -> Result<(), ApiError> {
+        if (-MAX_TIME_MS..=MAX_TIME_MS).contains(&self.time_ms) {
+            return Ok(());
+        }
+        let message = "invalid parameter \"time\": it is out of range; give Unix seconds or RFC 3339";
+        Err(ApiError::new(ErrorCode::BadData, message))
+    }
 }
 
 /// The series of an expression, the most unusual first.
@@ -43,4 +57,23 @@ pub struct Explanation {
     pub score: Option<f64>,
     /// Why, in a sentence.
     pub sentence: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_out_of_range_is_blamed() {
+        let at = |time_ms| ExplainParams {
+            query: "x".into(),
+            time_ms,
+            limit: 0,
+            read: ReadOptions::default(),
+        };
+        assert!(at(MAX_TIME_MS).check_time().is_ok());
+        for time_ms in [MAX_TIME_MS + 1, i64::MIN] {
+            assert!(at(time_ms).check_time().unwrap_err().message.contains("\"time\""));
+        }
+    }
 }

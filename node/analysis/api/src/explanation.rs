@@ -37,7 +37,22 @@ pub fn query(text: &str) -> Result<String, ApiError> {
             "only an instant vector can be explained, and this is a {found}"
         )));
     }
+    let forecast = subject.descendants().find_map(|inner| match inner {
+        Expr::Call(call) if call.func.name == "forecast" => call.args.first(),
+        _ => None,
+    });
+    if let Some(argument) = forecast {
+        return Err(bad(format!(
+            "a forecast can't be explained; explain {argument} instead"
+        )));
+    }
     let subject = subject.to_string();
+    // The node would blame a function and a position that the user didn't write.
+    parse_with(&format!("anomaly_score({subject})"), Features::ALL).map_err(|error| {
+        bad(error
+            .message()
+            .replace("the argument of anomaly_score", "what is explained"))
+    })?;
     if let Some(other) = arguments.map(Expr::to_string).find(|other| *other != subject) {
         return Err(bad(format!(
             "it scores both {subject} and {other}; explain one of them at a time"
@@ -117,7 +132,9 @@ fn sentence(found: &Found) -> String {
         return "There is no score, because it is a native histogram; apply histogram_quantile or histogram_count first.".into();
     }
     let [score, Some(expected), Some(lower), Some(upper)] = found.results else {
-        return "There is no score, because the series has less than a day of history with 12 values.".into();
+        return "There is no score, because the expression has too little history. It needs 12 values, and 24 to 26 hours \
+                since the first. NaN and values beyond 1e300 don't count, nor do those that a filter such as == 0 removes."
+            .into();
     };
     let Some(score) = score else {
         return "There is no score, because the value is NaN.".into();
@@ -193,7 +210,7 @@ mod tests {
             (Some((101.00001 - 100.0) / 2.0), "101 is usual"),
             (None, "NaN"),
             (None, "native histogram"),
-            (None, "less than a day"),
+            (None, "too little history"),
         ];
         assert_eq!(found.series.len(), expected.len());
         for (one, (score, words)) in found.series.iter().zip(expected) {
@@ -219,6 +236,8 @@ mod tests {
         for (text, reason) in [
             ("anomaly_score(x) > anomaly_score(y)", "both x and y"),
             ("x[5m]", "range vector"),
+            ("forecast(x, 3600) < 0", "can't be explained; explain x instead"),
+            ("x @ 1 + y", "what is explained must have the same @"),
             ("x +", "parse error"),
             (&["x"; 5000].join("+"), "nested too deeply"),
         ] {

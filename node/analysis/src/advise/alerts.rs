@@ -156,9 +156,8 @@ async fn ever_holds(inquiry: &Inquiry<'_>, parsed: &ParsedRule) -> Result<bool, 
 
 fn never_firing(inquiry: &Inquiry<'_>, parsed: &ParsedRule, missing: &[String]) -> Advice {
     let (history, place) = (inquiry.history(), &parsed.place);
-    let mut evidence = format!(
-        "It was never pending or firing in the last {history}, and its expression holds at none of {STEPS} steps in it."
-    );
+    // The rule may be newer than the history, so nothing is known of what it did then.
+    let mut evidence = format!("Its expression holds at none of {STEPS} steps in the last {history}.");
     let action = if missing.is_empty() {
         let first = parsed.expr.selectors().next();
         let shown = first.map_or_else(|| parsed.expr.to_string(), ToString::to_string);

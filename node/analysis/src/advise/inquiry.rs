@@ -38,6 +38,8 @@ pub(super) struct Inquiry<'a> {
     pub report: Report,
     /// The metrics that have a line. Two snippets for one metric would contradict each other.
     pub advised: BTreeSet<String>,
+    /// The first failure of a part because the cluster didn't answer in time.
+    pub unanswered: Option<ApiError>,
     series_left: usize,
 }
 
@@ -50,6 +52,7 @@ impl<'a> Inquiry<'a> {
             now_ms: context.clock.now_ms(),
             report: Report::default(),
             advised: BTreeSet::new(),
+            unanswered: None,
             series_left: MAX_SERIES,
         }
     }
@@ -82,6 +85,12 @@ impl<'a> Inquiry<'a> {
     pub(super) fn finish(&mut self, what: &str, judged: Result<(), ApiError>) {
         if let Err(error) = judged {
             self.warn(format!("{what} can't be judged: {}.", error.message));
+            if matches!(
+                error.code,
+                ErrorCode::Timeout | ErrorCode::NoQuorum | ErrorCode::NoLeader
+            ) {
+                self.unanswered.get_or_insert(error);
+            }
         }
     }
 
@@ -120,6 +129,12 @@ impl<'a> Inquiry<'a> {
             max_results: None,
             read: COMPLETE,
         }
+    }
+
+    /// Fails unless all of the tenant's shards can be read.
+    pub(super) async fn check_readable(&self) -> Result<(), ApiError> {
+        let few = vec![selector(&[(NAME, "up")])];
+        self.values(NAME, few, self.now_ms - HOUR_MS).await.map(drop)
     }
 
     /// Whether the budget has room for this many series.

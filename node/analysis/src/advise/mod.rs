@@ -86,7 +86,8 @@ impl Adviser {
         }
     }
 
-    /// Lists what could be dropped, slowed down or moved. What can't be judged in time becomes a warning.
+    /// Lists what could be dropped, slowed down or moved. What can't be judged in time becomes a warning,
+    /// unless that leaves no advice.
     pub async fn advise(&self, mut caller: Caller, params: AdviseParams) -> Result<Report, ApiError> {
         params.check()?;
         let starting = || ApiError::new(ErrorCode::Starting, "this node is still starting; retry");
@@ -104,7 +105,12 @@ impl Adviser {
             .observer
             .store(caller.deadline.min(Instant::now() + STORE_TIMEOUT))
             .await;
+        let deadline = caller.deadline;
+        if Instant::now() >= deadline {
+            return Err(timed_out());
+        }
         let inquiry = &mut Inquiry::new(&self.context, caller, params);
+        inquiry.check_readable().await?;
         let tenant = inquiry.caller.tenant.clone();
         let rules = Rules::read(inquiry, &*apis.ruler).await?;
         let sources = Sources::read(inquiry, apis, &rules).await?;
@@ -146,12 +152,28 @@ impl Adviser {
             inquiry.finish("Alerts that never fire", judged);
         }
 
-        let mut report = std::mem::take(&mut inquiry.report);
-        report
-            .advice
-            .sort_by_key(|line| (line.kind, Reverse(line.amount)));
-        Ok(report)
+        let report = std::mem::take(&mut inquiry.report);
+        conclude(report, inquiry.unanswered.take(), Instant::now() >= deadline)
     }
+}
+
+fn timed_out() -> ApiError {
+    ApiError::new(
+        ErrorCode::Timeout,
+        "the request for advice timed out; retry with a longer timeout or a lower limit",
+    )
+}
+
+/// The report in its order. One that is empty because the cluster didn't answer would look as if all were well.
+fn conclude(mut report: Report, unanswered: Option<ApiError>, is_late: bool) -> Result<Report, ApiError> {
+    if let Some(error) = unanswered.filter(|_| report.advice.is_empty()) {
+        // A write that runs out of time reports a missing quorum.
+        return Err(if is_late { timed_out() } else { error });
+    }
+    report
+        .advice
+        .sort_by_key(|line| (line.kind, Reverse(line.amount)));
+    Ok(report)
 }
 
 /// A warning if the samples from before the history have expired, which no waiting changes.
@@ -171,6 +193,7 @@ fn beyond_retention(history_ms: i64, limits: &LimitsInForce) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_analysis_api::advise::{Advice, Kind};
     use quorate_api::LimitValue;
 
     use super::inquiry::DAY_MS;
@@ -189,6 +212,29 @@ mod tests {
         assert_eq!(beyond_retention(3 * DAY_MS - 1, &limits), None);
         let warning = beyond_retention(3 * DAY_MS, &limits).unwrap();
         assert!(warning.contains("retention of 3d"), "{warning}");
+    }
+
+    #[test]
+    fn a_report_without_answers_and_advice_is_an_error() {
+        let lost = || Some(ApiError::new(ErrorCode::NoQuorum, "gone"));
+        let code = |unanswered, is_late| {
+            conclude(Report::default(), unanswered, is_late)
+                .err()
+                .map(|error| error.code)
+        };
+        assert_eq!(code(lost(), false), Some(ErrorCode::NoQuorum));
+        assert_eq!(code(lost(), true), Some(ErrorCode::Timeout));
+        assert_eq!(code(None, true), None);
+        let mut partial = Report::default();
+        partial.advice.push(Advice {
+            kind: Kind::UnusedMetric,
+            subject: "m".into(),
+            evidence: String::new(),
+            saving: String::new(),
+            amount: 1,
+            action: String::new(),
+        });
+        assert!(conclude(partial, lost(), true).is_ok());
     }
 
     #[test]

@@ -8,6 +8,7 @@ use quorate_runtime::off_worker;
 
 use super::inquiry::{HOUR_MS, Inquiry, NAME, quoted, selector, show_second};
 use super::observed::{Observed, Period};
+use super::observer::INTERVAL;
 use super::rules::Rules;
 use super::sources::Sources;
 
@@ -21,11 +22,7 @@ pub(super) async fn judge(
     let Period { since_ms, until_ms } = observed.period;
     let (since, until) = (show_second(since_ms), show_second(until_ms));
     if until_ms - since_ms < inquiry.params.history_ms {
-        inquiry.warn(format!(
-            "Unused metrics can't be judged yet: all reads are known only since {since}, which is less than the \
-             history of {}.",
-            inquiry.history()
-        ));
+        inquiry.warn(too_short(observed.period, &inquiry.history()));
         return Ok(());
     }
     let old = inquiry.old_metrics().await?;
@@ -106,6 +103,16 @@ pub(super) async fn judge(
     Ok(())
 }
 
+/// The warning of a period that is shorter than the history. It ends before now, so its start alone doesn't show that.
+fn too_short(Period { since_ms, until_ms }: Period, history: &str) -> String {
+    let (since, until) = (show_second(since_ms), show_second(until_ms.max(since_ms)));
+    format!(
+        "Unused metrics can't be judged yet: all reads are known only since {since}, and until {until}, which is less \
+         than the history of {history}. Each node stores its reads about every {} minutes.",
+        INTERVAL.as_secs() / 60
+    )
+}
+
 /// Whether a metric is the sum or the count of a histogram or summary that is in use.
 fn completes(metric: &str, is_used: impl Fn(&str) -> bool) -> bool {
     let family = metric
@@ -132,6 +139,21 @@ fn deletion_of_rules(metric: &str, rules: &Rules) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_short_period_is_named_with_its_end() {
+        let warning = too_short(
+            Period {
+                since_ms: 1_000,
+                until_ms: 3_000,
+            },
+            "5s",
+        );
+        assert!(
+            warning.contains("since 1970-01-01T00:00:01Z, and until 1970-01-01T00:00:03Z"),
+            "{warning}"
+        );
+    }
 
     #[test]
     fn a_used_histogram_keeps_its_sum_and_count() {

@@ -87,6 +87,12 @@ impl Quantity {
         }
     }
 
+    /// Whether one of its selectors asks for this metric by its name.
+    pub(super) fn names(&self, metric: &str) -> bool {
+        let mut matchers = self.expr.selectors().flat_map(|selector| &selector.matchers);
+        matchers.any(|matcher| (matcher.name(), matcher.op(), matcher.value()) == (NAME, MatchOp::Eq, metric))
+    }
+
     /// Its longest range in milliseconds, or 0.
     pub(super) fn window_ms(&self) -> i64 {
         let ranges = self.expr.descendants().filter_map(|expr| match expr {
@@ -124,7 +130,9 @@ impl Quantity {
         if self.expr.height() > MAX_NARROWED_HEIGHT || self.expr.value_type() != ValueType::Vector {
             return None;
         }
-        let others = labels.iter().filter(|(name, _)| *name != NAME);
+        // A selector without a name may have series of several metrics.
+        let needs_name = matches!(&self.expr, Expr::VectorSelector(selector) if selector.name.is_none());
+        let others = labels.iter().filter(|(name, _)| needs_name || *name != NAME);
         let matchers: Vec<Matcher> = others
             .map(|(name, value)| matcher(MatchOp::Eq, name, value))
             .collect();

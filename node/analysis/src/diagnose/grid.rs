@@ -7,7 +7,7 @@ use quorate_series::{STALE_NAN_BITS, SampleColumns};
 /// The most points that are compared of each series.
 pub(super) const MAX_POINTS: usize = 240;
 /// Larger values count as missing, because the sums of their squares would overflow.
-const MAX_MAGNITUDE: f64 = 1e100;
+pub(super) const MAX_MAGNITUDE: f64 = 1e100;
 
 /// Evenly spaced times. There is at least one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -10,9 +10,10 @@ use super::histograms::{self, Piece};
 use super::meaning::NAME;
 use super::shape;
 use super::signal::{Measure, Signal};
+use super::unusable;
 
 /// The series that rules write about alerts. They change with every alert.
-const ALERT_SERIES: [&str; 2] = ["ALERTS", "ALERTS_FOR_STATE"];
+pub(super) const ALERT_SERIES: [&str; 2] = ["ALERTS", "ALERTS_FOR_STATE"];
 const COUNTER_SUFFIXES: [&str; 4] = ["_total", "_count", "_sum", "_bucket"];
 
 /// Turns series into signals.
@@ -58,7 +59,10 @@ impl Measurer {
             if piece.as_ref().is_some_and(|piece| !piece.is_count()) {
                 return piece;
             }
-            if samples.timestamps.first()? - hold_ms > self.grid.start_ms {
+            // A rate that is missing because of an unusable value is not 0.
+            if samples.timestamps.first()? - hold_ms > self.grid.start_ms
+                && unusable::first(&samples.timestamps, &samples.values).is_none()
+            {
                 emit(signal(
                     Measure::RateOrZero(window_ms),
                     shape::or_zero(&rates),

@@ -20,6 +20,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 mod turns;
+mod unusable;
 
 use std::sync::Arc;
 
@@ -175,12 +176,17 @@ impl Diagnoser {
         let wanted = self.wanted(&request, topic, &mut warnings).await?;
         let (time_ms, alert_labels) = (wanted.time_ms, wanted.labels.clone());
         let (subject, grid) = match subject::find(&request, wanted, &mut warnings).await? {
-            Some((subject, grid)) => (Some(subject), grid),
-            None => (None, grid_around(&request, &sets, time_ms).await?),
+            Ok((subject, grid)) => (Some(subject), grid),
+            Err(missing) => {
+                if has_subject {
+                    warnings.push(format!(
+                        "{}, so these are the series that changed at that time",
+                        missing.why()
+                    ));
+                }
+                (None, grid_around(&request, &sets, time_ms).await?)
+            }
         };
-        if has_subject && subject.is_none() {
-            warnings.push("the subject has no series that changed around its time, so these are the series that changed at that time".to_owned());
-        }
         let near = subject
             .as_ref()
             .map(|subject| subject.fixed.clone())

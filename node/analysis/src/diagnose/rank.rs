@@ -204,9 +204,11 @@ fn may_be_alike(candidate: &Candidate, kept: &Candidate) -> bool {
     candidate.kind == kept.kind || candidate.signal.measure == Measure::Presence
 }
 
+/// Opposite changes are not alike. Only between a value and the existence of a series does the direction say nothing.
 fn is_alike(a: &Candidate, b: &Candidate) -> bool {
+    let is_mixed = (a.signal.measure == Measure::Presence) != (b.signal.measure == Measure::Presence);
     shape::correlation(&a.signal.values, &b.signal.values)
-        .is_some_and(|correlation| correlation.abs() >= ALIKE)
+        .is_some_and(|correlation| correlation >= ALIKE || (is_mixed && correlation <= -ALIKE))
 }
 
 fn may_be_replicas(a: &Candidate, b: &Candidate) -> bool {

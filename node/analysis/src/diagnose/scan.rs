@@ -17,6 +17,7 @@ use super::rank::Ranking;
 use super::request::{Request, blocking};
 use super::score::{Candidate, Scorer};
 use super::signal::{Measure, Signal, matcher};
+use super::unusable::{self, Unusable};
 
 /// The labels that make a series near to the subject, the most telling first.
 const NEAR: [&str; 5] = ["instance", "pod", "service", "job", "namespace"];
@@ -24,12 +25,14 @@ const NEAR: [&str; 5] = ["instance", "pod", "service", "job", "namespace"];
 const FAMILIES_PER_TASK: usize = 256;
 /// Series that begin this close to the first of all samples, or end this close to the last, are not changes.
 const EDGE_MS: i64 = 30_000;
+/// A scan may read this many times the samples that a query may hold, because it holds only a few at a time.
+const SAMPLES_FACTOR: u64 = 4;
 
 /// The bounds of a scan.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ScanLimits {
     pub(super) max_series: usize,
-    /// A stream of series has no such limit of its own, because it holds only a few at a time.
+    /// `read.max_samples`, which a stream of series does not apply itself.
     pub(super) max_samples: u64,
     pub(super) threads: usize,
 }
@@ -56,6 +59,7 @@ struct Comparison {
     scorer: Scorer,
     families: Mutex<Families>,
     ranking: Mutex<Ranking>,
+    unusable: Mutex<Unusable>,
 }
 
 /// What has been read.
@@ -89,12 +93,14 @@ pub(super) async fn scan(
             lookback_ms: request.lookback_ms,
             types: types.filter(|(_, kind)| *kind != MetricType::Unknown).collect(),
         },
+        unusable: Mutex::new(Unusable::near(scorer.time_ms)),
         scorer,
         families: Mutex::new(Families::new(MAX_FAMILY_BYTES)),
         ranking: Mutex::default(),
     });
     let progress = compare_series(request, &comparison, &selection, limits, warnings).await?;
     compare_families(&comparison, limits.threads, warnings).await?;
+    warnings.extend(comparison.unusable.lock().warning("the compared series"));
     let (compared, grid) = (progress.compared, comparison.scorer.grid);
     let edge_ms = EDGE_MS.max(3 * grid.step_ms);
     if compared == 0 {
@@ -270,9 +276,9 @@ impl Progress {
         if self.compared == limits.max_series {
             return Err("that is the limit of a diagnosis".to_owned());
         }
-        if samples > limits.max_samples {
+        if samples > limits.max_samples.saturating_mul(SAMPLES_FACTOR) {
             return Err(format!(
-                "the range has more samples than read.max_samples={}, so shorten it with before and after",
+                "the range has more samples than {SAMPLES_FACTOR} times read.max_samples={}, so shorten it with before and after",
                 limits.max_samples
             ));
         }
@@ -289,6 +295,13 @@ impl Progress {
 
 impl Comparison {
     fn compare(&self, series: &[RawSeries]) {
+        for RawSeries { labels, samples } in series {
+            if samples.histograms.is_empty()
+                && let Some(first) = unusable::first(&samples.timestamps, &samples.values)
+            {
+                self.unusable.lock().add(labels, first);
+            }
+        }
         let mut candidates = Vec::new();
         let mut score = |signal: Signal| candidates.extend(self.scorer.score(signal));
         let pieces: Vec<_> = series

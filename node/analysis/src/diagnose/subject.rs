@@ -11,9 +11,11 @@ use super::alert::AlertLabels;
 use super::expression::Quantity;
 use super::grid::{Grid, MAX_POINTS, usable};
 use super::meaning::NAME;
+use super::measure::ALERT_SERIES;
 use super::request::{Request, blocking};
 use super::score::Reference;
 use super::shape::{self, Shift};
+use super::unusable::{self, Unusable};
 
 /// The interval that is assumed if no series shows one.
 pub(super) const DEFAULT_INTERVAL_MS: i64 = 15_000;
@@ -24,6 +26,8 @@ const MAX_SEARCHED_POINTS: usize = 1_000;
 const MAX_PROBED: usize = 4;
 /// From this surprise on, a change is taken to be the one that was meant.
 const CLEAR_SURPRISE: f64 = 3.0;
+/// Noise hardly reaches this surprise in a single point. A change that lasts needs less, down to a third.
+const BEYOND_NOISE: f64 = 4.5;
 /// The distance in points within which a change is at the time that was asked for.
 const MIN_SLACK: usize = 3;
 /// The points before a change that are compared at least, if the data has them.
@@ -40,6 +44,26 @@ pub(super) struct Wanted {
     pub(super) time_ms: i64,
 }
 
+/// Why there is no subject. Of several quantities, the greatest counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Missing {
+    Expression,
+    Series,
+    Change,
+    UsableValues,
+}
+
+impl Missing {
+    pub(super) fn why(self) -> &'static str {
+        match self {
+            Missing::Expression => "the subject has no expression that selects series",
+            Missing::Series => "no series matches the subject around its time (check its names and labels)",
+            Missing::Change => "the subject has no series that changed around its time",
+            Missing::UsableValues => "the subject has no change between values that can be compared",
+        }
+    }
+}
+
 /// One series of a quantity, on the grid that is searched.
 struct Found {
     labels: Labels,
@@ -47,9 +71,9 @@ struct Found {
     incident: Incident,
     /// Whether 0 stands for its missing values.
     is_filled: bool,
-    /// How many series the quantity has.
-    among: usize,
-    /// How many of them could be meant.
+    /// Whether it is the only series of the quantity.
+    is_alone: bool,
+    /// How many series could be meant.
     matching: usize,
 }
 
@@ -87,6 +111,11 @@ impl Incident {
         self.shift.surprise >= CLEAR_SURPRISE
     }
 
+    /// Whether noise alone would hardly have such a change, though some is found in any noise.
+    fn is_beyond_noise(&self) -> bool {
+        self.shift.surprise * (self.shift.during.len().min(9) as f64).sqrt() >= BEYOND_NOISE
+    }
+
     /// The change with a baseline four times as long and some of its recovery.
     fn surroundings(&self, anchor: usize, len: usize) -> Range<usize> {
         let during = &self.shift.during;
@@ -110,13 +139,14 @@ struct Search {
     lookback_ms: Option<i64>,
 }
 
-/// The subject, and the grid for the comparison. `None` if the subject did not change.
+/// The subject, and the grid for the comparison.
 pub(super) async fn find(
     request: &Request,
     wanted: Wanted,
     warnings: &mut Vec<String>,
-) -> Result<Option<(Reference, Grid)>, ApiError> {
+) -> Result<Result<(Reference, Grid), Missing>, ApiError> {
     let mut best: Option<(Quantity, Search, Found)> = None;
+    let (mut missing, mut left_out) = (Missing::Expression, None);
     for quantity in wanted.quantities {
         let search = plan(request, &quantity, wanted.time_ms).await?;
         let mut series = evaluate(request, &quantity, search).await?;
@@ -124,9 +154,34 @@ pub(super) async fn find(
             series.iter_mut().for_each(skip_leading_zeros);
         }
         let (labels, time_ms) = (wanted.labels.clone(), wanted.time_ms);
-        let Some(found) = blocking(move || choose(&series, labels.as_ref(), search.grid, time_ms)).await?
-        else {
-            continue;
+        // The series about alerts have the labels of their alert, so a selector without a name finds them too.
+        let unasked = ALERT_SERIES.into_iter().filter(|name| !quantity.names(name));
+        let unasked: Vec<&str> = unasked.collect();
+        let (found, warning) = blocking(move || {
+            let matching = matching(&series, labels.as_ref(), &unasked);
+            let mut unusable = Unusable::near(time_ms);
+            for series in &matching {
+                if let Some(first) = unusable::first(&series.timestamps_ms, &series.values) {
+                    unusable.add(&series.labels, first);
+                }
+            }
+            let found = choose(&matching, series.len() == 1, search.grid, time_ms);
+            (found, unusable.warning("the subject's series"))
+        })
+        .await?;
+        // What remains of a series that turned infinite is its noise, and nothing is learned from comparing with that.
+        let found = match found {
+            Ok(found) if warning.is_none() || found.incident.is_beyond_noise() => Ok(found),
+            _ if warning.is_some() => Err(Missing::UsableValues),
+            other => other,
+        };
+        left_out = left_out.or(warning);
+        let found = match found {
+            Ok(found) => found,
+            Err(why) => {
+                missing = missing.max(why);
+                continue;
+            }
         };
         let is_clear = found.incident.is_clear();
         if is_clear || best.is_none() {
@@ -136,8 +191,9 @@ pub(super) async fn find(
             break;
         }
     }
+    warnings.extend(left_out);
     let Some((quantity, search, found)) = best else {
-        return Ok(None);
+        return Ok(Err(missing));
     };
     if found.matching > 1 {
         let (matching, labels) = (found.matching, &found.labels);
@@ -153,8 +209,11 @@ pub(super) async fn find(
     let (grid, values) = compared_part(request, search.grid, &found, wanted.time_ms);
     let anchor = grid.index_of(search.grid.time_ms(found.incident.shift.during.start));
     let Some(shift) = Shift::find(&values, anchor, MIN_SLACK) else {
-        return Ok(None);
+        return Ok(Err(Missing::Change));
     };
+    if !found.incident.is_beyond_noise() {
+        warnings.push("the subject didn't change clearly: its change may be noise, and the correlations chance; try another time, or the time alone".to_owned());
+    }
     let reference = Reference {
         query: query_of(request, &quantity, search, &found).await,
         fixed: quantity.fixed_labels(&found.labels),
@@ -164,7 +223,7 @@ pub(super) async fn find(
         shift,
         window_ms: quantity.window_ms().min(grid.end_ms() - grid.start_ms),
     };
-    Ok(Some((reference, grid)))
+    Ok(Ok((reference, grid)))
 }
 
 /// The longest default range before a time: two hours, or more if that has too few samples.
@@ -233,8 +292,9 @@ async fn evaluate(
 
 /// A series is not absent before it has ever existed.
 fn skip_leading_zeros(counts: &mut MatrixSeries) {
-    let zeros = counts.values.iter_mut().take_while(|count| **count == 0.0);
-    zeros.for_each(|count| *count = f64::NAN);
+    let zeros = counts.values.iter().take_while(|count| **count == 0.0).count();
+    counts.timestamps_ms.drain(..zeros);
+    counts.values.drain(..zeros);
 }
 
 fn points(series: &MatrixSeries, grid: Grid) -> Vec<f64> {
@@ -245,14 +305,29 @@ fn points(series: &MatrixSeries, grid: Grid) -> Vec<f64> {
     values
 }
 
-/// The series of the alert with these labels, or else the one that changed most.
-fn choose(all: &[MatrixSeries], alert: Option<&AlertLabels>, grid: Grid, time_ms: i64) -> Option<Found> {
-    let fit =
-        |series: &MatrixSeries| alert.map_or(Some(Default::default()), |alert| alert.fit(&series.labels));
-    let best = all.iter().filter_map(fit).max()?;
-    let matching: Vec<_> = all.iter().filter(|series| fit(series) == Some(best)).collect();
+/// The series that fit the alert's labels best, or all without an alert, except those of the `unasked` metrics.
+fn matching<'a>(
+    all: &'a [MatrixSeries],
+    alert: Option<&AlertLabels>,
+    unasked: &[&str],
+) -> Vec<&'a MatrixSeries> {
+    let fit = |series: &MatrixSeries| match series.labels.get(NAME) {
+        Some(name) if unasked.contains(&name) => None,
+        _ => alert.map_or(Some(Default::default()), |alert| alert.fit(&series.labels)),
+    };
+    let best = all.iter().filter_map(fit).max();
+    all.iter()
+        .filter(|series| best.is_some() && fit(series) == best)
+        .collect()
+}
+
+/// The series that changed most.
+fn choose(matching: &[&MatrixSeries], is_alone: bool, grid: Grid, time_ms: i64) -> Result<Found, Missing> {
+    if matching.is_empty() {
+        return Err(Missing::Series);
+    }
     let changed = matching.iter().filter_map(|series| {
-        let (values, incident, is_filled) = change_in(points(series, grid), grid.index_of(time_ms))?;
+        let (values, incident, is_filled) = change_in(series, grid, grid.index_of(time_ms))?;
         let Incident { shift, .. } = &incident;
         let size = (1.0 - CLEAR_SURPRISE / (CLEAR_SURPRISE + shift.surprise)) * (1.0 + shift.relative());
         let labels = series.labels.clone();
@@ -263,19 +338,27 @@ fn choose(all: &[MatrixSeries], alert: Option<&AlertLabels>, grid: Grid, time_ms
                 values,
                 incident,
                 is_filled,
-                among: all.len(),
+                is_alone,
                 matching: matching.len(),
             },
         ))
     });
-    changed.max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, found)| found)
+    changed
+        .max_by(|a, b| a.0.total_cmp(&b.0))
+        .map(|(_, found)| found)
+        .ok_or(Missing::Change)
 }
 
 /// The change of a series near a point, and whether missing values became 0. They do if the series has no clear change,
 /// but began shortly before the point or had ended by then: `count(up == 0)` and the rate of a new error counter have no
-/// values before an incident.
-fn change_in(values: Vec<f64>, anchor: usize) -> Option<(Vec<f64>, Incident, bool)> {
-    let first = values.iter().position(|value| !value.is_nan())?;
+/// values before an incident. A value that is unusable is not missing, and `or vector(0)` would not replace it.
+fn change_in(series: &MatrixSeries, grid: Grid, anchor: usize) -> Option<(Vec<f64>, Incident, bool)> {
+    let values = points(series, grid);
+    let mut exists = vec![f64::NAN; grid.len];
+    for time_ms in series.timestamps_ms.iter() {
+        exists[grid.index_of(*time_ms)] = 1.0;
+    }
+    let first = exists.iter().position(|exists| !exists.is_nan())?;
     let incident = Incident::find(&values, anchor);
     // The rate of a new counter rises for a while, which is no change from a baseline.
     let has_baseline = |incident: &Incident| {
@@ -288,15 +371,22 @@ fn change_in(values: Vec<f64>, anchor: usize) -> Option<(Vec<f64>, Incident, boo
     let is_clear = incident
         .as_ref()
         .is_some_and(|incident| incident.is_clear() && has_baseline(incident));
-    let began = shape::coverage(&values[..anchor]) < 1.0 / 3.0;
+    let began = shape::coverage(&exists[..anchor]) < 1.0 / 3.0;
     let ended = first < anchor
-        && values[anchor - 1..]
+        && exists[anchor - 1..]
             .iter()
             .take(MIN_SLACK)
             .all(|value| value.is_nan());
     if !is_clear && (began || ended) {
         let from = if ended { first } else { 0 };
-        let filled = [&values[..from], &shape::or_zero(&values[from..])].concat();
+        let fill = |(at, value): (usize, &f64)| {
+            if at >= from && exists[at].is_nan() {
+                0.0
+            } else {
+                *value
+            }
+        };
+        let filled: Vec<f64> = values.iter().enumerate().map(fill).collect();
         if let Some(incident) = Incident::find(&filled, anchor) {
             return Some((filled, incident, true));
         }
@@ -331,7 +421,7 @@ fn compared_part(request: &Request, searched: Grid, found: &Found, time_ms: i64)
 /// PromQL that draws the subject's series, and no other if that can be written.
 async fn query_of(request: &Request, quantity: &Quantity, search: Search, found: &Found) -> String {
     let mut query = quantity.query();
-    let mut is_alone = found.among == 1;
+    let mut is_alone = found.is_alone;
     if !is_alone && let Some(narrowed) = quantity.narrowed(&found.labels) {
         // Narrowing changes the result of `topk` and of some joins, and it may even make the query fail.
         let series = evaluate(request, &narrowed, search).await.unwrap_or_default();

@@ -28,7 +28,7 @@ fn line(change: &Change, time: f64) -> String {
     let what = match change.presence {
         Some(Presence::Appeared) => "appeared".to_owned(),
         Some(Presence::Vanished) => "vanished".to_owned(),
-        None => format!("{} → {}", rounded(change.before), rounded(change.after)),
+        None => change.show_means(rounded),
     };
     let seconds = (change.onset - time).round();
     let distance = show_duration_ms((seconds.abs() * 1e3) as u64);

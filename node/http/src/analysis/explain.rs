@@ -18,6 +18,7 @@ pub(crate) async fn explain(State(app): State<App>, request: Request) -> Respons
             limit: params.count("limit")?.unwrap_or(DEFAULT_LIMIT),
             read: params.read_options()?,
         };
+        explain.check_time()?;
         let explanations = apis.analysis.explain(caller, explain).await;
         let explanations = explanations.map_err(|error| about(error, "query"))?;
         serde_json::to_string(&explanations)

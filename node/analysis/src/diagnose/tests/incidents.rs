@@ -187,6 +187,27 @@ async fn replicas_are_folded_but_not_the_one_that_differs() {
 }
 
 #[tokio::test]
+async fn opposite_changes_are_not_folded() {
+    let mut world = World::new(15, -100..20);
+    world.gauge("latency{job=\"front\"}", 0.05, step(1.0, 2.0));
+    for (disk, before, after) in [("a", 30e9, 5e9), ("b", 5e9, 35e9), ("c", 9e9, 90e9)] {
+        world.gauge(
+            &format!("disk_free_bytes{{job=\"db\", disk={disk:?}}}"),
+            0.01,
+            step(before, after),
+        );
+    }
+    let changes = world.diagnose(query("latency")).await.changes;
+    let mut lines = Vec::from_iter(
+        changes
+            .iter()
+            .map(|change| (change.after > change.before, change.similar_count)),
+    );
+    lines.sort_unstable();
+    assert_eq!(lines, [(false, 0), (true, 1)]);
+}
+
+#[tokio::test]
 async fn histograms_and_summaries_are_quantiles_and_means() {
     let mut world = World::new(15, -100..20);
     world.gauge("latency{job=\"front\"}", 0.05, step(1.0, 2.0));

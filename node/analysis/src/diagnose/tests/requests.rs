@@ -5,6 +5,7 @@ use std::time::Duration;
 use quorate_analysis_api::diagnose::{DiagnoseParams, Subject};
 use quorate_proto::ErrorCode;
 use quorate_ruler_api::AlertDiagnoser as _;
+use quorate_series::STALE_NAN_BITS;
 
 use super::world::{ONSET_MS, World, caller, labels, params, query, step};
 use crate::diagnose::histograms::{Families, Piece};
@@ -158,13 +159,110 @@ async fn a_resolved_alert_is_found_in_its_history() {
 
 #[tokio::test]
 async fn a_subject_without_a_change_is_a_bare_time() {
-    for expr in ["limit", "unknown", "vector(1)", "1"] {
+    let unchanged = "the subject has no series that changed";
+    for (expr, why) in [
+        ("limit", unchanged),
+        ("unknown", "no series matches"),
+        ("unknown or limit", unchanged),
+        ("vector(1)", unchanged),
+        ("1", unchanged),
+    ] {
         let diagnosis = world().diagnose(query(expr)).await;
         assert!(
             diagnosis.subject.is_none() && !diagnosis.changes.is_empty(),
             "{expr}"
         );
-        assert!(diagnosis.warnings[0].starts_with("the subject has no series that changed"));
+        assert!(diagnosis.warnings[0].starts_with(why), "{expr}");
+    }
+}
+
+#[tokio::test]
+async fn noise_is_no_clear_change() {
+    let mut world = World::new(15, -200..40);
+    for nth in 0..20 {
+        world.gauge(&format!("noise{nth}"), 0.2, |_| 100.0);
+    }
+    world.gauge("shifted", 0.2, step(100.0, 135.0));
+    for nth in 0..20 {
+        let warnings = world
+            .ask(params(query(&format!("noise{nth}"))))
+            .await
+            .unwrap()
+            .warnings;
+        assert!(
+            warnings[0].starts_with("the subject didn't change clearly"),
+            "{warnings:?}"
+        );
+    }
+    assert_eq!(world.diagnose(query("shifted")).await.warnings, [""; 0]);
+}
+
+#[tokio::test]
+async fn unusable_values_are_named_and_never_shown_as_zero() {
+    for (before, after, shown) in [
+        (5.5, f64::INFINITY, "+Inf"),
+        (5.5, f64::NAN, "NaN"),
+        (5e200, 5e201, "5.000e200"),
+    ] {
+        let mut world = World::new(15, -200..20);
+        world.gauge("pool_used", 0.0, step(3.0, 50.0));
+        world.gauge("always_infinite", 0.0, |_| f64::INFINITY);
+        world.gauge("ended", 0.0, step(1.0, 2.0));
+        world.store.series[2].samples.values[219] = f64::from_bits(STALE_NAN_BITS);
+        world.gauge("spike", if before < 10.0 { 0.05 } else { 0.0 }, |_| before);
+        world.store.series[3].samples.values[200..].fill(after);
+        let diagnosis = world.diagnose(query("spike")).await;
+        assert!(diagnosis.subject.is_none(), "{diagnosis:?}");
+        assert!(
+            diagnosis
+                .changes
+                .iter()
+                .all(|change| !change.query.contains("spike"))
+        );
+        let [of_subject, why, of_all] = &diagnosis.warnings[..] else {
+            panic!("{:?}", diagnosis.warnings);
+        };
+        assert!(
+            of_subject.contains(&format!("1 of the subject's series: spike is {shown} at")),
+            "{of_subject}"
+        );
+        assert!(why.contains("values that can be compared"), "{why}");
+        assert!(
+            of_all.contains(&format!("1 of the compared series: spike is {shown} at")),
+            "{of_all}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn the_series_about_alerts_are_a_subject_only_by_name() {
+    let mut world = World::new(15, -200..20);
+    world.gauge("lag{pod=\"a\"}", 0.05, step(1.0, 90.0));
+    let state = "ALERTS_FOR_STATE{alertname=\"Behind\", job=\"of the rule\", pod=\"a\"}";
+    world.gauge(state, 0.0, step(NONE, 1.8e9));
+    world.rule("Behind", "{pod=~\"a|b\"} > 10", &["pod=\"a\""]);
+    let diagnosis = world.diagnose(alert("Behind")).await;
+    assert_eq!(
+        (
+            &*diagnosis.subject.unwrap().metric["__name__"],
+            diagnosis.warnings
+        ),
+        ("lag", vec![])
+    );
+    assert!(world.diagnose(query("ALERTS_FOR_STATE")).await.subject.is_some());
+}
+
+#[tokio::test]
+async fn a_change_that_rounding_hides_has_its_difference() {
+    for (after, shown) in [
+        (1e12 + 5e3, "1e12 → 1e12 (+5e3)"),
+        (1e12 - 5e3, "1e12 → 1e12 (-5e3)"),
+        (2e12, "1e12 → 2e12"),
+    ] {
+        let mut world = World::new(15, -200..20);
+        world.gauge("large", 0.0, step(1e12, after));
+        let subject = world.diagnose(query("large")).await.subject.unwrap();
+        assert_eq!(subject.show_means(|value| format!("{value:.0e}")), shown);
     }
 }
 
@@ -226,22 +324,22 @@ async fn beyond_the_limit_the_nearest_series_are_compared() {
 }
 
 #[tokio::test]
-async fn the_samples_are_limited_as_those_of_a_query() {
+async fn the_samples_are_limited_to_four_times_those_of_a_query() {
     let mut world = World::new(15, -80..20);
     world.bystanders(120);
     let asked = || params(Subject::Time(ONSET_MS));
-    world.max_samples = 12_000;
+    world.max_samples = 3_000;
     assert_eq!(world.ask(asked()).await.unwrap().warnings, [""; 0]);
-    world.max_samples = 11_999;
+    world.max_samples = 2_999;
     let warning = world.ask(asked()).await.unwrap().warnings.remove(0);
     assert!(
-        warning.starts_with("only 119 series") && warning.contains("read.max_samples=11999"),
+        warning.starts_with("only 119 series") && warning.contains("4 times read.max_samples=2999"),
         "{warning}"
     );
-    world.max_samples = 99;
+    world.max_samples = 24;
     let error = world.ask(asked()).await.unwrap_err();
     assert!(
-        error.code == ErrorCode::QueryLimit && error.message.contains("read.max_samples=99"),
+        error.code == ErrorCode::QueryLimit && error.message.contains("read.max_samples=24"),
         "{error}"
     );
 }
