@@ -375,6 +375,9 @@ read:
   # The size of the query cache, which keeps the steps of range queries until their input changes.
   # Cached results are never stale. 0 turns the cache off.
   cache_bytes: 64MiB
+  # The size of the fit cache, which keeps what `forecast` and the anomaly functions have learned about
+  # each series. A rule needs about 1.2 KiB for each series, and fails if there is no room.
+  fit_cache_bytes: 128MiB
   # How far back an instant selector looks for a sample.
   lookback: 5m
   # The PromQL features to enable, by the names of Prometheus's `--enable-feature`, separated by
@@ -560,7 +563,8 @@ memory:
   budget_bytes: 0
 
 # How often this node stores its own metrics as series of the tenant `default`, with the label
-# `job="quorate"`. The web UI draws them. Set 0 to turn this off if you scrape `/metrics` already.
+# `job="quorate"`. The web UI draws them. Set 0 to turn this off if you scrape `/metrics` already. With 0,
+# the node also doesn't store which metrics are read, so `quorate advise` lists no unused metrics.
 own_metrics_interval: 15s
 
 # The free disk space below which this node refuses writes. It still answers queries.

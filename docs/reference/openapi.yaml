@@ -19,6 +19,10 @@ tags:
 - description: Another Prometheus can read from Quorate through these routes.
   name: Remote read and federation
 - description: >-
+    These routes are Quorate's own. They read the series of one tenant, as a query
+    does.
+  name: Analysis
+- description: >-
     A success means that the samples are on disk on a majority of their replicas.
     After 400, the samples that the response doesn't name as refused are stored. After
     503, send the request again.
@@ -2003,6 +2007,530 @@ paths:
       summary: List pending and firing alerts
       tags:
       - Rules and alerts
+      x-role: read@TENANT
+  /api/v1/analysis/advise:
+    get:
+      description: "`amount` is the number in `saving`. Hot shards are listed only with the role `read@*`."
+      operationId: get_api_v1_analysis_advise
+      parameters:
+      - description: "The most lines of each kind, from 1 to 100. Default: 10."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "How long a metric must have been unread, and an alert firing or silent. Default: `7d`."
+        in: query
+        name: history
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      advice:
+                        items:
+                          $ref: "#/components/schemas/Advice"
+                        type: array
+                      warnings:
+                        items:
+                          type: string
+                        type: array
+                    required:
+                    - advice
+                    - warnings
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List what could be dropped, aggregated or scraped less often
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List what could be dropped, aggregated or scraped less often
+      tags:
+      - Analysis
+      x-role: read@TENANT
+    post:
+      description: "`amount` is the number in `saving`. Hot shards are listed only with the role `read@*`."
+      operationId: post_api_v1_analysis_advise
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                history:
+                  description: "How long a metric must have been unread, and an alert firing or silent. Default: `7d`."
+                  type: string
+                limit:
+                  description: "The most lines of each kind, from 1 to 100. Default: 10."
+                  type: integer
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      advice:
+                        items:
+                          $ref: "#/components/schemas/Advice"
+                        type: array
+                      warnings:
+                        items:
+                          type: string
+                        type: array
+                    required:
+                    - advice
+                    - warnings
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List what could be dropped, aggregated or scraped less often
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List what could be dropped, aggregated or scraped less often
+      tags:
+      - Analysis
+      x-role: read@TENANT
+  /api/v1/analysis/diagnose:
+    get:
+      description: >-
+        It takes `alert`, or `query`, or `time` alone. Times in the result are Unix
+        seconds. It refuses `partial_response`.
+      operationId: get_api_v1_analysis_diagnose
+      parameters:
+      - description: The name of an alert, or a selector over its labels.
+        in: query
+        name: alert
+        required: false
+        schema:
+          type: string
+      - description: A PromQL expression.
+        in: query
+        name: query
+        required: false
+        schema:
+          type: string
+      - description: "About when the change began. Default with `query`: now."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - description: >-
+          The duration before that time that is compared, at most `7d`. The default
+          follows the data.
+        in: query
+        name: before
+        required: false
+        schema:
+          type: string
+      - description: >-
+          The duration after that time that is compared, at most `7d`. The default
+          follows the data.
+        in: query
+        name: after
+        required: false
+        schema:
+          type: string
+      - description: Compare only the series that match one of these selectors.
+        in: query
+        name: match[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "The maximum number of changes, from 1 to 100. Default: 10."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Diagnosis"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Rank the series that changed with an alert, with an expression, or at a time
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Rank the series that changed with an alert, with an expression, or at a time
+      tags:
+      - Analysis
+      x-role: read@TENANT
+    post:
+      description: >-
+        It takes `alert`, or `query`, or `time` alone. Times in the result are Unix
+        seconds. It refuses `partial_response`.
+      operationId: post_api_v1_analysis_diagnose
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                after:
+                  description: >-
+                    The duration after that time that is compared, at most `7d`. The default
+                    follows the data.
+                  type: string
+                alert:
+                  description: The name of an alert, or a selector over its labels.
+                  type: string
+                before:
+                  description: >-
+                    The duration before that time that is compared, at most `7d`. The default
+                    follows the data.
+                  type: string
+                limit:
+                  description: "The maximum number of changes, from 1 to 100. Default: 10."
+                  type: integer
+                "match[]":
+                  description: Compare only the series that match one of these selectors.
+                  items:
+                    type: string
+                  type: array
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces refuse it.
+                  type: boolean
+                query:
+                  description: A PromQL expression.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                time:
+                  description: "About when the change began. Default with `query`: now."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Diagnosis"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Rank the series that changed with an alert, with an expression, or at a time
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Rank the series that changed with an alert, with an expression, or at a time
+      tags:
+      - Analysis
+      x-role: read@TENANT
+  /api/v1/analysis/explain:
+    get:
+      description: The most unusual series comes first. Its `score` is that of `anomaly_score`.
+      operationId: get_api_v1_analysis_explain
+      parameters:
+      - description: An instant vector, or an expression that calls `anomaly_score` on one.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The time of the values. Default: now."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of series. 0 returns all. Default: 20."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Explanations"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Say why the values of an expression are usual or unusual
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Say why the values of an expression are usual or unusual
+      tags:
+      - Analysis
+      x-role: read@TENANT
+    post:
+      description: The most unusual series comes first. Its `score` is that of `anomaly_score`.
+      operationId: post_api_v1_analysis_explain
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                limit:
+                  description: "The maximum number of series. 0 returns all. Default: 20."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces refuse it.
+                  type: boolean
+                query:
+                  description: An instant vector, or an expression that calls `anomaly_score` on one.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                time:
+                  description: "The time of the values. Default: now."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Explanations"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Say why the values of an expression are usual or unusual
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Say why the values of an expression are usual or unusual
+      tags:
+      - Analysis
       x-role: read@TENANT
   /api/v1/check_run:
     post:
@@ -10694,6 +11222,36 @@ components:
         text/plain: {}
       description: The HTTP version is not 1.0 or 1.1.
   schemas:
+    Advice:
+      properties:
+        action:
+          type: string
+        amount:
+          type: integer
+        evidence:
+          type: string
+        kind:
+          enum:
+          - unusedMetric
+          - costlyLabel
+          - churn
+          - hotShard
+          - scrapeInterval
+          - alwaysFiring
+          - neverFiring
+          type: string
+        saving:
+          type: string
+        subject:
+          type: string
+      required:
+      - kind
+      - subject
+      - evidence
+      - saving
+      - amount
+      - action
+      type: object
     AlertEvent:
       properties:
         detail:
@@ -11013,6 +11571,40 @@ components:
       - detail
       - mutedBy
       type: object
+    Diagnosis:
+      properties:
+        changes:
+          items:
+            $ref: "#/components/schemas/SeriesChange"
+          type: array
+        compared:
+          type: integer
+        end:
+          type: number
+        start:
+          type: number
+        step:
+          type: number
+        subject:
+          anyOf:
+          - $ref: "#/components/schemas/SeriesChange"
+          - type: "null"
+        time:
+          type: number
+        warnings:
+          items:
+            type: string
+          type: array
+      required:
+      - start
+      - end
+      - step
+      - time
+      - subject
+      - changes
+      - compared
+      - warnings
+      type: object
     Error:
       properties:
         error:
@@ -11027,6 +11619,38 @@ components:
       - status
       - errorType
       - error
+      type: object
+    Explanations:
+      properties:
+        series:
+          items:
+            properties:
+              metric:
+                additionalProperties:
+                  type: string
+                type: object
+              score:
+                anyOf:
+                - type: number
+                - type: "null"
+              sentence:
+                type: string
+            required:
+            - metric
+            - score
+            - sentence
+            type: object
+          type: array
+        total:
+          type: integer
+        warnings:
+          items:
+            type: string
+          type: array
+      required:
+      - series
+      - total
+      - warnings
       type: object
     HistogramSample:
       maxItems: 2
@@ -11901,6 +12525,59 @@ components:
           type: array
       required:
       - metric
+      type: object
+    SeriesChange:
+      properties:
+        after:
+          type: number
+        before:
+          type: number
+        correlation:
+          type: number
+        kind:
+          enum:
+          - errors
+          - latency
+          - load
+          - resources
+          - other
+          type: string
+        metric:
+          additionalProperties:
+            type: string
+          type: object
+        onset:
+          type: number
+        presence:
+          enum:
+          - appeared
+          - vanished
+          type: string
+        query:
+          type: string
+        similar:
+          items:
+            type: string
+          type: array
+        similarCount:
+          type: integer
+        values:
+          items:
+            anyOf:
+            - type: number
+            - type: "null"
+          type: array
+      required:
+      - metric
+      - query
+      - kind
+      - correlation
+      - before
+      - after
+      - onset
+      - values
+      - similarCount
+      - similar
       type: object
     SeriesExemplars:
       properties:
