@@ -185,6 +185,7 @@ pub(crate) fn reader_options(config: &Config, budget: &Arc<MemoryBudget>) -> Rea
         select: SelectLimits {
             max_series: per_query_bytes / CURSOR_BYTES as u64,
             max_head_bytes: per_query_bytes,
+            fills_block_cache: true,
         },
         memory: QueryMemory::new(budget.clone(), per_query_bytes),
         max_samples: config.read.max_samples,

@@ -49,6 +49,7 @@ const ONLY_PARSED: &[(&str, &str)] = &[
     ),
     ("quorate cert", "makes folders, once"),
     ("quorate diagnose Slow", "needs an alert; diagnose.rs runs it"),
+    ("quorate diagnose 'Slow", "the same"),
     ("quorate alerts test", "tells a receiver"),
     (
         "quorate import --prometheus-tsdb",

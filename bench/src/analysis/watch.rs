@@ -17,7 +17,8 @@ use crate::measure::{self, now_ms};
 use crate::servers::{Product, Running, until};
 use crate::tenant::Tenant;
 
-const WATCHING: &str = "anomaly_score(watched) > 1";
+/// Noise doesn't reach this threshold, so the results can be counted.
+const WATCHING: &str = "anomaly_score(watched) > 5";
 /// The same series, and as few results.
 const PLAIN: &str = "watched > 5000";
 /// The bars are for this many series, and grow in proportion beyond.

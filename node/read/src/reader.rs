@@ -314,7 +314,10 @@ impl Reader {
             start_ms: query.start_ms,
             end_ms: query.end_ms,
             needs: query.needs,
-            limits: &self.options.select,
+            limits: &SelectLimits {
+                fills_block_cache: !query.is_read_once,
+                ..self.options.select
+            },
         };
         let (series, read) = local::select(&replica, &self.freshness, level, self.peers.own(), selection)?;
         session.note(read);

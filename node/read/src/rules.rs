@@ -58,6 +58,7 @@ impl RuleQueries for Queries {
                         view: view.clone(),
                         runtime: runtime.clone(),
                         query: Some(rule.query.clone()),
+                        is_read_once: false,
                     };
                     evaluate(rule, &source, limits, abort)
                 };

@@ -52,6 +52,8 @@ pub struct ShardQuery<'a> {
     pub needs: Needs<'a>,
     /// Labels only, or samples too.
     pub samples: bool,
+    /// Whether the samples won't be read again soon. This node's replica then keeps them out of the block cache.
+    pub is_read_once: bool,
 }
 
 /// A query's reads.

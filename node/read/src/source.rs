@@ -47,6 +47,8 @@ pub(super) struct ClusterSource {
     pub runtime: Handle,
     /// The query, if parts of it may be evaluated where the shards are.
     pub query: Option<Arc<ParsedQuery>>,
+    /// See [`ShardQuery::is_read_once`].
+    pub is_read_once: bool,
 }
 
 impl ClusterSource {
@@ -71,6 +73,7 @@ impl ClusterSource {
             end_ms: request.end_ms,
             needs: request.hints.needs,
             samples: true,
+            is_read_once: self.is_read_once,
         };
         let read = self.runtime.block_on(self.reader.read(&self.session, query));
         self.session.or_missing(shard, read)
@@ -158,6 +161,8 @@ impl Stored for ClusterSource {
             memory: self.memory.clone(),
             runtime: self.runtime.clone(),
             query: query.map(Arc::new),
+            // A week of samples would replace what dashboards read, and the fits are cached instead.
+            is_read_once: true,
         };
         let expr = source.query.as_ref().map_or(expr, |query| &query.expr);
         eval_range(expr, &source, times, options)

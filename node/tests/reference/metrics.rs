@@ -98,6 +98,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
         "Storage",
         &["compaction", "tombstones", "retired_", "exemplars", "metadata_"],
     ),
+    ("Anomaly functions", &["fit"]),
     ("Rules and notifications", &["rule", "alerts_", "notification"]),
     ("External Alertmanagers", &["alertmanager"]),
     ("Scraping", &["scrape"]),

@@ -250,7 +250,10 @@ fn synchronous_crates_link_no_runtime() {
             });
             todo.extend(linked.map(|dependency| text(dependency, "pkg")));
         }
-        assert!(seen.len() > 1, "nothing was looked at for {folder}");
+        let has_none = items(members[folder], "dependencies")
+            .iter()
+            .all(|one| !one["kind"].is_null());
+        assert!(seen.len() > 1 || has_none, "nothing was looked at for {folder}");
     }
 }
 

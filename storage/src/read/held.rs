@@ -64,13 +64,19 @@ pub(super) struct View {
     tombstones: Arc<Tombstones>,
     start_ms: i64,
     end_ms: i64,
+    fills_block_cache: bool,
     /// A pool of idle readers, one for each thread that reads concurrently.
     readers: Mutex<Vec<SlabReader>>,
     damage: Arc<DamageNote>,
 }
 
 impl View {
-    pub(super) fn new(shard: &Shard, state: &State, (start_ms, end_ms): (i64, i64)) -> Arc<Self> {
+    pub(super) fn new(
+        shard: &Shard,
+        state: &State,
+        (start_ms, end_ms): (i64, i64),
+        fills_block_cache: bool,
+    ) -> Arc<Self> {
         let mut generations = state.flushed.generations().to_vec();
         generations.retain(|generation| generation.min_ms <= end_ms && generation.max_ms >= start_ms);
         generations.sort_by_key(|generation| generation.min_ms);
@@ -82,6 +88,7 @@ impl View {
             tombstones: state.tombstones.clone(),
             start_ms,
             end_ms,
+            fills_block_cache,
             readers: Mutex::default(),
             damage: shard.damage.clone(),
         })
@@ -97,7 +104,8 @@ impl View {
         read: impl FnOnce(&mut SlabReader) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
         let idle = self.readers.lock().pop();
-        let mut reader = idle.unwrap_or_else(|| SlabReader::new(self.key, READER_BYTES_MAX, true));
+        let mut reader =
+            idle.unwrap_or_else(|| SlabReader::new(self.key, READER_BYTES_MAX, self.fills_block_cache));
         let found = read(&mut reader);
         self.readers.lock().push(reader);
         found.inspect_err(|error| self.damage.note(error))

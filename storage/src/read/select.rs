@@ -23,6 +23,8 @@ pub struct SelectLimits {
     pub max_series: u64,
     /// The most bytes of unflushed chunks copied.
     pub max_head_bytes: u64,
+    /// Whether the rows of its samples may take room in the block cache.
+    pub fills_block_cache: bool,
 }
 
 impl Default for SelectLimits {
@@ -30,6 +32,7 @@ impl Default for SelectLimits {
         Self {
             max_series: 1_000_000,
             max_head_bytes: 1 << 30,
+            fills_block_cache: true,
         }
     }
 }
@@ -113,7 +116,7 @@ impl Shard {
         // Start timestamps may have ended before their series.
         let starts_ended = any_starts && state.table.ended_ms() >= Some(start_ms);
         if on_disk || starts_ended || !ids.is_disjoint(state.table.ended()) {
-            let view = View::new(self, &state, window_ms);
+            let view = View::new(self, &state, window_ms, limits.fills_block_cache);
             let begun = Self::begin_joined(&state, (tenant, matchers), (&ids, view), needs, limits)?;
             drop(state);
             return self.finish_joined(begun, tenant, needs);
@@ -123,7 +126,7 @@ impl Shard {
         let Some(index) = table.index_of(tenant).filter(|_| !ids.is_empty()) else {
             return Ok(Vec::new());
         };
-        let view = View::new(self, &state, window_ms);
+        let view = View::new(self, &state, window_ms, limits.fills_block_cache);
         let pairs_of = |id: u32| table.pairs_of(u64::from(id));
         let mut reduced = needs.labels.map(|names| Reduced::new(index.pairs(), names));
         let mut selected = Vec::new();

@@ -36,7 +36,7 @@ impl ExplainParams {
 }
 
 /// The series of an expression, the most unusual first.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Explanations {
     /// At most as many as were asked for.

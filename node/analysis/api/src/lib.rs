@@ -24,23 +24,16 @@ pub trait AnalysisApi: Send + Sync {
     fn advise(&self, caller: Caller, params: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>>;
 }
 
-/// Has no advice and refuses all other requests, for the tests of frontends.
+/// Knows no series and no alert, for the tests of frontends.
 pub struct NoAnalysis;
-
-fn refuse<T: Send + 'static>() -> BoxFuture<'static, Result<T, ApiError>> {
-    Box::pin(ready(Err(ApiError::new(
-        ErrorCode::NotFound,
-        "this node has no analyzer",
-    ))))
-}
 
 impl AnalysisApi for NoAnalysis {
     fn explain(&self, _: Caller, _: ExplainParams) -> BoxFuture<'_, Result<Explanations, ApiError>> {
-        refuse()
+        Box::pin(ready(Ok(Explanations::default())))
     }
 
     fn diagnose(&self, _: Caller, _: DiagnoseParams) -> BoxFuture<'_, Result<Diagnosis, ApiError>> {
-        refuse()
+        Box::pin(ready(Err(ApiError::new(ErrorCode::NotFound, "no such alert"))))
     }
 
     fn advise(&self, _: Caller, _: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>> {

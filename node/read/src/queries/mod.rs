@@ -254,6 +254,7 @@ impl Queries {
             view,
             runtime: Handle::current(),
             query: (!read.no_push_down).then(|| query.clone()),
+            is_read_once: false,
         };
         let limits = self.limits;
         let threads = self
@@ -339,6 +340,7 @@ impl Queries {
                         matchers,
                         start_ms,
                         end_ms,
+                        is_read_once: false,
                         // Only labels are needed.
                         needs: Needs {
                             newest_only: true,

@@ -131,6 +131,7 @@ async fn begin(
         view,
         runtime: Handle::current(),
         query: None,
+        is_read_once: false,
     };
     Ok((slot, deadline, source))
 }

@@ -25,6 +25,7 @@ const REPLICA: u64 = 1;
 const UNLIMITED: SelectLimits = SelectLimits {
     max_series: u64::MAX,
     max_head_bytes: u64::MAX,
+    fills_block_cache: true,
 };
 
 /// Implements [`quorate_cli::ReadShard`].
