@@ -37,7 +37,7 @@ pub(crate) use history::Stored;
 use store::{Block, Doubted, Entry, Key, Store, bytes_of};
 
 /// About how many stored samples one batch reads: some tens of milliseconds.
-const BATCH_SAMPLES: u64 = 8_000_000;
+const BATCH_SAMPLES: u64 = 3_000_000;
 /// The most values in the histories of one batch, unless its series can't be told apart: 8 MiB.
 const BATCH_VALUES: usize = 1 << 20;
 /// A query that spans more hours doesn't keep its fits. The query cache keeps its results.
