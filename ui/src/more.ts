@@ -5,6 +5,7 @@ import type { View } from './routes';
 import analysisStyles from './styles/analysis.css?inline';
 import traceStyles from './styles/traces.css?inline';
 
+export { SaveChart } from './views/dashboards/save_chart';
 export { AnalysedChart } from './views/explore/analysed_chart';
 export { Exemplars } from './views/explore/exemplars';
 export { Explain } from './views/explore/explain';

@@ -17,6 +17,7 @@ export interface Route {
  */
 const TABLE = {
   overview: { title: 'Overview', from: 'now-1h', refresh: '30s' },
+  dashboards: { title: 'Dashboards', from: 'now-6h' },
   explore: { title: 'Explore', from: 'now-1h' },
   traces: { title: 'Traces', from: 'now-1h' },
   hosts: { title: 'Hosts', from: 'now-1h' },
@@ -25,6 +26,9 @@ const TABLE = {
   cardinality: { title: 'Cardinality' },
   map: { title: 'Map', from: 'now-1h' },
   alerts: { title: 'Alerts', refresh: '30s' },
+  rules: { title: 'Rules', refresh: '30s' },
+  targets: { title: 'Targets', refresh: '30s' },
+  admin: { title: 'Admin' },
 } satisfies Record<string, Route>;
 
 export type View = keyof typeof TABLE;

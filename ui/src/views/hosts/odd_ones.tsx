@@ -4,9 +4,9 @@ import { findOutliers } from '../../analysis/requests';
 import { MAX_OUTLIERS, scoreText, Verdict } from '../../analysis/verdict';
 import type { Labels } from '../../api';
 import { ErrorMessage, Notes } from '../../components';
-import type { Dashboard } from '../../dashboards';
 import { LOCAL, type Loaded, useRequest } from '../../query';
 import { shortened } from '../../series';
+import type { Dashboard } from '../../standard_charts';
 import type { Span } from '../../time';
 import { urlOf, useUrlState } from '../../url_state';
 

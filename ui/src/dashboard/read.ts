@@ -1,0 +1,23 @@
+// Reads the values of a dashboard file. A value of an unexpected type counts as absent.
+
+import type { Json } from './frame';
+
+export const isObject = (value: unknown): value is Json =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+export const object = (value: unknown): Json => (isObject(value) ? value : {});
+
+export const list = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
+
+export const objects = (value: unknown): Json[] => list(value).filter(isObject);
+
+export const text = (value: unknown, absent = ''): string => (typeof value === 'string' ? value : absent);
+
+/** Old files have numbers as strings. */
+export function number(value: unknown): number | undefined {
+  const found = typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
+  return typeof found === 'number' && Number.isFinite(found) ? found : undefined;
+}
+
+/** A panel needs something that Quorate doesn't have. The message names it, as in `the panel type "geomap"`. */
+export class Unsupported extends Error {}

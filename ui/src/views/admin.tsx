@@ -1,0 +1,5 @@
+// PLACEHOLDER
+
+export default function Admin() {
+  return <h1>Admin</h1>;
+}

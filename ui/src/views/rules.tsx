@@ -1,0 +1,5 @@
+// PLACEHOLDER
+
+export default function Rules() {
+  return <h1>Rules</h1>;
+}

@@ -1,0 +1,5 @@
+// PLACEHOLDER
+
+export default function Targets() {
+  return <h1>Targets</h1>;
+}
