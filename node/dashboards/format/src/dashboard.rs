@@ -1,0 +1,152 @@
+//! Parses a dashboard file, and finds what identifies it.
+
+use serde_json::Value;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::json::{list, shortened, text};
+use crate::panels::panels_of;
+use crate::report::Report;
+
+/// The size of the largest file. Node Exporter Full has about a quarter of it.
+pub const MAX_BYTES: usize = 2 << 20;
+/// The maximum number of panels and rows in a file.
+pub const MAX_PANELS: usize = 2_000;
+/// Grafana has at most 40 characters, but published files have more.
+const MAX_UID_CHARS: usize = 128;
+const MAX_TITLE_CHARS: usize = 255;
+const MAX_TAGS: usize = 50;
+const MAX_TAG_CHARS: usize = 100;
+/// How much of the title a derived uid keeps. With its hash, it stays within Grafana's limit.
+const SLUG_CHARS: usize = 31;
+
+/// Why a file is not a dashboard that Quorate can store.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// It is larger than [`MAX_BYTES`].
+    #[error("the dashboard has {0} bytes, and the limit is {MAX_BYTES}; remove its indentation, or split it")]
+    TooLarge(usize),
+    /// It has a syntax error, or is nested too deeply.
+    #[error("the dashboard is not valid JSON: {0}")]
+    Json(#[from] serde_json::Error),
+    /// It is some other JSON.
+    #[error(
+        "the file is not a Grafana dashboard: it has neither `panels` nor `rows`; in Grafana, choose Export and then Export as JSON"
+    )]
+    NotADashboard,
+    /// It has the schema that Grafana 12 introduced.
+    #[error(
+        "the dashboard has Grafana's schema V2, which Quorate doesn't read; export it with the model Classic"
+    )]
+    SchemaV2,
+    /// Its title is missing or too long.
+    #[error("the dashboard needs a `title` of 1 to {MAX_TITLE_CHARS} characters")]
+    Title,
+    /// Its uid can't be part of a URL.
+    #[error(
+        "the `uid` {0} must be a string of at most {MAX_UID_CHARS} letters, digits, `-`, `_` and `.`; change or remove it"
+    )]
+    Uid(String),
+    /// It has too many tags, or one that is too long.
+    #[error("the dashboard may have at most {MAX_TAGS} `tags` of {MAX_TAG_CHARS} characters each")]
+    Tags,
+    /// It has more than [`MAX_PANELS`].
+    #[error("the dashboard has {0} panels and rows, and the limit is {MAX_PANELS}; split it")]
+    TooManyPanels(usize),
+}
+
+/// A parsed dashboard file.
+#[derive(Debug)]
+pub struct Dashboard {
+    json: Value,
+    uid: String,
+    title: String,
+    tags: Vec<String>,
+}
+
+impl Dashboard {
+    /// Parses a dashboard, or the object around it that Grafana's API has. A byte order mark is skipped.
+    pub fn parse(file: &str) -> Result<Dashboard, Error> {
+        if file.len() > MAX_BYTES {
+            return Err(Error::TooLarge(file.len()));
+        }
+        let mut json: Value = serde_json::from_str(file.trim_start_matches('\u{feff}'))?;
+        if json["dashboard"].is_object() {
+            json = json["dashboard"].take();
+        }
+        if json["elements"].is_object() || json["spec"]["elements"].is_object() {
+            return Err(Error::SchemaV2);
+        }
+        if !json["panels"].is_array() && !json["rows"].is_array() {
+            return Err(Error::NotADashboard);
+        }
+        let panels = panels_of(&json).len();
+        if panels > MAX_PANELS {
+            return Err(Error::TooManyPanels(panels));
+        }
+        let title = text(&json["title"]).trim().to_owned();
+        if title.is_empty() || title.chars().count() > MAX_TITLE_CHARS {
+            return Err(Error::Title);
+        }
+        let tags = list(&json["tags"]).iter().filter_map(Value::as_str);
+        let tags: Vec<String> = tags.map(str::to_owned).collect();
+        if tags.len() > MAX_TAGS || tags.iter().any(|tag| tag.chars().count() > MAX_TAG_CHARS) {
+            return Err(Error::Tags);
+        }
+        let uid = uid_of(&json["uid"], &title)?;
+        Ok(Dashboard {
+            json,
+            uid,
+            title,
+            tags,
+        })
+    }
+
+    /// The file's `uid`, or one that is derived from its title.
+    pub fn uid(&self) -> &str {
+        &self.uid
+    }
+
+    /// Its title. It is foreign text, and may have control characters.
+    pub fn title(&self) -> &str {
+        &self.title
+    }
+
+    /// Its tags.
+    pub fn tags(&self) -> &[String] {
+        &self.tags
+    }
+
+    /// Which of its panels the web UI shows.
+    pub fn report(&self) -> Report {
+        Report::of(&self.uid, &self.title, &self.json)
+    }
+}
+
+fn uid_of(given: &Value, title: &str) -> Result<String, Error> {
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
+    match given {
+        Value::Null => Ok(derived_uid(title)),
+        Value::String(uid) if uid.is_empty() => Ok(derived_uid(title)),
+        // Browsers resolve the path segments `.` and `..`.
+        Value::String(uid)
+            if uid.len() <= MAX_UID_CHARS && uid.chars().all(is_allowed) && uid != "." && uid != ".." =>
+        {
+            Ok(uid.clone())
+        }
+        other => Err(Error::Uid(shortened(&other.to_string()))),
+    }
+}
+
+/// Stored dashboards are found by it, so it must never change. The hash tells apart titles that have the same ASCII words.
+fn derived_uid(title: &str) -> String {
+    let words = title.split(|character: char| !character.is_ascii_alphanumeric());
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+    let mut slug = words.join("-").to_ascii_lowercase();
+    slug.truncate(SLUG_CHARS);
+    let uid = format!(
+        "{}-{:08x}",
+        slug.trim_end_matches('-'),
+        xxh3_64(title.as_bytes()) >> 32
+    );
+    uid.trim_start_matches('-').to_owned()
+}

@@ -1,0 +1,14 @@
+//! Grafana's dashboard files.
+//!
+//! Quorate stores a file as it is and interprets it in the web UI, so a later version can show more of the same file. This
+//! crate reads only what identifies a dashboard, and decides which of its panels the web UI shows.
+
+mod dashboard;
+mod json;
+mod panels;
+mod report;
+#[cfg(test)]
+mod tests;
+
+pub use dashboard::{Dashboard, Error, MAX_BYTES, MAX_PANELS};
+pub use report::{Problem, Report};
