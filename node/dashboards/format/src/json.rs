@@ -4,6 +4,8 @@ use serde_json::Value;
 
 /// Names from a file are cut to this many characters in messages.
 const MAX_QUOTED_CHARS: usize = 80;
+/// A report names at most this many things that one panel lacks.
+const MAX_MISSING: usize = 8;
 
 pub(crate) fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
@@ -20,4 +22,24 @@ pub(crate) fn shortened(name: &str) -> String {
 /// Names something in a message, as in `the panel type "geomap"`. Control characters are escaped.
 pub(crate) fn named(what: &str, name: &str) -> String {
     format!("the {what} {:?}", shortened(name))
+}
+
+/// What a panel needs and the web UI lacks. Each thing is named once.
+#[derive(Default)]
+pub(crate) struct Missing(pub(crate) Vec<String>);
+
+impl Missing {
+    pub(crate) fn add(&mut self, what: String) {
+        if self.0.len() < MAX_MISSING && !self.0.contains(&what) {
+            self.0.push(what);
+        }
+    }
+
+    /// Adds a value that is given, and not one of the `known`.
+    pub(crate) fn unless_in(&mut self, known: &[&str], what: &str, value: &Value) {
+        let name = text(value);
+        if !name.is_empty() && !known.contains(&name) {
+            self.add(named(what, name));
+        }
+    }
 }

@@ -4,11 +4,14 @@
 //! crate reads only what identifies a dashboard, and decides which of its panels the web UI shows.
 
 mod dashboard;
+mod display;
 mod json;
 mod panels;
 mod report;
+mod sources;
 #[cfg(test)]
 mod tests;
+mod transformations;
 
 pub use dashboard::{Dashboard, Error, MAX_BYTES, MAX_PANELS};
 pub use report::{Problem, Report};

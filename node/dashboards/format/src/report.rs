@@ -3,8 +3,10 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::json::{named, shortened, text};
-use crate::panels::panels_of;
+use crate::json::{Missing, list, shortened, text};
+use crate::panels::{Panel, panels_of};
+use crate::sources::Sources;
+use crate::{display, transformations};
 
 /// The result of checking a dashboard.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,24 +40,56 @@ impl Report {
     pub(crate) fn of(uid: &str, title: &str, dashboard: &Value) -> Report {
         let mut panels = panels_of(dashboard);
         panels.retain(|panel| !panel.is_row());
-        let mut problems = Vec::new();
-        for panel in &panels {
-            let kind = text(&panel.json["type"]);
-            if kind == "alertlist" {
-                problems.push(Problem {
-                    path: panel.path.clone(),
-                    title: shortened(text(&panel.json["title"])),
-                    missing: vec![named("panel type", kind)],
-                });
-            }
-        }
+        let sources = Sources::of(dashboard);
+        let problem = |panel: &Panel<'_>| {
+            let missing = missing_of(panel.json, &sources);
+            (!missing.is_empty()).then(|| Problem {
+                path: panel.path.clone(),
+                title: shortened(text(&panel.json["title"])),
+                missing,
+            })
+        };
+        let problems: Vec<Problem> = panels.iter().filter_map(problem).collect();
         Report {
             uid: uid.to_owned(),
             title: title.to_owned(),
             panels: panels.len(),
             shown: panels.len() - problems.len(),
             problems,
-            warnings: Vec::new(),
+            warnings: warnings_of(dashboard),
         }
     }
+}
+
+fn missing_of(panel: &Value, sources: &Sources<'_>) -> Vec<String> {
+    let mut missing = Missing::default();
+    if display::check_type(panel, &mut missing) && panel["type"] != "text" {
+        sources.check(panel, &mut missing);
+        transformations::check(panel, &mut missing);
+        display::check_options(panel, &mut missing);
+    }
+    missing.0
+}
+
+fn warnings_of(dashboard: &Value) -> Vec<String> {
+    // Every file has Grafana's built-in annotations, which are not in the file.
+    let is_annotation = |layer: &Value| layer["enable"] == true && layer["builtIn"] != 1;
+    let is_ad_hoc = |variable: &Value| variable["type"] == "adhoc";
+    let has_alert = |panel: &Panel<'_>| panel.json["alert"].is_object();
+    let warnings = [
+        (
+            list(&dashboard["annotations"]["list"]).iter().any(is_annotation),
+            "Annotations are not shown.",
+        ),
+        (
+            list(&dashboard["templating"]["list"]).iter().any(is_ad_hoc),
+            "Ad hoc filters can't be set.",
+        ),
+        (
+            panels_of(dashboard).iter().any(has_alert),
+            "The alerts of panels are not evaluated; write alerting rules for them.",
+        ),
+    ];
+    let found = warnings.into_iter().filter(|(applies, _)| *applies);
+    found.map(|(_, warning)| warning.to_owned()).collect()
 }

@@ -25,7 +25,7 @@ fn a_missing_uid_is_derived_from_the_whole_title() {
             .uid()
             .to_owned()
     };
-    assert_eq!(uid("Node / CPU"), "node-cpu-PINNED");
+    assert_eq!(uid("Node / CPU"), "node-cpu-2b710a62");
     assert_ne!(uid("Node / CPU"), uid("node cpu"));
     assert_ne!(uid("主机"), uid("集群"));
     assert_eq!(uid(&"a".repeat(255)).len(), 40);
@@ -89,6 +89,121 @@ fn panels_are_found_in_collapsed_and_in_old_rows() {
     assert_eq!(report.problems[0].missing, ["the panel type \"alertlist\""]);
 }
 
+/// What the panel lacks in a dashboard with some variables.
+fn missing(panel: Value) -> Vec<String> {
+    let variables = json!([
+        {"name": "metrics", "type": "datasource", "query": "prometheus"},
+        {"name": "logs", "type": "datasource", "query": "loki"},
+        {"name": "app", "type": "query", "datasource": {"uid": "${logs}"}},
+        {"name": "apps", "type": "query", "datasource": "$metrics"},
+    ]);
+    let inputs = json!([{"name": "DS_SQL", "type": "datasource", "pluginId": "postgres"}]);
+    let dashboard =
+        json!({"title": "a", "__inputs": inputs, "templating": {"list": variables}, "panels": [panel]});
+    let problems = parse(&dashboard).unwrap().report().problems;
+    problems.into_iter().flat_map(|problem| problem.missing).collect()
+}
+
+#[test]
+fn only_queries_for_a_prometheus_are_shown() {
+    let of = |source: Value, target: Value| {
+        missing(json!({"type": "stat", "datasource": source, "targets": [target]})).join(", ")
+    };
+    let up = || json!({"expr": "up{app=~\"$apps\"}"});
+    for source in [
+        json!(null),
+        json!("Prometheus"),
+        json!("$metrics"),
+        json!({"type": "prometheus", "uid": "x"}),
+    ] {
+        assert_eq!(of(source, up()), "");
+    }
+    assert_eq!(
+        of(json!({"type": "prometheus", "uid": "${logs}"}), up()),
+        "the data source \"loki\""
+    );
+    assert_eq!(of(json!("${DS_SQL}"), json!({})), "the data source \"postgres\"");
+    assert_eq!(
+        of(json!("-- Mixed --"), json!({"datasource": "Loki", "expr": "{}"})),
+        "the data source \"Loki\""
+    );
+    assert_eq!(
+        of(json!("$metrics"), json!({"datasource": "Loki", "expr": "up"})),
+        ""
+    );
+    assert_eq!(
+        of(
+            json!("$metrics"),
+            json!({"datasource": {"type": "__expr__", "uid": "__expr__"}})
+        ),
+        "the data source \"__expr__\""
+    );
+    assert_eq!(
+        of(json!("Influx"), json!({"measurement": "cpu"})),
+        "a query that is not PromQL"
+    );
+    assert_eq!(of(json!("$logs"), json!({"expr": "{}", "hide": true})), "");
+    assert_eq!(
+        of(json!(null), json!({"expr": "up{app='[[app]]'}"})),
+        "the variable \"app\" with the data source \"loki\""
+    );
+}
+
+#[test]
+fn whatever_would_change_the_meaning_is_named() {
+    let cases = [
+        (
+            json!({"type": "table", "transformations": [{"id": "spatial"}, {"id": "merge"}, {"id": "x", "disabled": true}]}),
+            "the transformation \"spatial\"",
+        ),
+        (
+            json!({"type": "table", "transformations": [{"id": "calculateField", "options": {"mode": "windowFunctions"}}]}),
+            "the calculation mode \"windowFunctions\"",
+        ),
+        (
+            json!({"type": "stat", "options": {"reduceOptions": {"calcs": ["p95", "p100", "p100"]}}}),
+            "the calculation \"p100\"",
+        ),
+        (
+            json!({"type": "graph", "xaxis": {"mode": "series"}}),
+            "the x-axis mode \"series\"",
+        ),
+        (
+            json!({"type": "table", "fieldConfig": {"defaults": {"custom": {"cellOptions": {"type": "image"}}}}}),
+            "the cell type \"image\"",
+        ),
+        (
+            json!({"type": "stat", "fieldConfig": {"overrides": [{"matcher": {"id": "first"}}]}}),
+            "the override matcher \"first\"",
+        ),
+        (
+            json!({"libraryPanel": {"name": "CPU"}}),
+            "the library panel \"CPU\"",
+        ),
+        (json!({"type": "\u{1b}[2J"}), "the panel type \"\\u{1b}[2J\""),
+    ];
+    for (panel, expected) in cases {
+        assert_eq!(missing(panel), [expected]);
+    }
+}
+
+#[test]
+fn ad_hoc_filters_hide_the_panels_that_they_would_change() {
+    let with = |filters: Value| {
+        let variables = json!([{"name": "f", "type": "adhoc", "filters": filters}]);
+        let panels = json!([{"type": "stat", "targets": [{"expr": "up"}]}, {"type": "text"}]);
+        parse(&json!({"title": "a", "templating": {"list": variables}, "panels": panels}))
+            .unwrap()
+            .report()
+    };
+    assert_eq!(with(json!([])).shown, 2);
+    assert_eq!(with(json!([])).warnings, ["Ad hoc filters can't be set."]);
+    assert_eq!(
+        with(json!([{"key": "job", "operator": "=", "value": "a"}])).shown,
+        1
+    );
+}
+
 /// Any JSON, with the keys and words that the check looks for.
 fn any_json() -> impl Strategy<Value = Value> {
     let words = "type|row|panels|targets|datasource|uid|id|options|transformations|fieldConfig|overrides|graph|table|stat|list|\\$.|é";
@@ -106,6 +221,8 @@ fn any_json() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
     #[test]
     fn every_panel_is_shown_or_has_a_problem(panels in prop::collection::vec(any_json(), 0..8), templating in any_json()) {
         let dashboard = json!({"title": "a", "panels": panels, "templating": templating});

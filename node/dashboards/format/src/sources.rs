@@ -1,0 +1,138 @@
+//! Where the queries of a dashboard go, and which variables they need. Quorate stands in for every Prometheus.
+
+use std::collections::HashMap;
+
+use serde_json::Value;
+
+use crate::json::{Missing, list, named, text};
+
+const PROMETHEUS_TYPES: [&str; 5] = [
+    "prometheus",
+    "grafana-amazonprometheus-datasource",
+    "grafana-azureprometheus-datasource",
+    "victoriametrics-datasource",
+    "victoriametrics-metrics-datasource",
+];
+/// A target with one of these keys and without `expr` is for SQL, InfluxDB, Graphite, Elasticsearch or CloudWatch.
+const OTHER_QUERY_KEYS: [&str; 7] = [
+    "rawSql",
+    "query",
+    "measurement",
+    "target",
+    "metrics",
+    "metricName",
+    "expression",
+];
+const VARIABLE_TYPES: [&str; 8] = [
+    "query",
+    "custom",
+    "interval",
+    "constant",
+    "textbox",
+    "datasource",
+    "adhoc",
+    "",
+];
+const MIXED: &str = "-- Mixed --";
+
+pub(crate) struct Sources<'a> {
+    /// The type of data source for which a variable or an input of an exported file stands.
+    types: HashMap<&'a str, &'a str>,
+    /// Why a variable can't get its values, by its name.
+    unfilled: HashMap<&'a str, String>,
+    /// An ad hoc variable with filters. Grafana adds them to every query.
+    filtered_by: Option<&'a str>,
+}
+
+impl<'a> Sources<'a> {
+    pub(crate) fn of(dashboard: &'a Value) -> Sources<'a> {
+        let variables = list(&dashboard["templating"]["list"]);
+        let typed = |items: &'a [Value], key: &'static str| {
+            let sources = items.iter().filter(|item| item["type"] == "datasource");
+            sources.map(move |item| (text(&item["name"]), text(&item[key])))
+        };
+        let has_filters =
+            |variable: &&Value| variable["type"] == "adhoc" && !list(&variable["filters"]).is_empty();
+        let mut sources = Sources {
+            types: typed(list(&dashboard["__inputs"]), "pluginId")
+                .chain(typed(variables, "query"))
+                .collect(),
+            unfilled: HashMap::new(),
+            filtered_by: variables
+                .iter()
+                .find(has_filters)
+                .map(|variable| text(&variable["name"])),
+        };
+        for variable in variables {
+            let why = match text(&variable["type"]) {
+                "query" => sources
+                    .foreign(&variable["datasource"])
+                    .map(|kind| named("data source", kind)),
+                kind => (!VARIABLE_TYPES.contains(&kind)).then(|| named("type", kind)),
+            };
+            sources
+                .unfilled
+                .extend(why.map(|why| (text(&variable["name"]), why)));
+        }
+        sources
+    }
+
+    /// The type or name of a data source, unless it can be a Prometheus.
+    fn foreign(&self, reference: &'a Value) -> Option<&'a str> {
+        let name = name_of(reference);
+        let of_variable = variables_in(name).find_map(|variable| self.types.get(variable).copied());
+        match of_variable.unwrap_or(text(&reference["type"])) {
+            // Old files have only a name. Loki's queries have `expr` too, so only the name tells them apart.
+            "" | "datasource" => {
+                let is_builtin = matches!(name, "grafana" | "-- Grafana --" | "-- Dashboard --" | "__expr__");
+                (is_builtin || name.to_lowercase().contains("loki")).then_some(name)
+            }
+            kind => (!PROMETHEUS_TYPES.contains(&kind)).then_some(kind),
+        }
+    }
+
+    pub(crate) fn check(&self, panel: &'a Value, missing: &mut Missing) {
+        let of_panel = &panel["datasource"];
+        for target in list(&panel["targets"])
+            .iter()
+            .filter(|target| target["hide"] != true)
+        {
+            // A target's own data source counts only if the panel has none, or mixes them. Expressions always have theirs.
+            let own = &target["datasource"];
+            let uses_own = matches!(name_of(of_panel), "" | MIXED) || name_of(own) == "__expr__";
+            let expression = text(&target["expr"]);
+            if let Some(kind) = self.foreign(if uses_own && !own.is_null() { own } else { of_panel }) {
+                missing.add(named("data source", kind));
+            } else if expression.is_empty() {
+                if OTHER_QUERY_KEYS
+                    .iter()
+                    .any(|key| !target[key].is_null() && target[key] != "")
+                {
+                    missing.add("a query that is not PromQL".to_owned());
+                }
+            } else if let Some(variable) = self.filtered_by {
+                missing.add(named("ad hoc filters of the variable", variable));
+            }
+            for variable in variables_in(expression) {
+                if let Some(why) = self.unfilled.get(variable) {
+                    missing.add(format!("{} with {why}", named("variable", variable)));
+                }
+            }
+        }
+    }
+}
+
+fn name_of(reference: &Value) -> &str {
+    reference.as_str().unwrap_or(text(&reference["uid"]))
+}
+
+/// The names in `$a`, `${a}`, `${a:format}` and `[[a]]`.
+fn variables_in(text: &str) -> impl Iterator<Item = &str> {
+    let starts = text.match_indices('$').chain(text.match_indices("[["));
+    starts.map(|(at, mark)| {
+        let rest = &text[at + mark.len()..];
+        let rest = rest.strip_prefix('{').unwrap_or(rest);
+        let end = rest.find(|character: char| !character.is_ascii_alphanumeric() && character != '_');
+        &rest[..end.unwrap_or(rest.len())]
+    })
+}

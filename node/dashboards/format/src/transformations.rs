@@ -1,0 +1,90 @@
+//! The transformations that the web UI applies. `ui/src/dashboard/transformations` implements them.
+
+use serde_json::Value;
+
+use crate::display::{check_reducer, check_reducers};
+use crate::json::{Missing, list, named, text};
+
+/// These are applied with any options.
+const PLAIN: [&str; 13] = [
+    "merge",
+    "filterFieldsByName",
+    "filterByRefId",
+    "sortBy",
+    "renameByRegex",
+    "limit",
+    "seriesToRows",
+    "concatenate",
+    "groupingToMatrix",
+    "joinByLabels",
+    "labelsToFields",
+    "joinByField",
+    "seriesToColumns",
+];
+const CONDITIONS: [&str; 12] = [
+    "isNull",
+    "isNotNull",
+    "equal",
+    "notEqual",
+    "greater",
+    "greaterOrEqual",
+    "lower",
+    "lowerOrEqual",
+    "between",
+    "regex",
+    "substring",
+    "notSubstring",
+];
+
+pub(crate) fn check(panel: &Value, missing: &mut Missing) {
+    // Annotations are not shown, so their transformations don't matter.
+    let is_used =
+        |step: &&Value| step.is_object() && step["disabled"] != true && step["topic"] != "annotations";
+    for step in list(&panel["transformations"]).iter().filter(is_used) {
+        missing.unless_in(&["byRefId"], "frame filter", &step["filter"]["id"]);
+        check_options(text(&step["id"]), &step["options"], missing);
+    }
+}
+
+fn check_options(id: &str, options: &Value, missing: &mut Missing) {
+    match id {
+        "organize" => missing.unless_in(&["manual"], "field order", &options["orderByMode"]),
+        "reduce" => {
+            missing.unless_in(&[], "field matcher", &options["fields"]["id"]);
+            check_reducers(&options["reducers"], missing);
+        }
+        "groupBy" => {
+            let fields = options["fields"].as_object().into_iter().flatten();
+            for (_, field) in fields.filter(|(_, field)| field["operation"] == "aggregate") {
+                check_reducers(&field["aggregations"], missing);
+            }
+        }
+        "calculateField" => match text(&options["mode"]) {
+            "" | "reduceRow" => check_reducer(&options["reduce"]["reducer"], missing),
+            "binary" => {
+                let binary = &options["binary"];
+                missing.unless_in(&["+", "-", "*", "/"], "operator", &binary["operator"]);
+                for side in ["left", "right"] {
+                    missing.unless_in(&["byName"], "field matcher", &binary[side]["matcher"]["id"]);
+                }
+            }
+            mode => missing.add(named("calculation mode", mode)),
+        },
+        "filterByValue" => {
+            for filter in list(&options["filters"]) {
+                missing.unless_in(&CONDITIONS, "condition", &filter["config"]["id"]);
+            }
+        }
+        "convertFieldType" => {
+            for conversion in list(&options["conversions"]) {
+                missing.unless_in(
+                    &["number", "string", "boolean"],
+                    "conversion to",
+                    &conversion["destinationType"],
+                );
+            }
+        }
+        _ if PLAIN.contains(&id) => {}
+        _ => missing.add(named("transformation", id)),
+    }
+}
