@@ -1,0 +1,62 @@
+// What the transformations share: finding fields by name, and choosing rows.
+
+import { type Field, type Frame, nameOf, type Value } from '../frame';
+
+/** A join of many series with many points would otherwise exhaust the memory of the tab. */
+export const MAX_CELLS = 5_000_000;
+
+export function checkSize(rows: number, columns: number) {
+  if (rows * columns > MAX_CELLS)
+    throw new Error(`a transformation would make a table of over ${MAX_CELLS} cells; select fewer series`);
+}
+
+export const lengthOf = (frame: Frame): number => frame.fields[0]?.values.length ?? 0;
+
+export const rowsOf = (frame: Frame): number[] => Array.from({ length: lengthOf(frame) }, (_, row) => row);
+
+export const timeOf = (frame: Frame): Field | undefined => frame.fields.find(({ type }) => type === 'time');
+
+/** Files name a field as it is displayed, or as the query returned it. */
+export function fieldNamed(name: string, frame: Frame, frames: readonly Frame[]): Field | undefined {
+  return (
+    frame.fields.find((field) => nameOf(field, frame, frames) === name) ??
+    frame.fields.find((field) => field.name === name)
+  );
+}
+
+/** The field under its present name, such as `pod 2`, which would change when other fields are removed. */
+export function keepingName(field: Field, frame: Frame, frames: readonly Frame[]): Field {
+  const displayName = nameOf(field, frame, frames);
+  return displayName === field.name ? field : { ...field, displayName };
+}
+
+/** The frame with these rows, in this order. */
+export function withRows(frame: Frame, rows: readonly number[]): Frame {
+  const fields = frame.fields.map((field) => ({
+    ...field,
+    values: rows.map((row) => field.values[row] ?? null),
+  }));
+  return { ...frame, fields };
+}
+
+/** A field whose type follows from its values. */
+export function fieldOf(name: string, values: Value[]): Field {
+  const kind = typeof values.find((value) => value !== null);
+  return { name, values, type: kind === 'string' || kind === 'boolean' ? kind : 'number' };
+}
+
+/** Tells apart rows by their values in some fields. */
+export const keyOf = (fields: readonly Field[], row: number): string =>
+  JSON.stringify(fields.map(({ values }) => String(values[row])));
+
+/** The items with equal keys, in the order of their first one. */
+export function grouped<T, K>(items: Iterable<T>, key: (item: T) => K): Map<K, T[]> {
+  const groups = new Map<K, T[]>();
+  for (const item of items) {
+    const name = key(item);
+    const group = groups.get(name);
+    if (group) group.push(item);
+    else groups.set(name, [item]);
+  }
+  return groups;
+}

@@ -1,0 +1,229 @@
+// The transformations that choose, rename, order and add fields.
+
+import { type Field, type Frame, type Json, nameOf, type Value } from '../frame';
+import { patternOf } from '../patterns';
+import { list, number, object, objects, text, Unsupported } from '../read';
+import { reduce, reducerName } from '../reducers';
+import { checkSize, fieldNamed, keepingName, lengthOf, rowsOf, timeOf } from './columns';
+import { joinByField } from './joins';
+
+type Test = (field: Field, name: string) => boolean;
+
+/** Undefined if the options name nothing. */
+function testOf(options: Json): Test | undefined {
+  const names = new Set(list(options['names']));
+  const source = text(options['pattern']);
+  if (names.size === 0 && !source) return undefined;
+  const pattern = source ? patternOf(source) : undefined;
+  return (field, name) => names.has(name) || names.has(field.name) || !!pattern?.test(name);
+}
+
+export function filterFieldsByName(frames: Frame[], options: Json): Frame[] {
+  const [include, exclude] = [testOf(object(options['include'])), testOf(object(options['exclude']))];
+  const isKept = (field: Field, frame: Frame) => {
+    const name = nameOf(field, frame, frames);
+    return !exclude?.(field, name) && (include?.(field, name) ?? true);
+  };
+  return frames
+    .map((frame) => ({ ...frame, fields: frame.fields.filter((field) => isKept(field, frame)) }))
+    .filter(({ fields }) => fields.length > 0);
+}
+
+export function filterByRefId(frames: Frame[], options: Json): Frame[] {
+  const [include, exclude] = ['include', 'exclude'].map((key) =>
+    text(options[key]) ? patternOf(text(options[key])) : undefined,
+  );
+  return frames.filter(({ refId }) => !exclude?.test(refId) && (include?.test(refId) ?? true));
+}
+
+export function organize(frames: Frame[], options: Json): Frame[] {
+  const mode = text(options['orderByMode']) || 'manual';
+  if (mode !== 'manual') throw new Unsupported(`the field order "${mode}"`);
+  const mapOf = (key: string) => new Map(Object.entries(object(options[key])));
+  const chosen = (key: string) => ({ names: [...mapOf(key)].flatMap(([name, is]) => (is ? [name] : [])) });
+  const [positions, renamed] = [mapOf('indexByName'), mapOf('renameByName')];
+  const named = frames.map((frame) => ({
+    ...frame,
+    fields: frame.fields.map((field) => keepingName(field, frame, frames)),
+  }));
+  const kept = filterFieldsByName(named, {
+    include: chosen('includeByName'),
+    exclude: chosen('excludeByName'),
+  });
+  const positionOf = (field: Field) =>
+    number(positions.get(field.displayName ?? field.name)) ?? Number.MAX_SAFE_INTEGER;
+  const rename = (field: Field) => ({
+    ...field,
+    displayName: text(renamed.get(field.displayName ?? field.name)) || field.displayName,
+  });
+  return kept.map((frame) => ({
+    ...frame,
+    fields: [...frame.fields].sort((one, other) => positionOf(one) - positionOf(other)).map(rename),
+  }));
+}
+
+export function renameByRegex(frames: Frame[], options: Json): Frame[] {
+  const pattern = patternOf(text(options['regex'], '(.*)'));
+  const rename = (field: Field, frame: Frame) => {
+    const name = nameOf(field, frame, [frame]);
+    if (!pattern.test(name)) return field;
+    return { ...field, displayName: pattern.replace(name, text(options['renamePattern'], '$1')) };
+  };
+  return frames.map((frame) => ({ ...frame, fields: frame.fields.map((field) => rename(field, frame)) }));
+}
+
+export function labelsToFields(frames: Frame[], options: Json): Frame[] {
+  const kept = list(options['keepLabels']);
+  const labelsOf = (field: Field) =>
+    Object.entries(field.labels ?? {}).filter(([name]) => kept.length === 0 || kept.includes(name));
+  const column = (name: string, values: Value[]): Field => ({ name, type: 'string', values });
+  if (options['mode'] === 'rows') {
+    return frames.flatMap((frame) =>
+      frame.fields.flatMap((field) => {
+        const labels = labelsOf(field);
+        const fields = ['label', 'value'].map((name, at) =>
+          column(
+            name,
+            labels.map((label) => label[at] ?? ''),
+          ),
+        );
+        return labels.length > 0 ? [{ ...frame, name: nameOf(field, frame, frames), fields }] : [];
+      }),
+    );
+  }
+  let cells = 0;
+  return frames.map((frame) => {
+    const columns = new Map<string, Field>();
+    const unlabelled = (field: Field): Field => {
+      if (!field.labels) return field;
+      let { name } = field;
+      for (const [label, value] of labelsOf(field)) {
+        cells += lengthOf(frame);
+        checkSize(cells, 1);
+        if (label === options['valueLabel']) name = value;
+        else
+          columns.set(
+            JSON.stringify([label, value]),
+            column(
+              label,
+              field.values.map(() => value),
+            ),
+          );
+      }
+      return { name, type: field.type, values: field.values };
+    };
+    const fields = frame.fields.map(unlabelled);
+    return { ...frame, fields: [...fields, ...columns.values()] };
+  });
+}
+
+const CONVERSIONS = new Map<string, [Field['type'], (value: Value) => Value]>([
+  // Grafana drops the separators of thousands.
+  [
+    'number',
+    [
+      'number',
+      (value) => number(typeof value === 'string' ? value.replaceAll(',', '') : Number(value)) ?? null,
+    ],
+  ],
+  ['string', ['string', String]],
+  ['boolean', ['boolean', Boolean]],
+]);
+
+export function convertFieldType(frames: Frame[], options: Json): Frame[] {
+  let converted = frames;
+  for (const conversion of objects(options['conversions'])) {
+    const destination = text(conversion['destinationType']);
+    if (!destination) continue;
+    const [type, convert] = CONVERSIONS.get(destination) ?? [];
+    if (!type || !convert) throw new Unsupported(`the conversion to "${destination}"`);
+    converted = converted.map((frame, _, all) => {
+      const target = fieldNamed(text(conversion['targetField']), frame, all);
+      const values = target?.values.map((value) => (value === null ? null : convert(value))) ?? [];
+      return {
+        ...frame,
+        fields: frame.fields.map((field) => (field === target ? { ...field, type, values } : field)),
+      };
+    });
+  }
+  return converted;
+}
+
+const OPERATORS = new Map<string, (left: number, right: number) => number>([
+  ['+', (left, right) => left + right],
+  ['-', (left, right) => left - right],
+  ['*', (left, right) => left * right],
+  ['/', (left, right) => left / right],
+]);
+
+interface Calculation {
+  name: string;
+  /** Undefined if the frame lacks an operand. */
+  valuesOf: (frame: Frame) => Value[] | undefined;
+}
+
+/** An operand is a field's name or a number. Since Grafana 11.3, it is `{matcher}` or `{fixed}`. */
+function operandOf(given: unknown): string {
+  if (typeof given === 'string') return given;
+  const { id = 'byName', options } = object(object(given)['matcher']);
+  if (id !== 'byName') throw new Unsupported(`the field matcher "${String(id)}"`);
+  return text(object(given)['fixed']) || text(options);
+}
+
+function binary(options: Json, frames: Frame[]): Calculation {
+  const sign = text(options['operator']) || '+';
+  const operator = OPERATORS.get(sign);
+  if (!operator) throw new Unsupported(`the operator "${sign}"`);
+  const operands = [operandOf(options['left']), operandOf(options['right'])];
+  const valuesOf = (frame: Frame) => {
+    const [left, right] = operands.map((operand) => {
+      const constant = number(operand);
+      return (
+        fieldNamed(operand, frame, frames)?.values ??
+        (constant === undefined ? undefined : rowsOf(frame).map(() => constant))
+      );
+    });
+    return (
+      right &&
+      left?.map((one, row) => {
+        const other = right[row] ?? null;
+        return one === null || other === null ? null : operator(Number(one), Number(other));
+      })
+    );
+  };
+  return { name: operands.join(` ${sign} `), valuesOf };
+}
+
+function reduceRow(options: Json, frames: Frame[]): Calculation {
+  const id = text(options['reducer']) || 'sum';
+  const isIncluded = testOf({ names: options['include'] }) ?? ((field) => field.type === 'number');
+  const valuesOf = (frame: Frame) => {
+    const fields = frame.fields.filter((field) => isIncluded(field, nameOf(field, frame, frames)));
+    return rowsOf(frame).map((row) =>
+      reduce(
+        id,
+        fields.map(({ values }) => values[row] ?? null),
+      ),
+    );
+  };
+  return { name: reducerName(id), valuesOf };
+}
+
+export function calculateField(given: Frame[], options: Json): Frame[] {
+  const isSeries = options['timeSeries'] !== false;
+  const frames = isSeries && given.every(timeOf) ? joinByField(given, {}) : given;
+  const mode = text(options['mode']) || 'reduceRow';
+  if (mode !== 'binary' && mode !== 'reduceRow') throw new Unsupported(`the calculation mode "${mode}"`);
+  const calculation =
+    mode === 'binary'
+      ? binary(object(options['binary']), frames)
+      : reduceRow(object(options['reduce']), frames);
+  return frames.map((frame) => {
+    const values = calculation.valuesOf(frame);
+    if (!values) return frame;
+    const time = timeOf(frame);
+    const kept = options['replaceFields'] ? (time && isSeries ? [time] : []) : frame.fields;
+    const name = text(options['alias']) || calculation.name;
+    return { ...frame, fields: [...kept, { name, displayName: name, type: 'number', values }] };
+  });
+}

@@ -1,0 +1,194 @@
+// The transformations that make one frame of several.
+
+import { type Field, type Frame, type Json, nameOf, type Value } from '../frame';
+import { list, text } from '../read';
+import {
+  checkSize,
+  fieldNamed,
+  fieldOf,
+  grouped,
+  keyOf,
+  lengthOf,
+  MAX_CELLS,
+  rowsOf,
+  timeOf,
+  withRows,
+} from './columns';
+
+const refIdOf = (name: string, frames: readonly Frame[]) =>
+  [name, ...new Set(frames.map(({ refId }) => refId))].join('-');
+
+/** A row of a join: its key, and the row of each frame that has it. */
+type Joined = [key: Value, rows: (number | undefined)[]];
+
+/** `outer` has one row for each key. The other modes pair all rows with equal keys, as SQL does. */
+function joinedRows(keys: Field[], mode: string): Joined[] {
+  const indexes = keys.map(({ values }) => grouped(values.keys(), (row) => values[row] ?? null));
+  const all = [...new Set(indexes.flatMap((index) => [...index.keys()]))];
+  if (keys[0]?.type !== 'string') all.sort((one, other) => Number(one) - Number(other));
+  checkSize(all.length, keys.length);
+  const joined: Joined[] = [];
+  for (const key of all) {
+    const found = indexes.map((index) => index.get(key));
+    if (mode === 'inner' && found.includes(undefined)) continue;
+    const choices = found.map((rows) => (mode === 'outer' ? rows?.slice(-1) : rows) ?? [undefined]);
+    const count = choices.reduce((product, rows) => product * rows.length, 1);
+    checkSize(joined.length + count, keys.length);
+    for (let combination = 0; combination < count; combination++) {
+      let size = count;
+      const choose = (rows: (number | undefined)[]) => {
+        size /= rows.length;
+        return rows[Math.floor(combination / size) % rows.length];
+      };
+      joined.push([key, choices.map(choose)]);
+    }
+  }
+  return joined;
+}
+
+/** Joins by a field, or else by time. A frame without that field is left out. */
+export function joinByField(frames: Frame[], options: Json): Frame[] {
+  if (frames.length < 2) return frames;
+  const name = text(options['byField']);
+  const sides = frames.flatMap((frame) => {
+    const key = name ? fieldNamed(name, frame, frames) : timeOf(frame);
+    return key ? [{ frame, key }] : [];
+  });
+  if (!sides[0]) return frames;
+  const rows = joinedRows(
+    sides.map(({ key }) => key),
+    text(options['mode']) || 'outer',
+  );
+  checkSize(
+    rows.length,
+    sides.reduce((sum, { frame }) => sum + frame.fields.length, 0),
+  );
+  const fields = sides.flatMap(({ frame, key }, side) =>
+    frame.fields
+      .filter((field) => field !== key)
+      .map((field) => ({
+        ...field,
+        name: field.name === 'Value' && frame.name ? frame.name : field.name,
+        values: rows.map(([, of]) => field.values[of[side] ?? -1] ?? null),
+      })),
+  );
+  const key = { ...sides[0].key, values: rows.map(([value]) => value) };
+  return [{ refId: refIdOf('joinByField', frames), fields: [key, ...fields] }];
+}
+
+/** Rows become one if they agree in the fields that all frames have, and contradict each other in no other field. */
+export function merge(given: Frame[]): Frame[] {
+  const frames = given.filter(({ fields }) => fields.length > 0);
+  if (frames.length < 2) return given;
+  const columns = [
+    ...grouped(
+      frames.flatMap(({ fields }) => fields),
+      ({ name }) => name,
+    ),
+  ];
+  const shared = columns.filter(([, fields]) => fields.length >= frames.length).map(([name]) => name);
+  if (shared.length === 0) return given;
+  checkSize(
+    frames.reduce((sum, frame) => sum + lengthOf(frame), 0),
+    columns.length,
+  );
+  const rows: Map<string, Value>[] = [];
+  const byKey = new Map<string, Map<string, Value>[]>();
+  let comparisons = 0;
+  for (const frame of frames) {
+    const keyFields = shared.flatMap((name) => frame.fields.find((field) => field.name === name) ?? []);
+    for (const at of rowsOf(frame)) {
+      const cells = frame.fields.map(({ name, values }): [string, Value] => [name, values[at] ?? null]);
+      const key = keyOf(keyFields, at);
+      const candidates = byKey.get(key) ?? [];
+      byKey.set(key, candidates);
+      comparisons += candidates.length;
+      if (comparisons > MAX_CELLS)
+        throw new Error('too many rows to merge have the same key; select fewer series');
+      const agreeing = candidates.filter((row) =>
+        cells.every(([name, value]) => (row.get(name) ?? value) === value),
+      );
+      for (const row of agreeing) for (const [name, value] of cells) row.set(name, value);
+      if (agreeing.length > 0) continue;
+      const row = new Map(cells);
+      candidates.push(row);
+      rows.push(row);
+    }
+  }
+  const fields = columns.map(([name, [first]]) => ({
+    name,
+    type: first?.type ?? 'string',
+    values: rows.map((row) => row.get(name) ?? null),
+  }));
+  return [{ refId: refIdOf('merge', frames), fields }];
+}
+
+/** Puts all fields side by side, without matching rows. */
+export function concatenate(frames: Frame[]): Frame[] {
+  if (frames.length < 2) return frames;
+  const length = Math.max(...frames.map(lengthOf));
+  const fields = frames.flatMap((frame) => frame.fields);
+  checkSize(length, fields.length);
+  const rows = Array.from({ length }, (_, row) => row);
+  return [withRows({ refId: refIdOf('concatenate', frames), fields }, rows)];
+}
+
+/** One row for each sample, the newest first. */
+export function seriesToRows(frames: Frame[]): Frame[] {
+  if (frames.length === 0 || !frames.every(timeOf)) return frames;
+  const samples = frames.flatMap((frame) => {
+    const times = timeOf(frame)?.values ?? [];
+    return frame.fields
+      .filter(({ type }) => type === 'number')
+      .flatMap((field) => {
+        const name = nameOf(field, frame, frames);
+        return field.values.flatMap((value, row) =>
+          value === null ? [] : [{ time: Number(times[row]), name, value }],
+        );
+      });
+  });
+  samples.sort((one, other) => other.time - one.time);
+  const fields: Field[] = [
+    { name: 'Time', type: 'time', values: samples.map(({ time }) => time) },
+    { name: 'Metric', type: 'string', values: samples.map(({ name }) => name) },
+    { name: 'Value', type: 'number', values: samples.map(({ value }) => value) },
+  ];
+  return [{ refId: refIdOf('seriesToRows', frames), fields }];
+}
+
+/** One row for each combination of the labels `join`, and one column for each value of the label `value`. */
+export function joinByLabels(frames: Frame[], options: Json): Frame[] {
+  const by = text(options['value']);
+  const series = frames.flatMap((frame) =>
+    frame.fields.filter(({ type, labels }) => type !== 'time' && labels?.[by] !== undefined),
+  );
+  if (frames.length === 0) return [];
+  if (series.length === 0) throw new Error(`no series has the label "${by}", by which the panel joins them`);
+  const given = list(options['join']).map(String);
+  const names =
+    given.length > 0
+      ? given
+      : [...new Set(series.flatMap(({ labels }) => Object.keys(labels ?? {})))].filter((name) => name !== by);
+  const groups = grouped(series, ({ labels }) => JSON.stringify(names.map((name) => labels?.[name])));
+  const columns = [...new Set(series.map(({ labels }) => labels?.[by] ?? ''))];
+  const rows = [...groups.values()].flatMap((group) => {
+    const byColumn = new Map(group.map((field) => [field.labels?.[by], field.values]));
+    return (group[0]?.values ?? []).map((_, at) => ({ labels: group[0]?.labels, byColumn, at }));
+  });
+  checkSize(rows.length, names.length + columns.length);
+  const fields = [
+    ...names.map((name) =>
+      fieldOf(
+        name,
+        rows.map(({ labels }) => labels?.[name] ?? ''),
+      ),
+    ),
+    ...columns.map((name) =>
+      fieldOf(
+        name,
+        rows.map(({ byColumn, at }) => byColumn.get(name)?.[at] ?? null),
+      ),
+    ),
+  ];
+  return [{ refId: refIdOf('joinByLabels', frames), fields }];
+}

@@ -1,0 +1,208 @@
+// The transformations that choose, order and summarise rows.
+
+import { type Field, type Frame, type Json, nameOf, type Value } from '../frame';
+import { patternOf } from '../patterns';
+import { list, number, object, objects, text, Unsupported } from '../read';
+import { reduce, reducerName } from '../reducers';
+import { checkSize, fieldNamed, fieldOf, grouped, keepingName, keyOf, rowsOf, withRows } from './columns';
+
+/** A missing value and NaN come first. */
+function compare(one: Value = null, other: Value = null): number {
+  if (typeof one === 'string' && typeof other === 'string') return one.localeCompare(other);
+  const rank = (value: Value) => (value === null || Number.isNaN(value) ? -Infinity : Number(value));
+  return rank(one) - rank(other) || 0;
+}
+
+/** Grafana uses only the first of the sort keys. */
+export function sortBy(frames: Frame[], options: Json): Frame[] {
+  const [sort = {}] = objects(options['sort']);
+  const sign = sort['desc'] ? -1 : 1;
+  return frames.map((frame) => {
+    const values = fieldNamed(text(sort['field']), frame, frames)?.values;
+    if (!values) return frame;
+    return withRows(
+      frame,
+      rowsOf(frame).sort((one, other) => sign * compare(values[one], values[other])),
+    );
+  });
+}
+
+/** A negative limit keeps the last rows. */
+export function limit(frames: Frame[], options: Json): Frame[] {
+  const count = number(options['limitField']) ?? 10;
+  return frames.map((frame) =>
+    withRows(frame, count < 0 ? rowsOf(frame).slice(count) : rowsOf(frame).slice(0, count)),
+  );
+}
+
+function conditionOf(config: Json): (value: Value) => boolean {
+  const options = object(config['options']);
+  const given = String(options['value'] ?? '');
+  const numeric = (test: (value: number, bound: number) => boolean) => (value: Value) =>
+    value !== null && test(Number(value), Number(given));
+  const isEqual = (value: Value) =>
+    typeof value === 'number' ? value === number(given) : String(value) === given;
+  const contains = (value: Value) =>
+    String(value ?? '')
+      .toLowerCase()
+      .includes(given.toLowerCase());
+  switch (config['id']) {
+    case 'isNull':
+      return (value) => value === null;
+    case 'isNotNull':
+      return (value) => value !== null;
+    case 'equal':
+      return isEqual;
+    case 'notEqual':
+      return (value) => !isEqual(value);
+    case 'greater':
+      return numeric((value, bound) => value > bound);
+    case 'greaterOrEqual':
+      return numeric((value, bound) => value >= bound);
+    case 'lower':
+      return numeric((value, bound) => value < bound);
+    case 'lowerOrEqual':
+      return numeric((value, bound) => value <= bound);
+    case 'between':
+      return numeric((value) => value > Number(options['from']) && value < Number(options['to']));
+    case 'substring':
+      return contains;
+    case 'notSubstring':
+      return (value) => !contains(value);
+    case 'regex': {
+      // Unlike elsewhere, Grafana doesn't anchor this expression.
+      const pattern = patternOf(`/${given}/`);
+      return (value) => pattern.test(String(value));
+    }
+    default:
+      throw new Unsupported(`the condition "${text(config['id'])}"`);
+  }
+}
+
+export function filterByValue(frames: Frame[], options: Json): Frame[] {
+  const filters = objects(options['filters']).map((filter) => ({
+    name: text(filter['fieldName']),
+    holds: conditionOf(object(filter['config'])),
+  }));
+  return frames.map((frame) => {
+    const tests = filters.flatMap(({ name, holds }) => {
+      const values = fieldNamed(name, frame, frames)?.values;
+      return values ? [(row: number) => holds(values[row] ?? null)] : [];
+    });
+    if (tests.length === 0) return frame;
+    const matches = (row: number) =>
+      tests[options['match'] === 'all' ? 'every' : 'some']((test) => test(row));
+    return withRows(
+      frame,
+      rowsOf(frame).filter((row) => matches(row) !== (options['type'] === 'exclude')),
+    );
+  });
+}
+
+export function groupBy(frames: Frame[], options: Json): Frame[] {
+  const settings = new Map(Object.entries(object(options['fields'])));
+  if (![...settings.values()].some((setting) => object(setting)['operation'] === 'groupby')) return frames;
+  return frames.flatMap((frame) => {
+    const columns = frame.fields.map((field) => {
+      const name = nameOf(field, frame, frames);
+      return { field, name, setting: object(settings.get(name) ?? settings.get(field.name)) };
+    });
+    const doing = (operation: string) => columns.filter(({ setting }) => setting['operation'] === operation);
+    const keys = doing('groupby').map(({ field }) => keepingName(field, frame, frames));
+    if (keys.length === 0) return [];
+    const groups = [...grouped(rowsOf(frame), (row) => keyOf(keys, row)).values()];
+    const aggregated = doing('aggregate').flatMap(({ field, name, setting }) =>
+      list(setting['aggregations']).map((id): Field => {
+        const values = groups.map((rows) =>
+          reduce(
+            text(id),
+            rows.map((row) => field.values[row] ?? null),
+          ),
+        );
+        const made = fieldOf(`${name} (${text(id)})`, values);
+        return /^(first|last)/.test(text(id)) ? { ...made, type: field.type } : made;
+      }),
+    );
+    const firsts = withRows(
+      { refId: frame.refId, fields: keys },
+      groups.map(([first = 0]) => first),
+    );
+    return [{ ...firsts, fields: [...firsts.fields, ...aggregated] }];
+  });
+}
+
+/** Makes a row of each series, or with `reduceFields` reduces each field to one value. */
+export function reduceSeries(frames: Frame[], options: Json): Frame[] {
+  const matcher = text(object(options['fields'])['id']);
+  if (matcher) throw new Unsupported(`the field matcher "${matcher}"`);
+  const ids = Array.isArray(options['reducers']) ? options['reducers'].map(String) : ['max'];
+  if (ids.length === 0 || frames.length === 0) return frames;
+  if (options['mode'] === 'reduceFields') {
+    const reduced = (field: Field) =>
+      ids.map((id) => ({
+        ...field,
+        labels: ids.length > 1 ? { ...field.labels, reducer: reducerName(id) } : field.labels,
+        values: [reduce(id, field.values)],
+      }));
+    const isKept = ({ type }: Field) => type !== 'time' || options['includeTimeField'] === true;
+    return frames.map((frame) => ({ ...frame, fields: frame.fields.filter(isKept).flatMap(reduced) }));
+  }
+  const series = frames.flatMap((frame) =>
+    frame.fields
+      .filter(({ type }) => type !== 'time')
+      .map((field) => ({ ...field, name: nameOf(field, frame, frames) })),
+  );
+  const labels = options['labelsToFields']
+    ? new Set(series.flatMap((field) => Object.keys(field.labels ?? {})))
+    : [];
+  const fields = [
+    fieldOf(
+      'Field',
+      series.map(({ name }) => name),
+    ),
+    ...[...labels].map((name) =>
+      fieldOf(
+        name,
+        series.map((field) => field.labels?.[name] ?? null),
+      ),
+    ),
+    ...ids.map((id) =>
+      fieldOf(
+        reducerName(id),
+        series.map(({ values }) => reduce(id, values)),
+      ),
+    ),
+  ];
+  return [{ refId: 'reduce', fields }];
+}
+
+const EMPTY_CELLS = new Map<unknown, Value>([
+  ['zero', 0],
+  ['true', true],
+  ['false', false],
+]);
+
+/** Turns three columns into a table with one of them down the side and one across the top. */
+export function groupingToMatrix(frames: Frame[], options: Json): Frame[] {
+  const [frame] = frames;
+  if (!frame || frames.length > 1) return frames;
+  const [across, down] = [text(options['columnField']) || 'Time', text(options['rowField']) || 'Time'];
+  const [columnField, rowField, valueField] = [across, down, text(options['valueField']) || 'Value'].map(
+    (name) => fieldNamed(name, frame, frames),
+  );
+  if (!columnField || !rowField || !valueField) return frames;
+  const keys = [...new Set(rowField.values)];
+  const columns = [...grouped(rowsOf(frame), (row) => String(columnField.values[row]))];
+  checkSize(keys.length, columns.length);
+  const empty = EMPTY_CELLS.get(options['emptyValue']) ?? null;
+  const fields = columns.map(([name, rows]) => {
+    const cells = new Map(rows.map((row) => [rowField.values[row], valueField.values[row]]));
+    return { name, type: valueField.type, values: keys.map((key) => cells.get(key) ?? empty) };
+  });
+  return [
+    {
+      refId: frame.refId,
+      fields: [{ name: `${down}\\${across}`, type: rowField.type, values: keys }, ...fields],
+    },
+  ];
+}

@@ -1,0 +1,183 @@
+// Grafana's transformations, without a browser or a node.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { runnerImport } from 'vite';
+
+const load = async (name) =>
+  (await runnerImport(fileURLToPath(new URL(`../src/dashboard/${name}.ts`, import.meta.url)))).module;
+const { TRANSFORMATIONS, transform } = await load('transform');
+const { nameOf } = await load('frame');
+
+const typeOf = (name, values) => (name === 'Time' ? 'time' : typeof values.find((value) => value !== null));
+const table = (refId, columns) => ({
+  refId,
+  fields: Object.entries(columns).map(([name, values]) => ({ name, type: typeOf(name, values), values })),
+});
+const series = (refId, displayName, labels, values) => ({
+  refId,
+  fields: [
+    { name: 'Time', type: 'time', values: values.map((_, at) => at * 1_000) },
+    { name: 'Value', type: 'number', values, labels, displayName },
+  ],
+});
+
+/** The only resulting frame, as `[name, values]` in the order of its columns. */
+function after(frames, ...steps) {
+  const transformations = steps.map(([id, options, more]) => ({ id, options, ...more }));
+  const result = transform(frames, transformations, (text) => text.replace('$name', 'Pod'));
+  assert.equal(result.length, 1);
+  return result[0].fields.map((field) => [nameOf(field, result[0], result), field.values]);
+}
+
+const CPU = table('A', { Time: [5, 5], pod: ['b', 'a'], node: ['n1', 'n2'], 'Value #A': [2, 1] });
+const MEMORY = table('B', { Time: [5, 5], pod: ['a', 'c'], node: ['n2', 'n3'], 'Value #B': [10, 30] });
+const SERIES = [
+  series('A', 'in', { dev: 'x', way: 'in' }, [1, null, 3]),
+  series('A', 'out', { dev: 'x', way: 'out' }, [10, 20, 30]),
+];
+
+test('a join numbers equal names, and organize finds the fields by these numbers', () => {
+  const organize = {
+    excludeByName: { 'Time 1': true, 'Time 2': true, 'node 1': true, pod: false },
+    indexByName: { 'Value #B': 0, pod: 1 },
+    renameByName: { pod: '$name', 'node 2': 'Node', 'Value #A': '' },
+  };
+  assert.deepEqual(after([CPU, MEMORY], ['joinByField', { byField: 'pod' }], ['organize', organize]), [
+    ['Value #B', [null, 10, 30]],
+    ['Pod', ['b', 'a', 'c']],
+    ['Value #A', [2, 1, null]],
+    ['Node', [null, 'n2', 'n3']],
+  ]);
+});
+
+test('an inner join pairs all rows with equal keys, and a tabular one keeps the others too', () => {
+  const frames = [table('A', { k: ['a', 'a', 'b'], x: [1, 2, 3] }), table('B', { k: ['a', 'a'], y: [7, 8] })];
+  const joined = (mode) =>
+    after(frames, ['joinByField', { byField: 'k', mode }]).map(([, values]) => values.join());
+  assert.deepEqual(joined('inner'), ['a,a,a,a', '1,1,2,2', '7,8,7,8']);
+  assert.deepEqual(joined('outerTabular'), ['a,a,a,a,b', '1,1,2,2,3', '7,8,7,8,']);
+});
+
+test('merge unites the rows that agree in their shared fields', () => {
+  assert.deepEqual(
+    after([CPU, MEMORY], ['merge'], ['sortBy', { sort: [{ field: 'Value #B', desc: true }] }]),
+    [
+      ['Time', [5, 5, 5]],
+      ['pod', ['c', 'a', 'b']],
+      ['node', ['n3', 'n2', 'n1']],
+      ['Value #A', [null, 1, 2]],
+      ['Value #B', [30, 10, null]],
+    ],
+  );
+});
+
+test('groups are aggregated, and a field is calculated from them', () => {
+  const disks = table('A', { mount: ['/', '/a', '/'], size: [8, 4, 10], free: [1, null, 5] });
+  const last = { operation: 'aggregate', aggregations: ['lastNotNull'] };
+  const binary = {
+    left: 'size (lastNotNull)',
+    operator: '-',
+    right: { matcher: { id: 'byName', options: 'free (lastNotNull)' } },
+  };
+  const steps = [
+    ['groupBy', { fields: { mount: { operation: 'groupby' }, size: last, free: last } }],
+    ['calculateField', { mode: 'binary', binary, alias: 'used' }],
+    ['calculateField', { mode: 'binary', binary: { left: 'used', operator: '*', right: '2' } }],
+    ['filterFieldsByName', { include: { names: ['mount'], pattern: 'used.*' } }],
+  ];
+  assert.deepEqual(after([disks], ...steps), [
+    ['mount', ['/', '/a']],
+    ['used', [5, null]],
+    ['used * 2', [10, null]],
+  ]);
+});
+
+test('series are joined by time before a row is reduced', () => {
+  assert.deepEqual(after(SERIES, ['calculateField', { replaceFields: true }]), [
+    ['Time', [0, 1_000, 2_000]],
+    ['Total', [11, 20, 33]],
+  ]);
+});
+
+test('series become rows and columns', () => {
+  const reduced = after(
+    SERIES,
+    ['reduce', { reducers: ['max', 'min'], labelsToFields: true }],
+    [
+      'filterByValue',
+      { type: 'exclude', filters: [{ fieldName: 'Max', config: { id: 'lower', options: { value: 4 } } }] },
+    ],
+  );
+  assert.deepEqual(reduced, [
+    ['Field', ['out']],
+    ['dev', ['x']],
+    ['way', ['out']],
+    ['Max', [30]],
+    ['Min', [10]],
+  ]);
+  const wide = [
+    ['dev', ['x']],
+    ['in', [3]],
+    ['out', [30]],
+  ];
+  const lastRow = ['limit', { limitField: -1 }];
+  assert.deepEqual(after(SERIES, ['joinByLabels', { value: 'way' }], lastRow), wide);
+  const merged = after(SERIES, ['labelsToFields', { valueLabel: 'way' }], ['merge'], lastRow);
+  assert.deepEqual(Object.fromEntries(merged), { Time: [2_000], ...Object.fromEntries(wide) });
+  assert.deepEqual(after(SERIES, ['seriesToRows'], ['limit', { limitField: 3 }]), [
+    ['Time', [2_000, 2_000, 1_000]],
+    ['Metric', ['in', 'out', 'out']],
+    ['Value', [3, 30, 20]],
+  ]);
+  const matrix = { columnField: 'node', rowField: 'pod', valueField: 'Value #A', emptyValue: 'zero' };
+  assert.deepEqual(after([CPU], ['groupingToMatrix', matrix]), [
+    ['pod\\node', ['b', 'a']],
+    ['n1', [2, 0]],
+    ['n2', [0, 1]],
+  ]);
+});
+
+test('a step with a filter changes only the frames of its query', () => {
+  const rename = [
+    'renameByRegex',
+    { regex: 'Value #(.*)', renamePattern: 'v$1' },
+    { filter: { id: 'byRefId', options: 'B' } },
+  ];
+  const names = after([CPU, MEMORY], rename, ['spatial', {}, { disabled: true }], ['concatenate']).map(
+    ([name]) => name,
+  );
+  assert.deepEqual(
+    names.filter((name) => /^v/i.test(name)),
+    ['vB', 'Value #A'],
+  );
+});
+
+test('text is converted to numbers', () => {
+  const conversions = [{ targetField: 'code', destinationType: 'number' }];
+  assert.deepEqual(
+    after([table('A', { code: ['1,200', 'x', null] })], ['convertFieldType', { conversions }]),
+    [['code', [1_200, null, null]]],
+  );
+});
+
+test('an unknown step is named, and a huge result is refused', () => {
+  assert.throws(() => after(SERIES, ['spatial']), /the transformation "spatial"/);
+  const equalKeys = table('A', { k: Array(2_000).fill('a') });
+  assert.throws(
+    () => after([equalKeys, equalKeys], ['joinByField', { byField: 'k', mode: 'inner' }]),
+    /5000000 cells/,
+  );
+});
+
+test('the node reports every transformation that is not here', () => {
+  const source = readFileSync(
+    new URL('../../node/dashboards/format/src/transformations.rs', import.meta.url),
+    'utf8',
+  );
+  const plain = /const PLAIN[^=]*= \[([^\]]*)\]/.exec(source)[1].matchAll(/"(\w+)"/g);
+  const known = [...plain, ...source.matchAll(/^ {8}"(\w+)" =>/gm)].map(([, id]) => id);
+  assert.deepEqual(known.sort(), [...TRANSFORMATIONS.keys()].sort());
+});
