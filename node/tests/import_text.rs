@@ -132,6 +132,22 @@ fn text_is_taken_whole_or_refused_aloud() {
 }
 
 /// What is stored of metrics, by name.
+/// An inactive series takes its old samples by id, and asks for its labels at the first recent one. The old samples were
+/// then sent again, and reported as duplicates.
+#[test]
+fn samples_that_reactivate_a_series_are_counted_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(&directory.path().join("dev"), 1);
+    let now_s = now_ms() / 1_000;
+    let lines = (0..12_000).map(|at| format!("k {at} {}\n", now_s - (12_000 - at) * 60));
+    let text = lines.collect::<String>() + "# EOF\n";
+    let said = succeeds(&cluster, &["import", "--openmetrics", "-"], text.as_bytes());
+    assert!(
+        said.contains("12000 new samples were stored, 0 already existed"),
+        "{said}"
+    );
+}
+
 fn metadata(cluster: &Cluster) -> serde_json::Value {
     data(cluster.http(0), "/api/v1/metadata", &[])
 }

@@ -10,6 +10,7 @@ mod place;
 mod quota;
 mod rate;
 mod receive;
+mod repeated;
 mod series_cache;
 mod serve;
 

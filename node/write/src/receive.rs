@@ -22,6 +22,7 @@ use tracing::Instrument as _;
 use super::described::DescribedFamilies;
 use super::forward::Forwarder;
 use super::place::{InvalidExtras, Name, Placed, Placer, ShardPart, deltas, refuse};
+use super::repeated::{Repeated, undecided};
 use super::series_cache::{KnownSeries, SeriesCache};
 use super::serve::commit_here;
 use super::{Batchers, Committed, Origin, ShardCommands};
@@ -226,6 +227,7 @@ impl WritePath {
         let (mut outcome, mut learnt) = (WriteOutcome::default(), Learnt::new());
         // A stack: the next part is at the end, with the number of rounds that led to it.
         let mut waiting: Vec<_> = parts.into_iter().rev().map(|part| (part, 0)).collect();
+        let mut repeated = Repeated::default();
         while let Some((mut part, rounds)) = waiting.pop() {
             if batch.is_backfill() && view.level >= level::BACKFILL {
                 part.builder.backfill();
@@ -236,7 +238,7 @@ impl WritePath {
                 outcome.failure = Some(ApiError::new(ErrorCode::Overloaded, what));
                 break;
             }
-            let committed = match self
+            let mut committed = match self
                 .commit(view, shard, part.builder.finish(), origin, deadline)
                 .instrument(tracing::info_span!(target: OWN_SPANS, "commit", shard, samples))
                 .await
@@ -255,6 +257,10 @@ impl WritePath {
                 index: committed.index,
                 samples,
             });
+            let mut undecided = undecided(samples, &committed.outcome);
+            if rounds > 0 {
+                repeated.deduct_from(&mut committed.outcome);
+            }
             outcome.report.stored += committed.outcome.stored;
             outcome.report.duplicates += committed.outcome.duplicates;
             outcome.report.histograms += committed.outcome.histograms;
@@ -271,6 +277,7 @@ impl WritePath {
             for mut rejection in committed.outcome.rejections {
                 if rejection.reason == RejectReason::TenantSeriesLimit {
                     if more_quota {
+                        undecided += rejection.samples;
                         continue;
                     }
                     rejection.first += &tenant_limit_advice(view, placer.tenant);
@@ -305,6 +312,10 @@ impl WritePath {
                     placer.with_labels(batch, shard, &again)
                 }
             });
+            repeated.add(
+                with_labels.iter().map(|part| part.builder.samples()).sum(),
+                undecided,
+            );
             waiting.extend(with_labels.into_iter().rev().map(|part| (part, rounds + 1)));
         }
         (outcome, learnt)
