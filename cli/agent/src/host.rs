@@ -7,7 +7,7 @@ use procfs::{Current, DiskStat};
 use rustix::system::uname;
 
 use super::points::Points;
-use super::proc_text;
+use super::{host_clock, host_network, proc_text};
 
 const SECTOR_BYTES: f64 = 512.0;
 const MS_PER_SECOND: f64 = 1_000.0;
@@ -57,7 +57,7 @@ const TRANSIENT_MOUNTS: [&str; 3] = [
 type Source = fn(&mut Points) -> Option<()>;
 
 /// All sources except the file systems, which can block.
-const SOURCES: [(&str, Source); 8] = [
+const SOURCES: [(&str, Source); 14] = [
     ("stat", read_stat),
     ("meminfo", read_meminfo),
     ("loadavg", read_load),
@@ -66,6 +66,12 @@ const SOURCES: [(&str, Source); 8] = [
     ("filefd", read_file_handles),
     ("vmstat", read_vmstat),
     ("uname", read_uname),
+    ("pressure", read_pressure),
+    ("netclass", host_network::read_devices),
+    ("netstat", host_network::read_netstat),
+    ("sockstat", host_network::read_sockstat),
+    ("softnet", host_network::read_softnet),
+    ("timex", host_clock::read_timex),
 ];
 
 /// Reads everything but the file systems. A source that can't be read is left out and marked by
@@ -139,6 +145,24 @@ fn read_file_handles(points: &mut Points) -> Option<()> {
     let (allocated, maximum) = proc_text::file_nr(&read_to_string("/proc/sys/fs/file-nr").ok()?)?;
     points.plain("node_filefd_allocated", allocated);
     points.plain("node_filefd_maximum", maximum);
+    Some(())
+}
+
+/// The time during which some tasks, or all of them, have waited for a resource.
+fn read_pressure(points: &mut Points) -> Option<()> {
+    let seconds = |record: procfs::PressureRecord| record.total as f64 / 1e6;
+    let cpu = procfs::CpuPressure::current().ok()?;
+    let io = procfs::IoPressure::current().ok()?;
+    let memory = procfs::MemoryPressure::current().ok()?;
+    for (name, record) in [
+        ("cpu_waiting", cpu.some),
+        ("io_waiting", io.some),
+        ("io_stalled", io.full),
+        ("memory_waiting", memory.some),
+        ("memory_stalled", memory.full),
+    ] {
+        points.plain(format!("node_pressure_{name}_seconds_total"), seconds(record));
+    }
     Some(())
 }
 
@@ -411,6 +435,10 @@ mod tests {
             "node_procs_blocked",
             "node_filefd_maximum",
             "node_vmstat_pgfault",
+            "node_sockstat_TCP_inuse",
+            "node_netstat_Tcp_RetransSegs",
+            "node_softnet_processed_total",
+            "node_timex_sync_status",
         ] {
             assert!(shapes.contains_key(metric), "{metric} is missing");
         }
@@ -473,7 +501,17 @@ mod tests {
             real.contains_key("node_cpu_seconds_total"),
             "no metrics came: {text}"
         );
-        for (metric, labels) in &own {
+        // Debian 12's node_exporter is older than these.
+        let newer = [
+            "_TCPOFOQueue",
+            "_TCPRcvQDrop",
+            "_received_rps_total",
+            "_flow_limit_count_total",
+        ];
+        for (metric, labels) in own
+            .iter()
+            .filter(|(metric, _)| !newer.iter().any(|end| metric.ends_with(end)))
+        {
             assert_eq!(
                 real.get(metric),
                 Some(labels),
@@ -492,6 +530,10 @@ mod tests {
             "node_network_receive_",
             "node_network_transmit_",
             "node_procs_",
+            "node_netstat_",
+            "node_sockstat_",
+            "node_softnet_",
+            "node_timex_",
         ];
         let elsewhere = [
             "node_disk_info",

@@ -6,6 +6,8 @@
 mod agent;
 mod gather;
 mod host;
+mod host_clock;
+mod host_network;
 mod points;
 mod proc_text;
 mod process;

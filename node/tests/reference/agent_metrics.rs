@@ -16,7 +16,14 @@ pub(super) fn listed() -> BTreeMap<String, Metric> {
         let [name, labels, help] = line.split('|').map(str::trim).collect::<Vec<_>>()[..] else {
             panic!("expected name | labels | help, found {line}")
         };
-        let is_counter = name.ends_with("_total") || name == "node_vmstat_*";
+        let is_counter = name.ends_with("_total")
+            || [
+                "node_vmstat_*",
+                "node_netstat_*",
+                "node_pressure_*",
+                "node_softnet_*",
+            ]
+            .contains(&name);
         let metric = Metric {
             kind: if is_counter { "counter" } else { "gauge" }.to_owned(),
             labels: labels.split_whitespace().map(str::to_owned).collect(),
