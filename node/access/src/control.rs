@@ -255,6 +255,20 @@ impl AccessControl {
             .inspect_err(|error| self.note_refusal(presented, &login.who, "role", &error.message))
     }
 
+    /// What the sender of an admitted request may do. It is `None` if the node needs no login.
+    pub fn permissions(&self, presented: &Presented<'_>) -> Result<Option<Permissions>, ApiError> {
+        if self.is_open() && presented.web.is_none() {
+            return Ok(None);
+        }
+        let login = self
+            .login(presented)
+            .map_err(|why| self.refuse(Need::Login, why, presented))?;
+        Ok(Some(Permissions {
+            tenant: login.only_tenant(Role::Read).to_owned(),
+            scopes: login.scopes,
+        }))
+    }
+
     fn login(&self, presented: &Presented<'_>) -> Result<Login, Refusal> {
         if let Some(login) = presented.remote.and_then(|remote| self.by_certificate(remote)) {
             return Ok(login);
@@ -421,6 +435,15 @@ impl AccessControl {
             .note(presented.address(), who, &presented.asks.join(" "), why);
         self.refused.get_or_create(&ReasonLabels { reason }).inc();
     }
+}
+
+/// What a login may do.
+#[derive(Debug)]
+pub struct Permissions {
+    /// Its roles.
+    pub scopes: Vec<Scope>,
+    /// The tenant that it reads if a request names none.
+    pub tenant: String,
 }
 
 impl Login {

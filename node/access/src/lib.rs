@@ -18,7 +18,7 @@ mod token;
 mod web;
 
 pub use connections::{Busy, ClientKind, Connection, Connections, Sending};
-pub use control::{ADMIN, AccessControl, Presented, StreamCredentials, Tokens, Users};
+pub use control::{ADMIN, AccessControl, Permissions, Presented, StreamCredentials, Tokens, Users};
 pub use descriptors::{Descriptors, raise_limit};
 pub use join_token::JoinToken;
 pub use listen_addrs::ListenAddrs;

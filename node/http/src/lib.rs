@@ -2,6 +2,7 @@
 //!
 //! The node behind it is reached through the traits in [`quorate_api`] alone, see [`Backend`].
 
+mod access;
 mod admin;
 mod admission;
 mod alerts;

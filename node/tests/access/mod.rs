@@ -128,6 +128,7 @@ fn a_user_logs_in_with_a_password_until_removed() {
         listed.contains("read@default") && !listed.contains(password.trim()),
         "{listed}"
     );
+    reads_own_login_but_no_credentials(&node, &first, token.trim());
     let file = dir.join("password");
     std::fs::write(&file, "correct horse\n").unwrap();
     let file = file.to_str().unwrap();
@@ -163,6 +164,39 @@ fn a_user_logs_in_with_a_password_until_removed() {
         !audit.contains("ann: read@*"),
         "what wasn't done has no record: {audit}"
     );
+}
+
+/// `login` has `read@default`, and `admin_token` has `admin@*`.
+fn reads_own_login_but_no_credentials(node: &Node, login: &str, admin_token: &str) {
+    let ask = |authorization: &str, path: &str| {
+        let request = agent().get(format!("http://{}/api/v1/{path}", node.http));
+        let mut response = request.header("authorization", authorization).call().unwrap();
+        let body: Value = serde_json::from_str(&response.body_mut().read_to_string().unwrap()).unwrap();
+        (response.status().as_u16(), body["data"].clone())
+    };
+    let (user, admin) = (
+        format!("Basic {}", base64(login)),
+        format!("Bearer {admin_token}"),
+    );
+    let (_, caller) = ask(&user, "status/caller");
+    assert_eq!(caller["name"], "user ann");
+    assert_eq!(caller["scopes"].to_string(), r#"["read@default"]"#);
+    assert_eq!(caller["tenants"].to_string(), r#"["default"]"#);
+    let limits = ask(&user, "status/limits").1.to_string();
+    assert!(limits.contains("\"15d\""), "{limits}");
+    for (path, expected) in [
+        ("tokens", "root"),
+        ("users", "ann"),
+        ("changes", "ann"),
+        ("refusals", "admin@*"),
+    ] {
+        assert_eq!(ask(&user, &format!("access/{path}")).0, 403);
+        let shown = ask(&admin, &format!("access/{path}")).1.to_string();
+        assert!(
+            shown.contains(expected) && !shown.contains(admin_token),
+            "{path}: {shown}"
+        );
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //!
 //! To add a route, add a row to the file of its section. The row compiles only with a role and a description.
 
+mod access;
 mod advise;
 mod alertmanager;
 mod description;
@@ -48,6 +49,7 @@ pub(crate) fn sections() -> Vec<Section> {
         node::discovery(),
         node::storage(),
         node::status(),
+        access::access(),
         node::operation(),
     ]
 }
