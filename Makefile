@@ -52,6 +52,15 @@ install: $(if $(PROFILED),profiled,build) ## Put the binary into ~/.local/bin (o
 package: $(if $(PROFILED),profiled,build) ## Make a Debian package of the binary, with unit and completions: make package OUT=dist
 	@scripts/package.sh "$(SHIPPED)" "$(OUT)"
 
+# The program that builds images: buildah, podman or docker.
+ENGINE ?= buildah
+IMAGE ?= localhost/quorate
+
+.PHONY: image
+image: $(if $(PROFILED),profiled,build) ## Build a container image of the binary, without a base image: make image ENGINE=docker IMAGE=NAME
+	@if [[ "$(ENGINE)" == buildah ]]; then scripts/setup.sh image; fi
+	@scripts/image.sh "$(SHIPPED)" "$(IMAGE)" $(ENGINE)
+
 # The node and the simulation with planted bugs, which share raft-log and storage. Only our crates are built again;
 # RocksDB is the one that everything shares, because quorate-proto gives it the same features here.
 .PHONY: quorate-mutant
@@ -107,6 +116,7 @@ test: ## Run the quick tests: all unit tests, the simulation, the web UI, and a 
 test-long: export QUORATE_SIM_SECONDS ?= 300
 test-long: ## Run the long tests: the other fault tests, more seeds of the simulation, and all planted bugs (as root)
 	@scripts/setup.sh test
+	@scripts/setup.sh image
 	@$(MAKE) --no-print-directory quorate-mutant
 	@failed=0; \
 		$(RUN_TESTS) --no-fail-fast -- --ignored --skip ::child_ --skip ::conda_ --skip ::manual_ || failed=1; \

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what is missing to build, test or benchmark Quorate, and nothing else:
 #
-#   scripts/setup.sh [build|test|bench]      default: test, which includes build; bench includes both
+#   scripts/setup.sh [build|image|test|bench]      default: test. All include build, and bench includes test.
 #
 # Says nothing and takes no time when nothing is missing. On Debian and its derivatives it installs with apt-get,
 # as root or through sudo; elsewhere it names what is missing and fails. Starts no service, not even those
@@ -11,9 +11,9 @@ set -euo pipefail
 PATH="$PATH:${CARGO_HOME:-$HOME/.cargo}/bin"
 need="${1:-test}"
 case "$need" in
-    build | test | bench) ;;
+    build | image | test | bench) ;;
     *)
-        echo "usage: scripts/setup.sh [build|test|bench]" >&2
+        echo "usage: scripts/setup.sh [build|image|test|bench]" >&2
         exit 2
         ;;
 esac
@@ -140,7 +140,12 @@ have_certificates || {
     missing+=("certificate authorities")
     packages+=(ca-certificates)
 }
-if [[ $need != build ]]; then
+if [[ $need == image ]]; then
+    want buildah buildah
+    want podman podman
+    want runc runc
+fi
+if [[ $need == test || $need == bench ]]; then
     want prometheus prometheus
     want prometheus-node-exporter prometheus-node-exporter
     # Tests call our Alertmanager API with amtool.

@@ -1,16 +1,17 @@
 # Three nodes on one machine, each in a container of its own:
 #
-#   docker compose --file deploy/compose/compose.yaml up --build
+#   make image ENGINE=docker
+#   docker compose --file deploy/compose/compose.yaml up
 #
 # Then node 1 answers at 127.0.0.1:7400 (HTTP) and :7401 (gRPC), node 2 at :7410 and :7411, node 3 at :7420 and :7421.
 
 name: quorate
 
 x-node: &node
-  image: quorate
-  build:
-    context: ../..
-    dockerfile: deploy/compose/Containerfile
+  image: localhost/quorate
+  pull_policy: never
+  read_only: true
+  cap_drop: [ALL]
   restart: on-failure
   # Longer than shutdown_timeout.
   stop_grace_period: 30s

@@ -183,7 +183,7 @@ fn containers_are_mounted_and_published_where_the_node_listens() {
 
 #[test]
 fn commands_in_containers_and_units_exist() {
-    let container = text("compose/Containerfile");
+    let container = text("image/Containerfile");
     let command = container
         .lines()
         .find_map(|line| line.strip_prefix("CMD "))
@@ -381,4 +381,36 @@ fn the_package_holds_a_node_that_starts() {
         .output()
         .unwrap();
     assert!(checked.status.success(), "{}", said(&checked));
+}
+
+/// A query with a misspelled metric would show "No data" for ever.
+#[test]
+fn the_standard_dashboards_are_shown_whole_and_read_metrics_that_exist() {
+    let reference = text("../docs/reference/metrics.md");
+    for name in ["dashboards/hosts.json", "dashboards/quorate.json"] {
+        let checked = quorate(&["dashboards", "check", "--json", deploy(name).to_str().unwrap()]);
+        let report: Value = serde_json::from_slice(&checked.stdout).unwrap();
+        assert!(
+            report["panels"].as_u64() > Some(10) && report["shown"] == report["panels"],
+            "{report}"
+        );
+        let file = text(name);
+        let words = file.split(|character: char| !character.is_ascii_alphanumeric() && character != '_');
+        let is_metric = |word: &&str| {
+            ["node_", "quorate_", "process_"]
+                .iter()
+                .any(|start| word.starts_with(start))
+        };
+        for metric in words.filter(is_metric).filter(|word| *word != "node_exporter") {
+            let family: String = metric.split_inclusive('_').take(2).collect();
+            let spellings = [
+                format!("`{}`", metric.trim_end_matches("_bucket")),
+                format!("`{family}*`"),
+            ];
+            assert!(
+                spellings.iter().any(|listed| reference.contains(listed)),
+                "{name}: {metric}"
+            );
+        }
+    }
 }

@@ -17,6 +17,7 @@ mod extras;
 mod grpc;
 mod histograms;
 mod hostile;
+mod image;
 mod import_text;
 mod joining;
 mod large_traces;
