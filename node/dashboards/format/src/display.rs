@@ -74,6 +74,15 @@ const TABLE_TRANSFORMS: [&str; 4] = [
     "table",
 ];
 
+/// The web UI applies each override, mapping and threshold to each field.
+const MAX_RULES: usize = 1_000;
+
+fn check_count(rules: &Value, what: &str, missing: &mut Missing) {
+    if list(rules).len() > MAX_RULES {
+        missing.add(format!("more than {MAX_RULES} {what}"));
+    }
+}
+
 pub(crate) fn check_reducer(id: &Value, missing: &mut Missing) {
     let percentile = text(id).strip_prefix('p');
     if !percentile.is_some_and(|digits| (1..100).any(|known| known.to_string() == digits)) {
@@ -100,12 +109,13 @@ pub(crate) fn check_type(panel: &Value, missing: &mut Missing) -> bool {
 
 pub(crate) fn check_options(panel: &Value, missing: &mut Missing) {
     let (kind, options) = (text(&panel["type"]), &panel["options"]);
+    let has_options = options.as_object().is_some_and(|keys| !keys.is_empty());
     match kind {
         "timeseries" => check_reducers(&options["legend"]["calcs"], missing),
         "stat" | "gauge" | "bargauge" | "piechart" => {
             check_reducers(&options["reduceOptions"]["calcs"], missing)
         }
-        "table" | "table-old" if kind == "table-old" || panel["styles"].is_array() => {
+        "table" | "table-old" if kind == "table-old" || (panel["styles"].is_array() && !has_options) => {
             missing.unless_in(&TABLE_TRANSFORMS, "table transform", &panel["transform"]);
         }
         "table" if options["footer"]["show"] == true => {
@@ -117,6 +127,13 @@ pub(crate) fn check_options(panel: &Value, missing: &mut Missing) {
                 missing.unless_in(&SERIES_TRANSFORMS, "series transform", &series["transform"]);
             }
         }
+        "histogram"
+            if list(&panel["targets"])
+                .iter()
+                .any(|target| target["format"] == "heatmap" && target["hide"] != true) =>
+        {
+            missing.add("a histogram of a query in the heatmap format".to_owned());
+        }
         "barchart" if !text(&options["colorByField"]).is_empty() => {
             missing.add("bars coloured by another field".to_owned());
         }
@@ -127,6 +144,8 @@ pub(crate) fn check_options(panel: &Value, missing: &mut Missing) {
 
 fn check_field_config(kind: &str, config: &Value, missing: &mut Missing) {
     check_property(kind, "mappings", &config["defaults"]["mappings"], missing);
+    check_property(kind, "thresholds", &config["defaults"]["thresholds"], missing);
+    check_count(&config["overrides"], "overrides", missing);
     for (id, value) in config["defaults"]["custom"].as_object().into_iter().flatten() {
         check_property(kind, &format!("custom.{id}"), value, missing);
     }
@@ -150,7 +169,9 @@ fn check_field_config(kind: &str, config: &Value, missing: &mut Missing) {
 /// Every other property is used, or changes only how a panel looks.
 fn check_property(kind: &str, id: &str, value: &Value, missing: &mut Missing) {
     match (kind, id) {
+        (_, "thresholds") => check_count(&value["steps"], "thresholds", missing),
         (_, "mappings") => {
+            check_count(value, "value mappings", missing);
             for mapping in list(value) {
                 missing.unless_in(
                     &["value", "range", "regex", "special"],
@@ -168,6 +189,7 @@ fn check_property(kind: &str, id: &str, value: &Value, missing: &mut Missing) {
         ("timeseries", "custom.stacking") => {
             missing.unless_in(&["none", "normal", "percent"], "stacking mode", &value["mode"])
         }
+        ("table", "custom.footer.reducers") => check_reducers(value, missing),
         ("table", "custom.footer") => check_reducers(&value["reducers"], missing),
         ("table", "custom.cellOptions" | "custom.displayMode") => {
             let cell = value.as_str().unwrap_or(text(&value["type"]));

@@ -5,10 +5,10 @@ use serde_json::Value;
 use crate::display::{check_reducer, check_reducers};
 use crate::json::{Missing, list, named, text};
 
+const MAX_STEPS: usize = 100;
 /// These are applied with any options.
-const PLAIN: [&str; 13] = [
+const PLAIN: [&str; 12] = [
     "merge",
-    "filterFieldsByName",
     "filterByRefId",
     "sortBy",
     "renameByRegex",
@@ -40,7 +40,11 @@ pub(crate) fn check(panel: &Value, missing: &mut Missing) {
     // Annotations are not shown, so their transformations don't matter.
     let is_used =
         |step: &&Value| step.is_object() && step["disabled"] != true && step["topic"] != "annotations";
-    for step in list(&panel["transformations"]).iter().filter(is_used) {
+    let steps = list(&panel["transformations"]).iter().filter(is_used);
+    if steps.clone().count() > MAX_STEPS {
+        missing.add(format!("more than {MAX_STEPS} transformations"));
+    }
+    for step in steps {
         missing.unless_in(&["byRefId"], "frame filter", &step["filter"]["id"]);
         check_options(text(&step["id"]), &step["options"], missing);
     }
@@ -49,6 +53,11 @@ pub(crate) fn check(panel: &Value, missing: &mut Missing) {
 fn check_options(id: &str, options: &Value, missing: &mut Missing) {
     match id {
         "organize" => missing.unless_in(&["manual"], "field order", &options["orderByMode"]),
+        "filterFieldsByName" => {
+            if options["byVariable"] == true {
+                missing.add("fields chosen by a variable".to_owned());
+            }
+        }
         "reduce" => {
             missing.unless_in(&[], "field matcher", &options["fields"]["id"]);
             check_reducers(&options["reducers"], missing);
