@@ -10,10 +10,12 @@ import { draw, type Extend } from './plot';
 import { differing, shortened, shortName } from './series';
 import { useStore } from './store';
 import { clockText, dayText, type Span, zoomTo } from './time';
-import { formatValue, type Unit } from './units';
+import { exactValue, formatValue, type Unit } from './units';
 
 /** The maximum number of series in the tooltip. */
 const MAX_NAMED = 12;
+/** A tooltip has room for more digits than an axis. */
+const TOOLTIP_PRECISION = 5;
 /** A chart with this many lines is drawn in a separate task, so that input events are handled in between. */
 const MANY_LINES = 50;
 
@@ -36,6 +38,8 @@ export interface ChartProps {
   overlay?: (plot: uPlot) => ComponentChild;
   /** The chart is drawn again whenever this function changes. */
   extend?: Extend;
+  /** The tooltip also has each value with all its digits. */
+  exact?: boolean;
   /** One more line for the tooltip of a step. */
   describe?: (step: number) => string | null;
 }
@@ -67,12 +71,14 @@ function Tooltip({
   unit,
   utc,
   note,
+  exact,
 }: {
   matrix: Matrix;
   cursor: Cursor;
   unit: Unit;
   utc: boolean;
   note: string | null | undefined;
+  exact: boolean | undefined;
 }) {
   const { grid, lines } = matrix;
   const by = useMemo(() => differing(lines.map((line) => line.labels)), [lines]);
@@ -85,7 +91,9 @@ function Tooltip({
         index,
         name: shortName(line.labels, by),
         value,
-        text: nonFinite ? nonFinite.value : formatValue(value ?? 0, unit),
+        text: nonFinite
+          ? nonFinite.value
+          : formatValue(value ?? 0, unit, exact ? undefined : TOOLTIP_PRECISION),
       },
     ];
   });
@@ -98,10 +106,13 @@ function Tooltip({
         {dayText(ms, utc)} {clockText(ms, utc)}
       </div>
       {note && <div>{note}</div>}
-      {here.slice(0, MAX_NAMED).map(({ index, name, text }) => (
+      {here.slice(0, MAX_NAMED).map(({ index, name, value, text }) => (
         <div key={index} class="value">
           <i class="swatch" style={{ background: styleColourOf(index) }} />
           <bdi>{shortened(name, 42)}</bdi>
+          {exact && value !== null && exactValue(value) !== text.replace('−', '-') && (
+            <span class="faint">{exactValue(value)}</span>
+          )}
           <b>{text}</b>
         </div>
       ))}
@@ -238,7 +249,9 @@ export function Chart(props: ChartProps) {
     >
       <div ref={box} class="canvas" style={{ height: `${height}px` }} aria-hidden="true" />
       {drawn && props.overlay?.(drawn)}
-      {cursor && hovered && <Read {...{ matrix, cursor, unit, utc }} note={props.describe?.(cursor.step)} />}
+      {cursor && hovered && (
+        <Read {...{ matrix, cursor, unit, utc }} note={props.describe?.(cursor.step)} exact={props.exact} />
+      )}
     </div>
   );
 }

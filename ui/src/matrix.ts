@@ -31,6 +31,8 @@ export interface Row {
   min: number;
   mean: number;
   max: number;
+  /** The time of `last`, if the series has had no value since well before the last step. */
+  endedMs?: number | undefined;
   /** The series' index in `lines`, if it is drawn. */
   line?: number;
 }
@@ -43,12 +45,21 @@ export interface Heatmap {
   cells: (number | null)[][];
 }
 
+/** The series that are not drawn, by step. */
+export interface Rest {
+  min: (number | null)[];
+  max: (number | null)[];
+  /** The sum of the positive values. */
+  above: number[];
+  /** The sum of the negative values. */
+  below: number[];
+}
+
 export interface Matrix {
   grid: Grid;
   lines: Line[];
   rows: Row[];
-  /** The minimum and maximum of the series that are not drawn. */
-  rest?: { min: (number | null)[]; max: (number | null)[] };
+  rest?: Rest;
   heat?: Heatmap;
   notes: string[];
   /** How far the replicas that were read may be behind their leaders. */
@@ -56,7 +67,7 @@ export interface Matrix {
 }
 
 type Sample = [number, string];
-interface NativeHistogram {
+export interface NativeHistogram {
   count: string;
   sum: string;
   buckets?: [number, string, string, string][];
@@ -74,10 +85,14 @@ interface Full extends Line, Row {
 /** With more points than this, a chart redraws too slowly to follow the pointer. */
 const MAX_POINTS = 100_000;
 
+/** A series has ended if its last value is this much older than the last step. Samples may be on their way. */
+const ENDED_S = 60;
+
 function read(series: Series, grid: Grid): Full {
   const values: (number | null)[] = new Array(grid.count).fill(null);
   const nonFinite: NonFinite[] = [];
   let [min, max, sum, numbers, last] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, 0, 0, Number.NaN];
+  let lastAt = grid.count - 1;
   // Lines and tables show the count of a native histogram.
   const counts = (series.histograms ?? []).map(([time, { count }]): Sample => [time, count]);
   for (const [time, text] of series.values ?? counts) {
@@ -86,6 +101,7 @@ function read(series: Series, grid: Grid): Full {
     const value =
       text === '+Inf' ? Number.POSITIVE_INFINITY : text === '-Inf' ? Number.NEGATIVE_INFINITY : Number(text);
     last = value;
+    lastAt = at;
     if (!Number.isFinite(value)) {
       nonFinite.push({ at, value: Number.isNaN(value) ? 'NaN' : value > 0 ? '+Inf' : '-Inf' });
       continue;
@@ -102,6 +118,8 @@ function read(series: Series, grid: Grid): Full {
     values,
     nonFinite,
     last,
+    endedMs:
+      (grid.count - 1 - lastAt) * grid.step >= ENDED_S ? (grid.start + lastAt * grid.step) * 1e3 : undefined,
     min: known ? min : Number.NaN,
     mean: known ? sum / numbers : Number.NaN,
     max: known ? max : Number.NaN,
@@ -109,8 +127,9 @@ function read(series: Series, grid: Grid): Full {
   };
 }
 
-/** The lowest and highest value of many series at each step. */
-function band(lines: Line[], count: number): NonNullable<Matrix['rest']> {
+export function restOf(lines: Pick<Line, 'values'>[], count: number): Rest {
+  const above: number[] = new Array(count).fill(0);
+  const below: number[] = new Array(count).fill(0);
   const min: (number | null)[] = new Array(count).fill(null);
   const max: (number | null)[] = new Array(count).fill(null);
   for (const { values } of lines) {
@@ -120,9 +139,11 @@ function band(lines: Line[], count: number): NonNullable<Matrix['rest']> {
       const [low, high] = [min[at] ?? null, max[at] ?? null];
       if (low === null || value < low) min[at] = value;
       if (high === null || value > high) max[at] = value;
+      const sums = value < 0 ? below : above;
+      sums[at] = (sums[at] ?? 0) + value;
     }
   }
-  return { min, max };
+  return { min, max, above, below };
 }
 
 /** Builds a heatmap from a classic histogram: cumulative series that differ only in `le`. */
@@ -168,10 +189,21 @@ function nativeHeatmap(all: Series[], grid: Grid): Heatmap | undefined {
 export interface MatrixOptions extends SeriesSelection {
   /** The maximum number of series to draw. Those with the highest peaks are chosen. */
   max: number;
+  /** Marks the series with the label `query`, to tell them from those of other queries in the same chart. */
+  tag?: string | undefined;
+}
+
+/** The series that pass the filter. A label `query` of their own gives way to the tag, as in a scrape. */
+export function listedOf(result: Series[], { tag, ...selection }: Omit<MatrixOptions, 'max'>): Series[] {
+  const tagged = ({ metric: { query, ...rest }, ...samples }: Series): Series => ({
+    ...samples,
+    metric: { query: tag ?? '', ...rest, ...(query ? { exported_query: query } : {}) },
+  });
+  return (tag ? result.map(tagged) : result).filter(({ metric }) => isListed(metric, selection));
 }
 
 function reduce(result: Series[], grid: Grid, notes: string[], wanted: MatrixOptions): Matrix {
-  const listed = result.filter(({ metric }) => isListed(metric, wanted));
+  const listed = listedOf(result, wanted);
   const all = listed.map((series) => read(series, grid));
   const heat =
     nativeHeatmap(
@@ -185,15 +217,23 @@ function reduce(result: Series[], grid: Grid, notes: string[], wanted: MatrixOpt
   // Hidden lines keep their index, so that the others keep their colours.
   const lines = all.filter((line, at) => at < drawable || drawn.has(line));
   const rows = all.map((line): Row => {
-    const { labels, last, min, mean, max } = line;
-    return { labels, last, min, mean, max, ...(drawn.has(line) ? { line: lines.indexOf(line) } : {}) };
+    const { labels, last, endedMs, min, mean, max } = line;
+    return {
+      labels,
+      last,
+      endedMs,
+      min,
+      mean,
+      max,
+      ...(drawn.has(line) ? { line: lines.indexOf(line) } : {}),
+    };
   });
   return {
     grid,
     lines: lines.map((line) => (drawn.has(line) ? line : { labels: line.labels, values: [], nonFinite: [] })),
     rows,
     notes,
-    ...(selection.length > drawable ? { rest: band(selection.slice(drawable), grid.count) } : {}),
+    ...(selection.length > drawable ? { rest: restOf(selection.slice(drawable), grid.count) } : {}),
     ...(heat ? { heat } : {}),
   };
 }

@@ -20,9 +20,9 @@ import type { Matrix, Row } from './matrix';
 import { gridOf, queryRange, useRequest } from './query';
 import { differing, shortened, shortName } from './series';
 import { type Column, Table } from './table';
-import type { Span, TimeRange } from './time';
-import { formatValue, type Unit, unitOf } from './units';
-import { setParams, toggled, urlOf, useUrlState } from './url_state';
+import { type Span, type TimeRange, timeText } from './time';
+import { exactValue, formatValue, type Unit, unitOf } from './units';
+import { setParams, toggled, urlOf, urlState, useUrlState } from './url_state';
 
 const HEIGHT_PX = 170;
 /** The maximum number of series in the legend. The table lists all of them. */
@@ -30,15 +30,30 @@ const MAX_NAMED = 8;
 /** The maximum number of lines. The remaining series are drawn as a grey band. */
 const MAX_LINES = 30;
 
+/** A rounded value, with the exact one as its tooltip. */
+function Figure({ value, unit }: { value: number; unit: Unit }) {
+  return <span title={exactValue(value)}>{formatValue(value, unit)}</span>;
+}
+
+/** The value at the end of the time range. The last value of a series that has ended must not pass for it. */
+function Last({ row: { last, endedMs }, unit }: { row: Row; unit: Unit }) {
+  if (endedMs === undefined) return <Figure value={last} unit={unit} />;
+  const when = timeText(endedMs, urlState().params.get('tz') === 'utc');
+  return (
+    <span class="faint" title={`The last value was ${exactValue(last)} at ${when}`}>
+      ended
+    </span>
+  );
+}
+
 /** The table columns with the summary statistics of a series. */
 export function seriesColumns(unit: Unit): Column<Row>[] {
-  const figure = (title: string, of: (row: Row) => number, wide = false): Column<Row> => ({
+  const figure = (title: string, of: (row: Row) => number): Column<Row> => ({
     title,
-    // The tooltip has the exact value.
-    cell: (row) => <span title={String(of(row))}>{formatValue(of(row), unit)}</span>,
+    cell: (row) => <Figure value={of(row)} unit={unit} />,
     by: of,
     figures: true,
-    wide,
+    wide: true,
   });
   return [
     {
@@ -53,10 +68,15 @@ export function seriesColumns(unit: Unit): Column<Row>[] {
         </span>
       ),
     },
-    figure('Last', (row) => row.last),
-    figure('Lowest', (row) => row.min, true),
-    figure('Mean', (row) => row.mean, true),
-    figure('Highest', (row) => row.max, true),
+    {
+      title: 'Last',
+      cell: (row) => <Last row={row} unit={unit} />,
+      by: (row) => (row.endedMs === undefined ? row.last : Number.NaN),
+      figures: true,
+    },
+    figure('Lowest', (row) => row.min),
+    figure('Mean', (row) => row.mean),
+    figure('Highest', (row) => row.max),
   ];
 }
 
@@ -74,7 +94,10 @@ export function Legend({ matrix, unit, onMore }: { matrix: Matrix; unit: Unit; o
       {named.map((row, index) => (
         <li key={index}>
           <i class="swatch" style={{ background: styleColourOf(row.line ?? index) }} />
-          <bdi>{shortened(nameOf(row.labels), 40)}</bdi> <b>{formatValue(row.last, unit)}</b>
+          <bdi>{shortened(nameOf(row.labels), 40)}</bdi>{' '}
+          <b>
+            <Last row={row} unit={unit} />
+          </b>
         </li>
       ))}
       {rest > 0 && (
@@ -232,7 +255,8 @@ export function Panel(props: PanelProps) {
   return (
     <section class={`panel ${loading ? 'loading' : ''}`} aria-label={title} ref={ref} {...keys}>
       <header>
-        <h3 title={title}>{title}</h3>
+        {/* A metric's name breaks after an underscore. */}
+        <h3 title={title}>{title.split(/(?<=_)/).flatMap((part, at) => [part, <wbr key={at} />])}</h3>
         <IconButton {...other} onClick={flip} />
         <IconButton icon="full" label={isFull ? 'Exit full screen' : 'Full screen'} onClick={full} />
         <a

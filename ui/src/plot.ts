@@ -5,7 +5,7 @@ import { colourOf, variable } from './colours';
 import { drawHeatmap } from './heatmap';
 import type { Heatmap, Matrix } from './matrix';
 import { clockText, dayText, type Span } from './time';
-import { formatValue, type Unit } from './units';
+import { tickTexts, type Unit } from './units';
 
 /** Changes the series of a chart before it is drawn. The matrix's lines are the last of them. */
 export type Extend = (options: uPlot.Options, data: (number | null)[][]) => void;
@@ -47,8 +47,9 @@ function rangeOf(low: number | null, high: number | null, unit: Unit, threshold?
   if (low === null || high === null) return [0, 1];
   let [min, max] = [low, high];
   if (threshold !== undefined) [min, max] = [Math.min(min, threshold), Math.max(max, threshold)];
-  // Treat rounding errors as a constant value.
-  const size = max - min > Math.abs(max) * 1e-10 ? max - min : 0;
+  // Treat rounding errors as a constant value. Whole numbers have none, but the ticks still need digits to differ in.
+  const noise = Number.isInteger(min) && Number.isInteger(max) ? 1e-13 : 1e-10;
+  const size = max - min > Math.abs(max) * noise ? max - min : 0;
   // An axis of timestamps should not start at 1970.
   if (unit === 'time') return [min - size * 0.08 - 60, max + size * 0.08 + 60];
   const room = size > 0 ? size * 0.08 : Math.abs(max) * 0.1 || 1;
@@ -81,7 +82,7 @@ function valueAxis(unit: Unit, colour: string, grid: string): uPlot.Axis {
     ticks: { show: false },
     gap: 6,
     size: (_, labels) => Math.max(...(labels ?? []).map((label) => String(label ?? '').length), 2) * 7 + 14,
-    values: (_, splits) => splits.map((value) => formatValue(value, unit)),
+    values: (_, splits) => tickTexts(splits, unit),
     space: 28,
     ...(unit === 'bytes' || unit === 'bytes/s' ? { splits: binarySplits } : {}),
   };
@@ -191,7 +192,11 @@ function heatAxis(axis: uPlot.Axis, heat: Heatmap, unit: Unit): uPlot.Axis {
   return {
     ...axis,
     splits: () => at,
-    values: (_, splits) => splits.map((edge) => formatValue(heat.bounds[edge - 1] ?? 0, unit)),
+    values: (_, splits) =>
+      tickTexts(
+        splits.map((edge) => heat.bounds[edge - 1] ?? 0),
+        unit,
+      ),
     grid: { show: false },
   };
 }

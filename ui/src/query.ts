@@ -73,17 +73,23 @@ export interface RangeOptions extends RequestOptions {
   selection?: SeriesSelection;
   /** The maximum number of series that keep all their values. The others keep only summary statistics. */
   max?: number;
+  /** The value of a label `query` that is added to each series. */
+  tag?: string | undefined;
 }
 
 /** More lines can't be told apart. */
-const MAX_LINES = 100;
+export const MAX_LINES = 100;
 
-export async function queryRange(query: string, grid: Grid, options: RangeOptions = {}): Promise<Matrix> {
+export function requestRange(query: string, grid: Grid, options: RangeOptions): Promise<Response> {
   const { start, step, count } = grid;
   const params = { query, start, end: start + step * (count - 1), step, ...options.with };
-  const response = await requestQuery('query_range', params, options);
+  return requestQuery('query_range', params, options);
+}
+
+export async function queryRange(query: string, grid: Grid, options: RangeOptions = {}): Promise<Matrix> {
+  const response = await requestRange(query, grid, options);
   const bytes = await response.arrayBuffer();
-  const wanted = { max: options.max ?? MAX_LINES, ...options.selection };
+  const wanted = { max: options.max ?? MAX_LINES, tag: options.tag, ...options.selection };
   const matrix =
     bytes.byteLength > LARGE_BYTES
       ? await byWorker(bytes, grid, wanted)

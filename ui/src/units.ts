@@ -5,63 +5,82 @@ export type Unit = 'plain' | 'bytes' | 'bytes/s' | 'seconds' | 'ratio' | '/s' | 
 const LARGE = ['', 'k', 'M', 'G', 'T', 'P', 'E'];
 const BINARY = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
 
-/** Formats with three significant digits and no trailing zeros. */
-function digits(value: number): string {
-  const indexes = Math.max(0, 2 - Math.floor(Math.log10(Math.max(1, Math.abs(value)))));
-  const text = value.toFixed(indexes);
-  return text.includes('.') ? text.replace(/\.?0+$/, '') : text;
+/** The significant digits of a value, unless more are asked for. */
+const PRECISION = 3;
+/** A double has no more reliable digits than this. */
+const MAX_PRECISION = 15;
+
+/** Formats with so many significant digits and no trailing zeros. */
+function digits(value: number, precision: number): string {
+  const decimals = Math.max(0, precision - 1 - Math.floor(Math.log10(Math.max(1, Math.abs(value)))));
+  return String(Number(value.toFixed(decimals)));
 }
 
-function scaled(value: number, base: number, names: string[], gap: string): string {
+function scaled(value: number, precision: number, base: number, names: string[], gap: string): string {
   const power = Math.min(names.length - 1, Math.floor(Math.log(Math.abs(value)) / Math.log(base) + 1e-9));
-  if (power <= 0) return `${small(value)}${names[0] ? gap + names[0] : ''}`;
-  return `${digits(value / base ** power)}${gap}${names[power]}`;
+  if (power <= 0) return `${small(value, precision)}${names[0] ? gap + names[0] : ''}`;
+  return `${digits(value / base ** power, precision)}${gap}${names[power]}`;
 }
 
-function small(value: number): string {
+function small(value: number, precision: number): string {
   const size = Math.abs(value);
-  if (size === 0 || size >= 1) return digits(value);
-  if (size >= 1e-3) return String(Number(value.toPrecision(3)));
-  return value.toExponential(1).replace('.0e', 'e');
+  if (size === 0 || size >= 1) return digits(value, precision);
+  if (size >= 1e-3) return String(Number(value.toPrecision(precision)));
+  return value.toExponential(precision - 2).replace(/\.?0*e/, 'e');
 }
 
-function seconds(value: number): string {
+function seconds(value: number, precision: number): string {
   const size = Math.abs(value);
+  const as = (amount: number, name: string) => `${small(amount, precision)} ${name}`;
   if (size === 0) return '0 s';
-  if (size < 1e-3) return `${digits(value * 1e6)} µs`;
-  if (size < 1) return `${digits(value * 1e3)} ms`;
-  if (size < 120) return `${digits(value)} s`;
-  if (size < 7_200) return `${digits(value / 60)} min`;
-  if (size < 172_800) return `${digits(value / 3_600)} h`;
-  return `${digits(value / 86_400)} d`;
+  if (size < 1e-3) return as(value * 1e6, 'µs');
+  if (size < 1) return as(value * 1e3, 'ms');
+  if (size < 120) return as(value, 's');
+  if (size < 7_200) return as(value / 60, 'min');
+  if (size < 172_800) return as(value / 3_600, 'h');
+  return as(value / 86_400, 'd');
 }
 
-/** Formats a value with its unit. */
-export function formatValue(value: number, unit: Unit = 'plain'): string {
+/** Formats a value with its unit, rounded to `precision` significant digits. */
+export function formatValue(value: number, unit: Unit = 'plain', precision = PRECISION): string {
   if (Number.isNaN(value)) return 'NaN';
   if (!Number.isFinite(value)) return value > 0 ? '+Inf' : '−Inf';
-  const text = shown(value, unit);
+  const text = shown(value, unit, precision);
   return text.startsWith('-') ? `−${text.slice(1)}` : text;
 }
 
-function shown(value: number, unit: Unit): string {
+function shown(value: number, unit: Unit, precision: number): string {
   switch (unit) {
     case 'bytes':
-      return value === 0 ? '0 B' : scaled(value, 1024, BINARY, ' ');
+      return scaled(value, precision, 1024, BINARY, ' ');
     case 'bytes/s':
-      return value === 0 ? '0 B/s' : `${scaled(value, 1024, BINARY, ' ')}/s`;
+      return `${shown(value, 'bytes', precision)}/s`;
     case 'seconds':
-      return seconds(value);
+      return seconds(value, precision);
     case 'ratio':
-      return `${digits(value * 100)} %`;
+      return `${digits(value * 100, precision)} %`;
     case '/s':
-      return value === 0 ? '0/s' : `${scaled(value, 1000, LARGE, '')}/s`;
-    case 'time':
+      return `${shown(value, 'plain', precision)}/s`;
+    case 'time': {
       // `toJSON` returns null for a date that is out of range.
-      return new Date(value * 1e3).toJSON()?.slice(0, 16).replace('T', ' ') ?? shown(value, 'plain');
+      const date = new Date(value * 1e3).toJSON()?.slice(0, precision > PRECISION ? 19 : 16);
+      return date?.replace('T', ' ') ?? shown(value, 'plain', precision);
+    }
     default:
-      return value === 0 ? '0' : scaled(value, 1000, LARGE, '');
+      return scaled(value, precision, 1000, LARGE, '');
   }
+}
+
+/** A value with all its digits, as PromQL reads it. */
+export const exactValue = (value: number) => String(value).replace(/^I/, '+I').replace('inity', '');
+
+/** The labels of an axis, with as many digits as it takes to tell them apart. */
+export function tickTexts(ticks: number[], unit: Unit): string[] {
+  for (let precision = PRECISION; precision <= MAX_PRECISION; precision++) {
+    const texts = ticks.map((tick) => formatValue(tick, unit, precision));
+    if (new Set(texts).size === ticks.length) return texts;
+  }
+  return ticks.map(exactValue);
 }
 
 /** Histograms of seconds. The latency of spans has Tempo's name, which lacks the unit. */
@@ -77,9 +96,8 @@ export function unitOf(expression: string, response: { heat?: unknown; rows: { m
   if (/histogram_quantile/.test(expression)) return IN_SECONDS.test(expression) ? 'seconds' : 'plain';
   if (/_bytes(_total|_sum|_bucket)?\b/.test(expression)) return isRate ? 'bytes/s' : 'bytes';
   if (/_ratio\b/.test(expression)) return 'ratio';
-  if (/_timestamp_seconds/.test(expression)) return 'time';
-  // A boot time is a timestamp, but a response time is a duration. Only the values tell them apart.
-  if (/_time_seconds\b/.test(expression) && response.rows.some(({ max }) => max > 1e8)) return 'time';
+  // A boot time is a timestamp, but a response time and an age are durations. Only the values tell them apart.
+  if (/_time(stamp)?_seconds\b/.test(expression) && response.rows.some(({ max }) => max > 1e8)) return 'time';
   if (/_seconds(_total|_sum)?\b/.test(expression)) return isRate ? 'plain' : 'seconds';
   return isRate ? '/s' : 'plain';
 }
