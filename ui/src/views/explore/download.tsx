@@ -1,0 +1,59 @@
+// Saves a result of Explore as a CSV file.
+
+import { useLayoutEffect, useState } from 'preact/hooks';
+import type { ApiResponse } from '../../api';
+import { ErrorMessage } from '../../components';
+import { listedOf, type Series } from '../../matrix';
+import { requestRange, useRequest } from '../../query';
+import { useUrlState } from '../../url_state';
+import type { Plan } from './plan';
+import { stepsCsv } from './samples';
+
+/** A browser may begin to read the file only after it has asked where to save it. */
+const KEEP_FILE_MS = 60_000;
+
+export function saveCsv(records: string[]) {
+  const link = document.createElement('a');
+  link.href = URL.createObjectURL(new Blob(records, { type: 'text/csv;charset=utf-8' }));
+  link.download = `quorate-${new Date().toISOString().slice(0, 19).replaceAll(':', '')}Z.csv`;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), KEEP_FILE_MS);
+}
+
+interface DownloadProps {
+  plan: Plan;
+  filter: string | undefined;
+  onClose: () => void;
+}
+
+/** Runs the queries again, because a chart keeps the values of its drawn series only. */
+export function Download({ plan: current, filter = '', onClose }: DownloadProps) {
+  const read = useUrlState().params.get('read') ?? undefined;
+  const [{ queries, grid }] = useState(current);
+  const { data, error } = useRequest('csv', async (signal) => {
+    const parts = queries.map(async ({ text, tag }) => {
+      const response = await requestRange(text, grid, { signal, with: { read } });
+      const { result } = ((await response.json()) as ApiResponse<{ result: Series[] }>).data;
+      return listedOf(result, { filter, tag });
+    });
+    return stepsCsv((await Promise.all(parts)).flat(), grid);
+  });
+  useLayoutEffect(() => {
+    if (!data) return;
+    saveCsv(data);
+    onClose();
+  }, [data]);
+  if (!error)
+    return (
+      <p class="help faint" role="status">
+        Preparing the file…
+      </p>
+    );
+  return (
+    <ErrorMessage error={error}>
+      <button type="button" onClick={onClose}>
+        Close
+      </button>
+    </ErrorMessage>
+  );
+}

@@ -1,0 +1,57 @@
+// What Explore asks the node: the steps, and the queries with their variables filled in.
+
+import { DEFAULT_SCRAPE_MS, withIntervals } from '../../intervals';
+import type { Grid } from '../../matrix';
+import { gridOf } from '../../query';
+import { durationMs, durationText, type Span } from '../../time';
+
+/** The node refuses a range query with more steps. */
+const MAX_STEPS = 11_000;
+
+export interface Query {
+  text: string;
+  /** The query's name in a chart of several. */
+  tag?: string | undefined;
+}
+
+export interface Plan {
+  queries: Query[];
+  grid: Grid;
+  /** The step that the user chose, if it is in effect. */
+  step: string | undefined;
+  /** The variables in the queries, with their values. */
+  filled: string[];
+  /** Why the chosen step is not in effect. */
+  notes: string[];
+}
+
+/** The grid of a chosen step, or why there is none. */
+function chosenGrid(text: string, { fromMs, toMs }: Span): Grid | string {
+  // Prometheus's links give a step in seconds.
+  const step = (durationMs(text) ?? Number(text) * 1e3) / 1e3;
+  if (!Number.isInteger(step) || step < 1) return `“${text}” is not a step of whole seconds, such as 30s`;
+  const start = Math.ceil(fromMs / 1e3 / step) * step;
+  const count = Math.floor((toMs / 1e3 - start) / step) + 1;
+  if (count < 1) return `A step of ${text} is longer than the time range`;
+  if (count > MAX_STEPS) return `A step of ${text} gives more than 11 000 points in this time range`;
+  return { start, step, count };
+}
+
+export function planOf(queries: Query[], span: Span, widthPx: number, step: string | undefined): Plan {
+  const variables = [...new Set(queries.flatMap(({ text }) => text.match(/\$(__\w+|\{__\w+\})/g) ?? []))];
+  const chosen = step ? chosenGrid(step, span) : undefined;
+  const isChosen = typeof chosen === 'object';
+  // As in Grafana, an interval is at least one scrape long, and a chosen step stands for the scrape interval.
+  const minStepS = variables.some((name) => name.includes('interval')) ? DEFAULT_SCRAPE_MS / 1e3 : 1;
+  const grid = isChosen ? chosen : gridOf(span, widthPx, minStepS);
+  const stepMs = grid.step * 1e3;
+  const scrapeMs = Math.max(DEFAULT_SCRAPE_MS, isChosen ? stepMs : 0);
+  const fill = (text: string) => withIntervals(text, { stepMs, scrapeMs, rangeMs: span.toMs - span.fromMs });
+  return {
+    queries: queries.map(({ text, tag }) => ({ text: fill(text), tag })),
+    grid,
+    step: isChosen ? durationText(stepMs) : undefined,
+    filled: variables.map((name) => `${name} = ${fill(name)}`),
+    notes: typeof chosen === 'string' ? [`${chosen}, so the step is ${durationText(stepMs)}.`] : [],
+  };
+}
