@@ -1,5 +1,158 @@
-// PLACEHOLDER
+// The Rules view: the recording and alerting rules, and whether they are evaluated.
+
+import { useMemo } from 'preact/hooks';
+import { Empty, ErrorMessage, Notes, Placeholder, Search, type State, StatusIcon } from '../components';
+import { LOCAL, query, useRequest } from '../query';
+import { useApi } from '../status/load';
+import { Ago, Flag, Fold, NameSelect, Paged, Tabs, Verdict } from '../status/parts';
+import { durationText } from '../time';
+import { count, formatValue, plural } from '../units';
+import { urlOf, useUrlState } from '../url_state';
+import { filtered, type Group, groupsOf, isBehind, type ListedRule, type RuleGroup } from './rules/groups';
+import { AlertCounts, RuleRow } from './rules/rule';
+
+const GROUPS_PER_PAGE = 50;
+const RULES_PER_PAGE = 20;
+/** At most this many groups are open at first. */
+const MAX_OPEN = 5;
+const FILTERS = { err: 'Failing', ok: 'Healthy', unknown: 'Not evaluated yet' };
+
+/** The nodes count missed evaluations for the whole cluster, in the tenant `default`. Other tenants find no series. */
+const MISSED = 'round(sum(increase(quorate_rule_group_evaluations_missed_total[1h])))';
+
+function MissedInCluster({ nowMs }: { nowMs: number }) {
+  const { data } = useRequest(String(nowMs), (signal) => query(MISSED, nowMs, { signal, with: LOCAL }));
+  const missed = data?.[0]?.value;
+  if (!missed) return null;
+  return (
+    <Verdict state="warn">
+      The cluster missed <a href={urlOf('explore', { q: MISSED })}>{plural(missed, 'evaluation')}</a> in the
+      last hour, of all tenants’ groups.
+    </Verdict>
+  );
+}
+
+function stateOf(groups: Group[]): State {
+  if (groups.some(({ counts }) => counts.err > 0)) return 'bad';
+  if (groups.some(isBehind)) return 'warn';
+  return groups.some(({ lastEvaluation }) => Date.parse(lastEvaluation) > 0) ? 'good' : 'unknown';
+}
+
+function GroupSection({ group, nowMs, open }: { group: Group; nowMs: number; open: boolean }) {
+  const { file, name, counts, missed, isSlow, lastEvaluation } = group;
+  const summary = (
+    <>
+      <StatusIcon state={stateOf([group])} />
+      <span class="what">
+        <h2>
+          <span class="faint">{file} /</span> {name}
+        </h2>
+        {counts.err > 0 && <Flag state="bad">{count(counts.err)} failing</Flag>}
+        {missed > 0 && <Flag state="warn">{plural(missed, 'evaluation')} missed</Flag>}
+        {isSlow && <Flag state="warn">slower than its interval</Flag>}
+        <AlertCounts firing={counts.firing} pending={counts.pending} />
+      </span>
+      <span class="when">
+        {plural(counts.rules, 'rule')} every {durationText(group.interval * 1e3)},{' '}
+        {Date.parse(lastEvaluation) > 0 ? (
+          <>
+            last <Ago time={lastEvaluation} nowMs={nowMs} />, took{' '}
+            {formatValue(group.evaluationTime, 'seconds')}
+          </>
+        ) : (
+          'not evaluated yet'
+        )}
+      </span>
+    </>
+  );
+  const row = (rule: ListedRule) => <RuleRow key={`${rule.nth} ${rule.name}`} {...{ group, rule }} />;
+  const content = () => (
+    <Paged class="entries" items={group.rules} size={RULES_PER_PAGE} what="rules" render={row} />
+  );
+  return (
+    <li>
+      <Fold {...{ summary, open, content }} />
+    </li>
+  );
+}
+
+function Groups({ groups, nowMs }: { groups: RuleGroup[]; nowMs: number }) {
+  const { params } = useUrlState();
+  const [namespace, search] = [params.get('namespace') ?? '', params.get('search') ?? ''];
+  const health = Object.keys(FILTERS).find((one) => one === params.get('health')) ?? '';
+  const all = useMemo(() => groupsOf(groups, nowMs), [groups, nowMs]);
+  const chosen = useMemo(() => all.filter(({ file }) => !namespace || file === namespace), [all, namespace]);
+  const shown = useMemo(() => filtered(chosen, health, search), [chosen, health, search]);
+  if (all.length === 0) {
+    return (
+      <Empty>
+        This tenant has no rules. Add them with <code>quorate rules apply rules.yml</code>.
+      </Empty>
+    );
+  }
+  const total = { err: 0, ok: 0, unknown: 0 };
+  for (const { rules } of chosen) for (const rule of rules) total[rule.health]++;
+  const rules = plural(total.err + total.ok + total.unknown, 'rule');
+  const behind = chosen.filter(isBehind).length;
+  const tabs = (Object.entries(FILTERS) as [keyof typeof FILTERS, string][])
+    .filter(([key]) => total[key] > 0 || key === 'err' || key === health)
+    .map(([key, title]): [string, string] => [key, `${title} ${count(total[key])}`]);
+  const section = (group: Group, at: number) => {
+    const isWanted = shown.length <= MAX_OPEN || !!health || !!search || group.counts.err > 0;
+    return (
+      <GroupSection
+        key={JSON.stringify([group.file, group.name])}
+        open={at < MAX_OPEN && isWanted}
+        {...{ group, nowMs }}
+      />
+    );
+  };
+  return (
+    <>
+      <div>
+        <Verdict state={stateOf(chosen)}>
+          {total.err > 0
+            ? `${count(total.err)} of ${rules} ${total.err === 1 ? 'is' : 'are'} failing.`
+            : `${count(total.ok)} of ${rules} ${total.ok === 1 ? 'is' : 'are'} healthy.`}
+          {behind > 0 && ` ${plural(behind, 'group misses', 'groups miss')} evaluations.`}
+        </Verdict>
+        <MissedInCluster nowMs={nowMs} />
+      </div>
+      <div class="controls">
+        <Search param="search" label="Search rules" />
+        <NameSelect
+          param="namespace"
+          label="Namespace"
+          all="All namespaces"
+          names={all.map(({ file }) => file)}
+        />
+        <Tabs param="health" current={health} options={[['', 'All'], ...tabs]} />
+      </div>
+      {shown.length === 0 ? (
+        <Empty>No rules match these filters.</Empty>
+      ) : (
+        <Paged
+          key={JSON.stringify([namespace, health, search])}
+          class="sections"
+          items={shown}
+          size={GROUPS_PER_PAGE}
+          what="groups"
+          render={section}
+        />
+      )}
+    </>
+  );
+}
 
 export default function Rules() {
-  return <h1>Rules</h1>;
+  const { data, error } = useApi<{ groups: RuleGroup[] }>('rules', { limit_alerts: 0 });
+  return (
+    <>
+      <h1>Rules</h1>
+      {error && <ErrorMessage error={error} />}
+      {!data && !error && <Placeholder height={240} />}
+      <Notes notes={data?.warnings ?? []} />
+      {data && <Groups groups={data.data.groups} nowMs={data.nowMs} />}
+    </>
+  );
 }

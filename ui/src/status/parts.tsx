@@ -1,0 +1,143 @@
+// The components that the views Targets, Rules and Admin share.
+
+import type { ComponentChild, ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { type State, StatusIcon } from '../components';
+import { lengthText, timeText } from '../time';
+import { count } from '../units';
+import { setParams, useUrlState } from '../url_state';
+
+interface FoldProps {
+  summary: ComponentChildren;
+  /** Whether it is open until the user decides. */
+  open?: boolean;
+  class?: string;
+  /** Called only while it is open, so that thousands of closed ones cost nothing. */
+  content: () => ComponentChild;
+}
+
+export function Fold({ summary, open = false, content, class: kind }: FoldProps) {
+  const [chosen, choose] = useState<boolean>();
+  const isOpen = chosen ?? open;
+  const onToggle = (now: boolean) => now !== isOpen && choose(now);
+  return (
+    <details class={kind} open={isOpen} onToggle={(event) => onToggle(event.currentTarget.open)}>
+      <summary>{summary}</summary>
+      {isOpen && content()}
+    </details>
+  );
+}
+
+interface PagedProps<Item> {
+  items: Item[];
+  size: number;
+  /** What the items are, in the plural. */
+  what: string;
+  class: string;
+  /** Returns an `li` with a key. */
+  render: (item: Item, index: number) => ComponentChild;
+}
+
+/** A list that shows its first items, and more on request. */
+export function Paged<Item>({ items, size, what, render, class: kind }: PagedProps<Item>) {
+  const [shown, setShown] = useState(size);
+  return (
+    <>
+      <ul class={kind}>{items.slice(0, shown).map(render)}</ul>
+      {items.length > shown && (
+        <p class="more">
+          <button type="button" onClick={() => setShown(shown + 4 * size)}>
+            Show more ({count(shown)} of {count(items.length)} {what})
+          </button>
+        </p>
+      )}
+    </>
+  );
+}
+
+/** Buttons of which one is pressed, bound to a URL parameter. The first one stands for its absence. */
+export function Tabs({
+  param,
+  current,
+  options,
+}: {
+  param: string;
+  current: string;
+  options: [string, string][];
+}) {
+  return (
+    <div class="choice">
+      {options.map(([value, title], at) => (
+        <button
+          key={value}
+          type="button"
+          aria-pressed={value === current}
+          onClick={() => setParams({ [param]: at === 0 ? undefined : value })}
+        >
+          {title}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+/** A list of names, bound to a URL parameter. */
+export function NameSelect({
+  param,
+  label,
+  all,
+  names,
+}: {
+  param: string;
+  label: string;
+  all: string;
+  names: string[];
+}) {
+  const value = useUrlState().params.get(param) ?? '';
+  return (
+    <select
+      aria-label={label}
+      value={value}
+      onChange={(event) => setParams({ [param]: event.currentTarget.value || undefined })}
+    >
+      {[...new Set(['', ...[...names].sort(), value])].map((name) => (
+        <option key={name} value={name}>
+          {name || all}
+        </option>
+      ))}
+    </select>
+  );
+}
+
+/** A count or a word that calls for attention. */
+export const Flag = ({ state, children }: { state: State; children: ComponentChildren }) => (
+  <b class={`flag ${state}`}>{children}</b>
+);
+
+export const Problem = ({ children }: { children: string }) => (
+  <p class="problem">
+    <bdi>{children}</bdi>
+  </p>
+);
+
+/** The sentence at the top of a view. */
+export function Verdict({ state, children }: { state: State; children: ComponentChildren }) {
+  return (
+    <p class="outcome">
+      <StatusIcon state={state} /> <span>{children}</span>
+    </p>
+  );
+}
+
+/** How long ago a time of the API was. The year 1 is its "never". */
+export function Ago({ time, nowMs }: { time: string; nowMs: number }) {
+  const utc = useUrlState().params.get('tz') === 'utc';
+  const ms = Date.parse(time);
+  if (!(ms > 0)) return <span>never</span>;
+  const ageMs = Math.max(0, nowMs - ms);
+  return (
+    <span title={timeText(ms, utc)}>
+      {ageMs < 120e3 ? `${Math.round(ageMs / 1e3)} s` : lengthText(ageMs)} ago
+    </span>
+  );
+}
