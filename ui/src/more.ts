@@ -3,18 +3,23 @@
 import type { FunctionComponent } from 'preact';
 import type { View } from './routes';
 import analysisStyles from './styles/analysis.css?inline';
+import statusStyles from './styles/status.css?inline';
 import traceStyles from './styles/traces.css?inline';
 
 export { SaveChart } from './views/dashboards/save_chart';
 export { AnalysedChart } from './views/explore/analysed_chart';
+export { Download } from './views/explore/download';
 export { Exemplars } from './views/explore/exemplars';
 export { Explain } from './views/explore/explain';
+export { merged } from './views/explore/merged';
+export { RawSamples } from './views/explore/raw_samples';
+export { StyledChart } from './views/explore/styled_chart';
 export { Membership } from './views/overview/membership';
 export { TenantOverview } from './views/overview/tenant';
 
 // These styles would otherwise be part of the first load. The content security policy forbids a <style> element.
 const sheet = new CSSStyleSheet();
-sheet.replaceSync(traceStyles + analysisStyles);
+sheet.replaceSync(traceStyles + analysisStyles + statusStyles);
 document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
 
 const files = import.meta.glob<FunctionComponent>(
