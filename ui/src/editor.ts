@@ -107,7 +107,10 @@ function promql(client: PrometheusClient) {
   return [
     language,
     language.data.of({ autocomplete: completion(client) }),
-    linter(async (view) => (await lint(view)).filter(applies)),
+    // The grammar doesn't know `$__rate_interval` and the like. The node checks the query once they are filled in.
+    linter(async (view) =>
+      /\$\{?__/.test(view.state.doc.toString()) ? [] : (await lint(view)).filter(applies),
+    ),
   ];
 }
 

@@ -19,17 +19,16 @@ import { Lazy } from '../../lazy';
 import { locationOf } from '../../location';
 import type { Matrix, Row } from '../../matrix';
 import { Staleness, seriesColumns, useChartKeys } from '../../panel';
-import { gridOf, LOCAL, queryRange, useRequest } from '../../query';
+import { LOCAL, MAX_LINES, queryRange, useRequest } from '../../query';
 import { idOf, type SeriesSelection } from '../../selection';
-import { Table } from '../../table';
-import { durationText, type TimeRange } from '../../time';
-import { boundUnitOf, count, plural, unitOf } from '../../units';
+import { type Column, Table } from '../../table';
+import { durationText, type TimeRange, timeText } from '../../time';
+import { boundUnitOf, count, exactValue, plural, type Unit, unitOf } from '../../units';
 import { setParams, toggled, urlOf, useUrlState } from '../../url_state';
 import { WorldMap } from '../../world_map';
-import { paramOf } from './choices';
-
-const SHAPES = { heat: 'Heatmap', lines: 'Graph', table: 'Table', map: 'Map' };
-type Shape = keyof typeof SHAPES;
+import { type Choice, keyIn, paramOf, SHAPES, type Shape, STYLES, type Style, UNITS } from './choices';
+import { Options } from './options';
+import { type Plan, planOf, type Query } from './plan';
 
 /** The ways in which a result can be displayed, with the default first. */
 function shapesOf({ heat, rows }: Matrix, { only }: SeriesSelection): Shape[] {
@@ -39,7 +38,14 @@ function shapesOf({ heat, rows }: Matrix, { only }: SeriesSelection): Shape[] {
   return shapes;
 }
 
-function QueryStats({ matrix, tookMs, hasLines }: { matrix: Matrix; tookMs: number; hasLines: boolean }) {
+interface QueryStatsProps {
+  matrix: Matrix;
+  tookMs: number;
+  hasLines: boolean;
+  filled: string[];
+}
+
+function QueryStats({ matrix, tookMs, hasLines, filled }: QueryStatsProps) {
   const { rows, rest, grid } = matrix;
   const drawn = rows.filter(({ line }) => line !== undefined).length;
   const all = plural(rows.length, 'series', 'series');
@@ -47,7 +53,7 @@ function QueryStats({ matrix, tookMs, hasLines }: { matrix: Matrix; tookMs: numb
     <p class="facts faint">
       {hasLines && drawn < rows.length ? `${count(drawn)} of ${all} drawn` : all}
       {hasLines && rest && ', chosen by highest peak; the grey band covers the rest'}
-      {` · step ${durationText(grid.step * 1e3)} · ${Math.round(tookMs)} ms`}
+      {['', `step ${durationText(grid.step * 1e3)}`, ...filled, `${Math.round(tookMs)} ms`].join(' · ')}
     </p>
   );
 }
@@ -60,23 +66,74 @@ function nonFiniteNote(matrix: Matrix): string | undefined {
   return `Some values are not finite: ${signs.filter(Boolean).join(', ')}.`;
 }
 
+/** The table of series also has the last value with all its digits, because a finger can't open a tooltip. */
+function columnsOf(unit: Unit, utc: boolean, isAlone: boolean): Column<Row>[] {
+  // A narrow screen has room for one value: the exact one if there is no graph.
+  const columns: Column<Row>[] = seriesColumns(unit).map((column, at) =>
+    at === 1 ? { ...column, wide: isAlone } : column,
+  );
+  columns.splice(2, 0, {
+    title: 'Exact',
+    cell: ({ last, endedMs }) =>
+      endedMs === undefined ? exactValue(last) : <span class="faint">last at {timeText(endedMs, utc)}</span>,
+    figures: true,
+    wide: !isAlone,
+  });
+  return columns;
+}
+
 interface ResultProps {
-  expression: string;
+  queries: Query[];
   /** The query's position in the view. */
   index: number;
   time: TimeRange;
 }
 
-interface DrawnProps extends ResultProps {
+interface DrawnProps extends Omit<ResultProps, 'queries'> {
+  /** Missing in a chart of several queries. */
+  expression: string | undefined;
   matrix: Matrix;
   shape: Shape;
+  style: Style | undefined;
+  unit: Unit;
+  /** A heatmap's axis has the bounds of buckets, but its table has counts. */
+  tableUnit: Unit;
   selection: SeriesSelection;
   isFull: boolean;
 }
 
-function Drawn({ matrix, expression, index, time, shape, selection, isFull }: DrawnProps) {
+function Graph({ matrix, expression, index, time, shape, style, unit, selection, isFull }: DrawnProps) {
   const { params } = useUrlState();
-  const unit = unitOf(expression, matrix);
+  const isHeat = shape === 'heat';
+  // Other charts of a histogram show counts, sums or exponents, so an exemplar's value has no place on their axis.
+  const hasExemplars = expression && !style && (isHeat || /histogram_(quantile|avg)/.test(expression));
+  const chart: ChartProps = {
+    matrix,
+    unit,
+    heat: isHeat,
+    exact: true,
+    title: expression ?? 'all queries',
+    span: time,
+    utc: time.utc,
+    height: isFull ? Math.max(320, innerHeight - 240) : 320,
+    overlay: (plot) =>
+      hasExemplars && (
+        <Lazy render={(more) => <more.Exemplars {...{ plot, matrix, expression, time, isHeat }} />} />
+      ),
+  };
+  if (style) return <Lazy height={320} render={(more) => <more.StyledChart {...{ chart, style }} />} />;
+  const isAnalysed = params.has(paramOf('expected', index)) || params.has(paramOf('odd', index));
+  if (isHeat || !isAnalysed || !expression) return <Chart {...chart} />;
+  return (
+    <Lazy
+      height={320}
+      render={(more) => <more.AnalysedChart {...{ chart, expression, index, selection }} />}
+    />
+  );
+}
+
+function Drawn(props: DrawnProps) {
+  const { matrix, index, time, shape, unit, tableUnit, selection } = props;
   if (shape === 'map') return <WorldMap rows={matrix.rows} unit={unit} param={paramOf('sight', index)} />;
   const [only, without] = [paramOf('only', index), paramOf('without', index)];
   const all = { [only]: undefined, [without]: undefined };
@@ -91,34 +148,10 @@ function Drawn({ matrix, expression, index, time, shape, selection, isFull }: Dr
   const alone = selection.only
     ? matrix.rows.find(({ labels }) => idOf(labels) === selection.only)
     : undefined;
-  const isHeat = shape === 'heat';
-  // Other charts of a histogram show counts, so an exemplar's value has no place on their axis.
-  const hasExemplars = isHeat || /histogram_(quantile|avg)/.test(expression);
   const nonFinite = shape === 'lines' && nonFiniteNote(matrix);
-  const chart: ChartProps = {
-    matrix,
-    heat: isHeat,
-    unit: isHeat ? boundUnitOf(expression) : unit,
-    title: expression,
-    span: time,
-    utc: time.utc,
-    height: isFull ? Math.max(320, innerHeight - 200) : 320,
-    overlay: (plot) =>
-      hasExemplars && (
-        <Lazy render={(more) => <more.Exemplars {...{ plot, matrix, expression, time, isHeat }} />} />
-      ),
-  };
-  const isAnalysed = params.has(paramOf('expected', index)) || params.has(paramOf('odd', index));
   return (
     <>
-      {shape === 'lines' && isAnalysed ? (
-        <Lazy
-          height={320}
-          render={(more) => <more.AnalysedChart {...{ chart, expression, index, selection }} />}
-        />
-      ) : (
-        shape !== 'table' && <Chart {...chart} />
-      )}
+      {shape !== 'table' && <Graph {...props} />}
       {nonFinite && <p class="help faint">{nonFinite}</p>}
       {(selection.only || !!selection.without?.length) && (
         <p class="only">
@@ -130,7 +163,7 @@ function Drawn({ matrix, expression, index, time, shape, selection, isFull }: Dr
       )}
       <Table
         caption="Series"
-        columns={seriesColumns(unit)}
+        columns={columnsOf(tableUnit, time.utc, shape === 'table')}
         rows={matrix.rows}
         onRow={pick}
         isMarked={(row) => row === alone}
@@ -140,7 +173,7 @@ function Drawn({ matrix, expression, index, time, shape, selection, isFull }: Dr
   );
 }
 
-function QueryError({ error, expression }: { error: ApiError; expression: string }) {
+function QueryError({ error }: { error: ApiError & { query?: Query } }) {
   const isLocal = useUrlState().params.get('read') === LOCAL.read;
   if (error.kind !== 'bad_data') {
     return (
@@ -157,7 +190,8 @@ function QueryError({ error, expression }: { error: ApiError; expression: string
     <div class="note bad" role="alert">
       <StatusIcon state="bad" />
       <div>
-        <ParseError message={error.message} expression={expression} />
+        {error.query?.tag && <b>Query {error.query.tag}: </b>}
+        <ParseError message={error.message} expression={error.query?.text ?? ''} />
       </div>
     </div>
   );
@@ -173,38 +207,70 @@ function Explanation({ expression, time }: { expression: string; time: TimeRange
   );
 }
 
-export function Result({ expression, index, time }: ResultProps) {
+function useResult(plan: Plan, selection: SeriesSelection, isReady: boolean) {
   const { params } = useUrlState();
-  const [box, width] = useWidth<HTMLDivElement>();
-  const grid = gridOf(time, width);
-  const selection: SeriesSelection = {
-    only: params.get(paramOf('only', index)) ?? undefined,
-    without: params.getAll(paramOf('without', index)),
-    filter: params.get(paramOf('filter', index)) ?? '',
-  };
+  const { queries, grid } = plan;
   const read = params.get('read') ?? undefined;
   // Only the values of drawn series are kept, so a new selection needs a new request.
-  const key =
-    width > 0 ? JSON.stringify([expression, grid, params.get('tenant'), read, selection]) : undefined;
-  const { data, error, loading } = useRequest(key, async (signal) => {
+  const key = isReady ? JSON.stringify([queries, grid, params.get('tenant'), read, selection]) : undefined;
+  return useRequest(key, async (signal) => {
     const begun = performance.now();
-    const matrix = await queryRange(expression, grid, { signal, with: { read }, selection });
-    return { matrix, tookMs: performance.now() - begun, isFiltered: !!selection.filter };
+    const max = Math.ceil(MAX_LINES / queries.length);
+    const parts = await Promise.all(
+      queries.map(({ text, tag }) =>
+        queryRange(text, grid, { signal, with: { read }, selection, max, tag }).catch((error) => {
+          throw Object.assign(error, { query: { text, tag } });
+        }),
+      ),
+    );
+    const tookMs = performance.now() - begun;
+    const units = new Set(
+      parts.flatMap((part, at) => (part.rows.length > 0 ? [unitOf(queries[at]?.text ?? '', part)] : [])),
+    );
+    const [guessed = 'plain'] = units.size === 1 ? units : [];
+    const matrix =
+      parts.length === 1 && parts[0] ? parts[0] : (await import('../../more')).merged(parts, plan);
+    return { matrix, guessed, tookMs, isFiltered: !!selection.filter };
   });
+}
+
+export function Result({ queries, index, time }: ResultProps) {
+  const { params } = useUrlState();
+  const chosen = (choice: Choice) => params.get(paramOf(choice, index)) ?? undefined;
+  const [box, width] = useWidth<HTMLDivElement>();
+  const plan = planOf(queries, time, width, chosen('step'));
+  // The analyses and the explanation take one query, whose series have their own labels.
+  const expression = queries[0]?.tag ? undefined : plan.queries[0]?.text;
+  const selection: SeriesSelection = {
+    only: chosen('only'),
+    without: params.getAll(paramOf('without', index)),
+    filter: chosen('filter') ?? '',
+  };
+  const { data, error, loading } = useResult(plan, selection, width > 0);
   const shapes = useMemo(() => (data ? shapesOf(data.matrix, selection) : []), [data]);
-  const shape = shapes.find((one) => one === params.get(paramOf('shape', index))) ?? shapes[0] ?? 'lines';
+  const shape = shapes.find((one) => one === chosen('shape')) ?? shapes[0] ?? 'lines';
   const showAs = (next: Shape | undefined) =>
     setParams({ [paramOf('shape', index)]: next }, { replace: true });
   const { isFull, full, keys } = useChartKeys(box, () => showAs(shape === 'table' ? undefined : 'table'));
-  const at = params.get(paramOf('at', index)) ?? new Date(time.toMs).toISOString();
+  const style = shape === 'lines' ? keyIn(STYLES, chosen('style')) : undefined;
+  const guessed = shape === 'heat' ? boundUnitOf(plan.queries[0]?.text ?? '') : (data?.guessed ?? 'plain');
+  const unit = keyIn(UNITS, chosen('unit')) ?? guessed;
+  const at = chosen('at') ?? new Date(time.toMs).toISOString();
   const found = data?.matrix.rows.length ?? 0;
+  // Only the node's parser knows the type of an expression.
+  const isRaw =
+    expression && error?.kind === 'bad_data' && error.message.includes('"range vector" for range query');
   return (
     <div ref={box} class={`result ${loading ? 'loading' : ''}`} {...keys}>
-      {error && <QueryError error={error} expression={expression} />}
+      {isRaw ? (
+        <Lazy height={320} render={(more) => <more.RawSamples {...{ expression, index, time }} />} />
+      ) : (
+        error && <QueryError error={error} />
+      )}
       {!data && !error && <Placeholder height={320} />}
       {data && !error && (
         <>
-          <Notes notes={data.matrix.notes} />
+          <Notes notes={[...plan.notes, ...data.matrix.notes]} />
           {(found > 0 || data.isFiltered) && (
             <div class="controls">
               <div class="choice">
@@ -214,19 +280,36 @@ export function Result({ expression, index, time }: ResultProps) {
                   </button>
                 ))}
               </div>
-              {shape === 'lines' && (
+              {shape === 'lines' && expression && !style && (
                 <>
                   <Toggle param={paramOf('expected', index)}>Expected range</Toggle>
                   <Toggle param={paramOf('odd', index)}>Find the odd one out</Toggle>
                 </>
               )}
-              <QueryStats matrix={data.matrix} tookMs={data.tookMs} hasLines={shape === 'lines'} />
+              <QueryStats
+                matrix={data.matrix}
+                tookMs={data.tookMs}
+                hasLines={shape === 'lines'}
+                filled={plan.filled}
+              />
               <Search param={paramOf('filter', index)} label="Filter series" />
               <IconButton icon="full" label={isFull ? 'Exit full screen' : 'Full screen'} onClick={full} />
             </div>
           )}
+        </>
+      )}
+      {/* The step may be the reason for an error or an empty result, so it must stay within reach. */}
+      {!isRaw && ((found > 0 && !error) || (!!(data || error) && chosen('step') !== undefined)) && (
+        <Options {...{ queries, plan, index, shape, style, unit }} filter={selection.filter} />
+      )}
+      {data && !error && (
+        <>
           {found > 0 ? (
-            <Drawn matrix={data.matrix} {...{ expression, index, time, shape, selection, isFull }} />
+            <Drawn
+              matrix={data.matrix}
+              tableUnit={shape === 'heat' ? data.guessed : unit}
+              {...{ expression, index, time, shape, style, unit, selection, isFull }}
+            />
           ) : data.isFiltered ? (
             <Empty>No series match this filter.</Empty>
           ) : (
@@ -236,6 +319,10 @@ export function Result({ expression, index, time }: ResultProps) {
             </Empty>
           )}
           <Staleness matrix={data.matrix} />
+        </>
+      )}
+      {data && !error && expression && (
+        <>
           {found > 0 && (
             <p>
               <a href={urlOf('changes', { q: expression, from: time.from, at })}>What changed with it?</a>

@@ -1,0 +1,80 @@
+// The choices for a result in Explore, and the ways to take it elsewhere.
+
+import { useState } from 'preact/hooks';
+import { Lazy } from '../../lazy';
+import type { Unit } from '../../units';
+import { setParams, useUrlState } from '../../url_state';
+import { type Choice, paramOf, type Shape, STYLES, type Style, UNITS } from './choices';
+import type { Plan, Query } from './plan';
+
+const STEPS = ['1s', '5s', '15s', '30s', '1m', '5m', '15m', '1h', '6h', '1d'];
+
+interface OptionsProps {
+  /** As they were typed, with their variables. */
+  queries: Query[];
+  plan: Plan;
+  index: number;
+  shape: Shape;
+  style: Style | undefined;
+  unit: Unit;
+  filter: string | undefined;
+}
+
+export function Options({ queries, plan, index, shape, style, unit, filter }: OptionsProps) {
+  const { params } = useUrlState();
+  const [action, setAction] = useState<'download' | 'save'>();
+  const onClose = () => setAction(undefined);
+  const select = (label: string, choice: Choice, otherwise: string, options: [string, string][]) => {
+    const param = paramOf(choice, index);
+    const value = options.find(([key]) => key === params.get(param))?.[0] ?? '';
+    return (
+      <label>
+        <span class="faint">{label}</span>
+        <select
+          value={value}
+          onChange={(event) => setParams({ [param]: event.currentTarget.value || undefined })}
+        >
+          {[['', otherwise], ...options].map(([key, title]) => (
+            <option key={key} value={key}>
+              {title}
+            </option>
+          ))}
+        </select>
+      </label>
+    );
+  };
+  // The URL may have any other step.
+  const steps = new Set([...STEPS, params.get(paramOf('step', index)) || '1s']);
+  const chart = {
+    queries: queries.map(({ text }) => text),
+    shape: shape === 'heat' ? ('heatmap' as const) : shape === 'map' ? 'table' : shape,
+    unit,
+    stacked: style === 'stacked',
+    logarithmic: style === 'log',
+    step: plan.step,
+  };
+  return (
+    <>
+      <div class="controls options">
+        {shape === 'lines' && select('Style', 'style', 'Lines', Object.entries(STYLES))}
+        {select('Unit', 'unit', 'Auto', Object.entries(UNITS))}
+        {select(
+          'Step',
+          'step',
+          'Auto',
+          [...steps].map((step) => [step, step]),
+        )}
+        <div>
+          <button type="button" onClick={() => setAction('download')}>
+            Download CSV
+          </button>
+          <button type="button" onClick={() => setAction('save')}>
+            Save to dashboard
+          </button>
+        </div>
+      </div>
+      {action === 'download' && <Lazy render={(more) => <more.Download {...{ plan, filter, onClose }} />} />}
+      {action === 'save' && <Lazy render={(more) => <more.SaveChart {...{ chart, onClose }} />} />}
+    </>
+  );
+}
