@@ -13,7 +13,8 @@ import { setParams, useUrlState } from '../url_state';
 
 const MAX_NAMES = 2_000;
 const MAX_LABELS = 20;
-const PAGE_SIZE = 12;
+/** Only the charts in sight are queried. */
+const PAGE_SIZE = 48;
 
 type Metadata = Record<string, { type: string; help: string; unit: string }[]>;
 
@@ -24,6 +25,9 @@ function once(names: string[]): string[] {
   const all = new Set(names);
   return names.filter((name) => !/_(count|sum)$/.test(name) || !all.has(`${familyOf(name)}_bucket`));
 }
+
+/** `ALERTS` sorts first, but says nothing about the user's systems. */
+const isOfRuler = (name: string) => Number(/^ALERTS(_FOR_STATE)?$/.test(name));
 
 function useNames(job: string, search: string) {
   const parts = [
@@ -96,7 +100,7 @@ export default function MetricsBrowser() {
   const { data: metadata = {} } = useRequest('metadata', (signal) =>
     get<Metadata>('metadata', { limit: 5_000, ...LOCAL }, { signal }),
   );
-  const names = useMemo(() => once(data ?? []), [data]);
+  const names = useMemo(() => once(data ?? []).sort((a, b) => isOfRuler(a) - isOfRuler(b)), [data]);
   const shown = Number(params.get('show') ?? PAGE_SIZE) || PAGE_SIZE;
   return (
     <>
@@ -131,7 +135,7 @@ export default function MetricsBrowser() {
         <p class="more">
           <button
             type="button"
-            onClick={() => setParams({ show: String(shown + 2 * PAGE_SIZE) }, { replace: true })}
+            onClick={() => setParams({ show: String(shown + PAGE_SIZE) }, { replace: true })}
           >
             Show more ({count(names.length)} in total)
           </button>
