@@ -34,9 +34,8 @@ pub(super) static VIEWS: LazyLock<Vec<&str>> = LazyLock::new(|| {
 });
 
 /// Paths of Prometheus's and Alertmanager's web UIs, and the views to which they redirect.
-pub(super) const MOVED: [(&str, &str); 4] = [
+pub(super) const MOVED: [(&str, &str); 3] = [
     ("/alertmanager", "/alerts"),
-    ("/rules", "/alerts"),
     ("/status", "/"),
     ("/tsdb-status", "/cardinality"),
 ];
