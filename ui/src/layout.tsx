@@ -5,7 +5,16 @@ import { isLoggedIn, logIn, loginPrompt, logOut, refreshCount } from './api';
 import { Icon, IconButton, isShortcut } from './components';
 import { ROUTES, VIEWS } from './routes';
 import { useStore } from './store';
-import { clockText, dayText, durationMs, spanOf, timeText, useTimeRange } from './time';
+import {
+  clockText,
+  dayText,
+  durationMs,
+  spanOf,
+  timeControls,
+  timeText,
+  useTimeRange,
+  viewDefaults,
+} from './time';
 import { now, setParams, urlOf, useUrlState } from './url_state';
 
 const SPANS = ['15m', '1h', '6h', '1d', '7d'];
@@ -96,7 +105,7 @@ function TimeControls({ refresh }: { refresh: string }) {
         value={refresh}
         onChange={(event) => setParams({ refresh: event.currentTarget.value }, { replace: true })}
       >
-        {REFRESHES.map((every) => (
+        {[...new Set([...REFRESHES, refresh])].map((every) => (
           <option key={every} value={every}>
             Refresh: {every}
           </option>
@@ -117,7 +126,9 @@ function TimeControls({ refresh }: { refresh: string }) {
 
 export function Header() {
   const { view, params } = useUrlState();
-  const refresh = params.get('refresh') ?? ROUTES[view].refresh ?? 'off';
+  const defaults = useStore(viewDefaults);
+  const hasTime = useStore(timeControls) && ROUTES[view].from;
+  const refresh = params.get('refresh') ?? defaults?.refresh ?? ROUTES[view].refresh ?? 'off';
   useRefresh(durationMs(refresh) ?? 0);
   const tenant = params.get('tenant');
   // Render again after a login, to show "Log out".
@@ -153,7 +164,7 @@ export function Header() {
           </button>
         )}
       </div>
-      {ROUTES[view].from && <TimeControls refresh={refresh} />}
+      {hasTime && <TimeControls refresh={refresh} />}
     </header>
   );
 }

@@ -1,7 +1,7 @@
 // Parsing and formatting of times and durations. Times are relative or absolute, in the browser's time zone or UTC.
 
 import { ROUTES } from './routes';
-import { useStore } from './store';
+import { Store, useStore } from './store';
 import { now, setParams, useUrlState } from './url_state';
 
 const UNITS: Record<string, number> = {
@@ -123,13 +123,23 @@ export interface TimeRange extends Span {
   utc: boolean;
 }
 
+/** Overrides the route's time range and refresh interval while it is set. The URL overrides both. */
+export const viewDefaults = new Store<{ from?: string; to?: string; refresh?: string } | undefined>(
+  undefined,
+);
+
+/** A view that has a time range sets this to false while it shows nothing that depends on it. */
+export const timeControls = new Store(true);
+
 /** The time range of all charts in the view. */
 export function useTimeRange(): TimeRange {
   const { view, params } = useUrlState();
   const nowMs = useStore(now);
   const utc = params.get('tz') === 'utc';
-  const from = params.get('from') ?? ROUTES[view].from ?? 'now-1h';
-  const to = params.get('to') ?? 'now';
+  const defaults = useStore(viewDefaults);
+  const from = params.get('from') ?? defaults?.from ?? ROUTES[view].from ?? 'now-1h';
+  // The default end belongs to the default start: `from=now-1h` alone always means the last hour.
+  const to = params.get('to') ?? (params.has('from') ? undefined : defaults?.to) ?? 'now';
   const span = spanOf(from, to, nowMs, utc) ?? { fromMs: nowMs - 3_600e3, toMs: nowMs };
   return { ...span, from, to, utc };
 }
