@@ -1,6 +1,9 @@
-// Requests for alerts, rules and silences, and the types of their responses.
+// Requests for alerts, acknowledgements and silences, and the types of their responses.
 
 import { get, type Labels, type Params, request } from './api';
+import { OWN_NAME } from './caller';
+import type { State } from './components';
+import type { Matcher } from './matchers';
 
 /** The state of an alert's notification to one integration of a receiver. */
 export interface Delivery {
@@ -15,51 +18,54 @@ export interface Delivery {
 
 export interface Routing {
   silenced: boolean;
+  /** The ids of the silences. */
+  silencedBy: string[];
   inhibited: boolean;
   receivers: string[];
   deliveries: Delivery[];
+  nextEscalation?: { receiver: string; at: string };
 }
 
 export interface Alert {
+  fingerprint: string;
   labels: Labels;
   annotations: Labels;
   urgency: 'critical' | 'firing' | 'suppressed' | 'pending' | 'expected';
   activeAt: string;
+  generatorURL?: string;
+  acknowledgement?: { by: string; at: string; comment: string };
   /** Missing for alerts that were posted to the API. `labels` are the labels that the rule sets. */
   rule?: { query: string; labels: Labels; value: string };
   /** Missing for pending alerts. */
   routing?: Routing;
 }
 
-export interface Counts {
-  firing: number;
+/** The alerts that have the same value of a label. */
+export interface Group {
+  value: string;
+  matched: number;
+  unhandled: number;
   critical: number;
   pending: number;
-  retrying: number;
-  rules: number;
-  failingRules: number;
+  /** The most severe ones. */
+  alerts: Alert[];
 }
 
 export interface Summary {
-  counts: Counts;
-  /** How many alerts pass the filters; only the most urgent are listed. */
+  /** How many alerts pass the filters; only the most severe are listed. */
   matched: number;
   alerts: Alert[];
+  matchedGroups?: number;
+  groups?: Group[];
   failingRules: { name: string; group: string; file: string; lastError: string }[];
 }
 
-export interface RuleGroup {
-  name: string;
-  file: string;
-  interval: number;
-  rules: { name: string; query: string; health: string; lastError?: string }[];
-}
-
-export interface Matcher {
-  name: string;
-  value: string;
-  isRegex: boolean;
-  isEqual?: boolean;
+export interface AlertEvent {
+  time: string;
+  kind: string;
+  subject: string;
+  receiver: string;
+  detail: string;
 }
 
 export interface Silence {
@@ -72,77 +78,78 @@ export interface Silence {
   status: { state: 'active' | 'pending' | 'expired' };
 }
 
-const ALERTMANAGER_API = './alertmanager/api/v2';
+/** The most alerts that the node lists at once. */
+export const MAX_LISTED = 1_000;
+/** The most alerts that the node acknowledges at once. */
+const MAX_ACKNOWLEDGED = 10_000;
 
-/** Fetches the summary of the alerts that match `filters`, and the silences that have not expired. */
-export async function fetchAlerts(filters: Params, signal: AbortSignal) {
-  const [summary, silences] = await Promise.all([
-    get<Summary>('alert_summary', filters, { signal }),
-    request(`${ALERTMANAGER_API}/silences?expired=false`, { signal }).then(
-      (response) => response.json() as Promise<Silence[]>,
-    ),
-  ]);
-  return { summary, silences };
+/** Lists alerts by severity, and then the newest first. */
+export const fetchSummary = (params: Params, signal?: AbortSignal) =>
+  get<Summary>('alert_summary', { sort: 'severity', ...params }, { signal });
+
+export function stateOf({ urgency, labels }: Alert): State {
+  if (urgency === 'critical') return 'bad';
+  if (urgency === 'expected') return 'good';
+  return urgency === 'firing' && !/^(info|informational|debug)$/i.test(labels['severity'] ?? '')
+    ? 'warn'
+    : 'unknown';
 }
 
-export const fetchRuleGroups = (signal: AbortSignal) =>
-  get<{ groups: RuleGroup[] }>('rules', { exclude_alerts: 'true' }, { signal });
+/** Whether the alert fires, and nobody has taken care of it. */
+export const isUnhandled = ({ urgency, routing, acknowledgement }: Alert) =>
+  !!routing && !acknowledgement && (urgency === 'critical' || urgency === 'firing');
 
-/** The matchers for alerts with these labels. */
-export const matchersFor = (labels: Labels): Matcher[] =>
-  Object.entries(labels).map(([name, value]) => ({ name, value, isRegex: false, isEqual: true }));
+/** The node replaces this with the login, if there is one. */
+const ownName = () => localStorage.getItem(OWN_NAME) || 'web UI';
 
-export const matchersText = (matchers: Matcher[]) =>
-  matchers
-    .map(
-      ({ name, value, isRegex, isEqual }) =>
-        `${name}${isEqual === false ? (isRegex ? '!~' : '!=') : isRegex ? '=~' : '='}${JSON.stringify(value)}`,
-    )
-    .join(' ');
+/** Acknowledges alerts, or takes that back. */
+export async function setAcknowledged(fingerprints: string[], isOn: boolean, comment = '') {
+  const body = isOn ? { fingerprints, comment, by: ownName() } : { fingerprints };
+  await request(`./api/v1/alerts/${isOn ? '' : 'un'}acknowledge`, { method: 'POST', body });
+}
 
 /**
- * Parses Alertmanager's `{a="b", c=~d}`. Returns undefined if any matcher is invalid, because a silence without that
- * matcher would match more alerts.
+ * Does the same for the alerts that pass `filters`, and returns those that it has changed. It lists them first, because
+ * acknowledging by matchers would ignore the other filters, and would take over the alerts that others have.
  */
-export function parseMatchers(text: string): Matcher[] | undefined {
-  const inner = text.trim().replace(/^\{|\}$/g, '');
-  const quoted = String.raw`"(?:[^"\\]|\\[^])*"`;
-  const one = new RegExp(
-    String.raw`\s*(${quoted}|[^\s"=!,]+)\s*(=~|!~|!=|=)\s*(${quoted}\s*|[^",]*)(?:,\s*|$)`,
-    'y',
-  );
-  const unquoted = (part: string) =>
-    part.startsWith('"')
-      ? part.slice(1, -1).replace(/\\(["\\n])/g, (_, sign) => (sign === 'n' ? '\n' : sign))
-      : part;
-  const matchers: Matcher[] = [];
-  while (one.lastIndex < inner.length) {
-    const [, name, operator = '', value = ''] = one.exec(inner) ?? [];
-    if (name === undefined) return undefined;
-    matchers.push({
-      name: unquoted(name),
-      value: unquoted(value.trim()),
-      isRegex: operator.endsWith('~'),
-      isEqual: operator.startsWith('='),
-    });
+export async function setAllAcknowledged(filters: Params, isOn: boolean): Promise<string[]> {
+  const state = filters['state'] ?? (isOn ? 'unhandled' : 'acknowledged');
+  const changed: string[] = [];
+  while (changed.length + MAX_LISTED <= MAX_ACKNOWLEDGED) {
+    const { alerts, matched } = await fetchSummary({ ...filters, state, limit_alerts: MAX_LISTED });
+    const wanted = alerts.filter((alert) => (isOn ? isUnhandled(alert) : alert.acknowledgement));
+    const fingerprints = wanted.map(({ fingerprint }) => fingerprint);
+    if (fingerprints.length > 0) await setAcknowledged(fingerprints, isOn);
+    changed.push(...fingerprints);
+    if (fingerprints.length === 0 || matched === alerts.length) break;
   }
-  return matchers.length > 0 ? matchers : undefined;
+  return changed;
 }
 
-export async function silence(matchers: Matcher[], forMs: number, comment = 'Silenced in the web UI') {
-  const body = {
-    matchers,
-    startsAt: new Date().toISOString(),
-    endsAt: new Date(Date.now() + forMs).toISOString(),
-    // The node replaces this with the name of the authenticated user, if there is one.
-    createdBy: 'web UI',
-    comment,
-  };
-  await request(`${ALERTMANAGER_API}/silences`, { method: 'POST', body });
+async function alertmanager<T>(path: string, signal?: AbortSignal): Promise<T> {
+  return (await request(`./alertmanager/api/v2/${path}`, { signal })).json();
+}
+
+export const fetchReceivers = (signal: AbortSignal) => alertmanager<{ name: string }[]>('receivers', signal);
+
+export const fetchSilences = (withExpired: boolean, signal: AbortSignal) =>
+  alertmanager<Silence[]>(`silences?expired=${withExpired}`, signal);
+
+export const fetchSilence = (id: string, signal?: AbortSignal) =>
+  alertmanager<Silence>(`silence/${encodeURIComponent(id)}`, signal);
+
+type PostedSilence = Pick<Silence, 'matchers' | 'startsAt' | 'endsAt' | 'comment'> & {
+  id?: string | undefined;
+};
+
+/** Creates a silence, or changes the one with that id. */
+export async function saveSilence({ id, matchers, startsAt, endsAt, comment }: PostedSilence) {
+  const body = { id, matchers, startsAt, endsAt, comment, createdBy: ownName() };
+  await request('./alertmanager/api/v2/silences', { method: 'POST', body });
 }
 
 export async function expireSilence(id: string) {
-  await request(`${ALERTMANAGER_API}/silence/${encodeURIComponent(id)}`, { method: 'DELETE' });
+  await request(`./alertmanager/api/v2/silence/${encodeURIComponent(id)}`, { method: 'DELETE' });
 }
 
 /**
@@ -159,5 +166,3 @@ export function thresholdOf(expression: string): { query: string; threshold?: nu
   if (!found || depth !== 0 || /\s(and|or|unless)\s/i.test(query)) return { query: expression };
   return { query, threshold: Number(found[2]) };
 }
-
-export const keyOf = (labels: Labels) => JSON.stringify(Object.entries(labels).sort());

@@ -114,7 +114,11 @@ async function failure(response: Response, credential: string | null): Promise<A
   } catch {
     // The body is plain text.
   }
-  return new ApiError(response.status, message.replace(/ by X-Scope-OrgID.*/, ' on the overview'), kind);
+  return new ApiError(
+    response.status,
+    message.replace(/ by X-Scope-OrgID.*/, ' in the menu at the top right'),
+    kind,
+  );
 }
 
 /** Sends a request. Throws an `ApiError` unless the response is a success. */

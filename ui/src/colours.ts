@@ -7,12 +7,38 @@ const dark = matchMedia('screen and (prefers-color-scheme: dark)');
 /** Reading a computed style forces the browser to recalculate styles, so the values are cached. */
 const known = new Map<string, string>();
 
+export const THEMES = ['system', 'light', 'dark'] as const;
+type Theme = (typeof THEMES)[number];
+
+const THEME = 'quorate-theme';
+
+export const theme = new Store<Theme>(
+  THEMES.find((name) => name === localStorage.getItem(THEME)) ?? 'system',
+);
+
 /** Charts are redrawn when this changes. */
-export const isDark = new Store(dark.matches);
-dark.addEventListener('change', () => {
+export const isDark = new Store(false);
+
+/** The rule of colours.css with the dark colours. Changing its condition saves a second copy of them. */
+const darkRule = [...document.styleSheets]
+  .flatMap((sheet) => (sheet.href && !sheet.href.startsWith(location.origin) ? [] : [...sheet.cssRules]))
+  .find((rule): rule is CSSMediaRule => rule instanceof CSSMediaRule && rule.media.mediaText === dark.media);
+
+function applyTheme() {
+  const chosen = theme.get();
+  if (darkRule) darkRule.media.mediaText = { system: dark.media, light: 'not all', dark: 'screen' }[chosen];
   known.clear();
-  isDark.set(dark.matches);
-});
+  isDark.set(chosen === 'system' ? dark.matches : chosen === 'dark');
+}
+
+applyTheme();
+dark.addEventListener('change', applyTheme);
+
+export function chooseTheme(chosen: Theme) {
+  localStorage.setItem(THEME, chosen);
+  theme.set(chosen);
+  applyTheme();
+}
 
 const NAMED = 10;
 

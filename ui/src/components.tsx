@@ -1,7 +1,7 @@
 // Small components that all views share.
 
 import type { ComponentChildren } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type ApiError, loginPrompt } from './api';
 import { setParams, useDebouncedParam, useUrlState } from './url_state';
 
@@ -144,6 +144,18 @@ export function useVisible<E extends Element>() {
   return [ref, seen] as const;
 }
 
+/** Opens a modal dialog when it is mounted. */
+export function useModal() {
+  const dialog = useRef<HTMLDialogElement>(null);
+  useEffect(() => {
+    const before = document.activeElement as HTMLElement | null;
+    dialog.current?.showModal();
+    // The browser returns the focus only if a dialog is closed, and not if it is removed.
+    return () => queueMicrotask(() => before?.focus({ preventScroll: true }));
+  }, []);
+  return dialog;
+}
+
 /** Icons of buttons, 16 × 16. */
 const ICONS = {
   table: 'M2 3.5h12M2 8h12M2 12.5h12M6 3.5v9',
@@ -155,6 +167,9 @@ const ICONS = {
   minus: 'M3 8h10',
   search: 'M7 11.5a4.5 4.5 0 1 0 0-9 4.5 4.5 0 0 0 0 9zM10.5 10.5L14 14',
   refresh: 'M13.5 8a5.5 5.5 0 1 1-1.7-4M13.5 2v3h-3',
+  down: 'M4 6l4 4 4-4',
+  clock: 'M8 14A6 6 0 1 0 8 2a6 6 0 0 0 0 12zM8 4.8V8l2.2 1.4',
+  user: 'M8 8a2.8 2.8 0 1 0 0-5.6A2.8 2.8 0 0 0 8 8zM2.5 14c.5-2.5 2.7-3.7 5.5-3.7s5 1.2 5.5 3.7',
 } as const;
 
 export type IconName = keyof typeof ICONS;

@@ -1,138 +1,42 @@
-// The layout around every view: navigation, time range, login dialog, keyboard help and footer.
+// The layout around every view: header, login dialog, keyboard help and footer.
 
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { isLoggedIn, logIn, loginPrompt, logOut, refreshCount } from './api';
-import { Icon, IconButton, isShortcut } from './components';
-import { ROUTES, VIEWS } from './routes';
+import { useContext, useEffect, useState } from 'preact/hooks';
+import { AlertCounts } from './alert_counts';
+import { logIn, loginPrompt } from './api';
+import { clockOffsetMs } from './clock';
+import { Icon, isShortcut, Notes, useModal } from './components';
+import { Account, Navigation } from './navigation';
+import { ROUTES } from './routes';
 import { useStore } from './store';
-import {
-  clockText,
-  dayText,
-  durationMs,
-  spanOf,
-  timeControls,
-  timeText,
-  useTimeRange,
-  viewDefaults,
-} from './time';
-import { now, setParams, urlOf, useUrlState } from './url_state';
+import { lengthText } from './time';
+import { TimeControls } from './time_controls';
+import { urlOf, useUrlState, viewTitle } from './url_state';
 
-const SPANS = ['15m', '1h', '6h', '1d', '7d'];
-const REFRESHES = ['off', '10s', '30s', '1m', '5m'];
+/** A browser's clock that is off by less misleads nobody. */
+const MIN_ANNOUNCED_OFFSET_MS = 60_000;
 
-/** Advances the time periodically, except while the tab is hidden or text is selected. */
-function useRefresh(everyMs: number) {
+export function ClockWarning() {
+  const offsetMs = useStore(clockOffsetMs);
+  if (Math.abs(offsetMs) < MIN_ANNOUNCED_OFFSET_MS) return null;
+  // The offset is measured a little too small, and 2 hours and 59 minutes would be written as 2 hours.
+  const length = lengthText(Math.abs(offsetMs) + 30_000);
+  const how = `${length} ${offsetMs > 0 ? 'behind' : 'ahead of'}`;
+  return <Notes notes={[`This device’s clock is ${how} the node’s. The web UI uses the node’s time.`]} />;
+}
+
+function useTabTitle() {
+  const { view } = useUrlState();
+  const { data, error } = useContext(AlertCounts);
+  const name = useStore(viewTitle) ?? (view === 'overview' ? '' : ROUTES[view].title);
+  const firing = error ? '?' : data && data.firing - data.suppressed;
+  const title = `${firing ? `(${firing}) ` : ''}${name && `${name} – `}Quorate`;
   useEffect(() => {
-    if (everyMs === 0) return;
-    const timer = setInterval(
-      () => {
-        if (!document.hidden && !getSelection()?.toString()) now.set(Date.now());
-      },
-      Math.max(1_000, everyMs),
-    );
-    return () => clearInterval(timer);
-  }, [everyMs]);
-}
-
-function TimeField() {
-  const time = useTimeRange();
-  // Zooming writes UTC times into the URL. Show them in the time zone of the axes.
-  const isToday = time.toMs <= Date.now() && dayText(time.fromMs, time.utc) === dayText(Date.now(), time.utc);
-  const readable = (given: string, ms: number) =>
-    given.endsWith('Z') ? (isToday ? clockText : timeText)(ms, time.utc) : given;
-  const text = `${readable(time.from, time.fromMs)} to ${readable(time.to, time.toMs)}`;
-  const [invalid, setInvalid] = useState(false);
-  const field = useRef<HTMLInputElement>(null);
-  useLayoutEffect(() => {
-    if (field.current) field.current.value = text;
-    setInvalid(false);
-  }, [text]);
-  const submit = (event: Event) => {
-    event.preventDefault();
-    const typed = field.current?.value.trim() ?? '';
-    const [from = '', to = 'now'] = typed.split(/\s+to\s+/);
-    const span = spanOf(from, to, Date.now(), time.utc);
-    setInvalid(!span);
-    if (!span || typed === text) return;
-    // Store absolute times: "14:05" would mean something else tomorrow, or in another time zone.
-    const lasting = (given: string, ms: number) =>
-      given.startsWith('now') ? given : new Date(ms).toISOString();
-    setParams({ from: lasting(from, span.fromMs), to: to === 'now' ? undefined : lasting(to, span.toMs) });
-  };
-  return (
-    <form class="time-field" onSubmit={submit}>
-      <input
-        ref={field}
-        aria-label="Time range, such as “now-6h to now” or “14:05 to 14:20”"
-        aria-invalid={invalid}
-        spellcheck={false}
-        onBlur={submit}
-      />
-      {invalid && (
-        <p class="hint" role="alert">
-          Try “now-6h to now”, “14:05 to 14:20” or “2026-01-31 to now”.
-        </p>
-      )}
-    </form>
-  );
-}
-
-function refreshAll() {
-  now.set(Date.now());
-  refreshCount.set(refreshCount.get() + 1);
-}
-
-function TimeControls({ refresh }: { refresh: string }) {
-  const time = useTimeRange();
-  return (
-    <div class="time" role="group" aria-label="Time range">
-      <div class="choice">
-        {SPANS.map((span) => (
-          <button
-            key={span}
-            type="button"
-            aria-pressed={time.from === `now-${span}` && time.to === 'now'}
-            onClick={() => setParams({ from: `now-${span}`, to: undefined })}
-          >
-            {span}
-          </button>
-        ))}
-      </div>
-      <IconButton icon="refresh" label="Refresh now" onClick={refreshAll} />
-      <TimeField />
-      <select
-        aria-label="Auto-refresh interval"
-        value={refresh}
-        onChange={(event) => setParams({ refresh: event.currentTarget.value }, { replace: true })}
-      >
-        {[...new Set([...REFRESHES, refresh])].map((every) => (
-          <option key={every} value={every}>
-            Refresh: {every}
-          </option>
-        ))}
-      </select>
-      <select
-        class="wide"
-        aria-label="Time zone"
-        value={time.utc ? 'utc' : ''}
-        onChange={(event) => setParams({ tz: event.currentTarget.value || undefined }, { replace: true })}
-      >
-        <option value="">Local time</option>
-        <option value="utc">UTC</option>
-      </select>
-    </div>
-  );
+    document.title = title;
+  }, [title]);
 }
 
 export function Header() {
-  const { view, params } = useUrlState();
-  const defaults = useStore(viewDefaults);
-  const hasTime = useStore(timeControls) && ROUTES[view].from;
-  const refresh = params.get('refresh') ?? defaults?.refresh ?? ROUTES[view].refresh ?? 'off';
-  useRefresh(durationMs(refresh) ?? 0);
-  const tenant = params.get('tenant');
-  // Render again after a login, to show "Log out".
-  useStore(refreshCount);
+  useTabTitle();
   return (
     <header class="top">
       <a class="skip" href="#content">
@@ -141,41 +45,14 @@ export function Header() {
       <div class="bar">
         <a class="brand" href={urlOf('overview')} aria-label="Quorate, overview">
           <img src="./icon.svg" alt="" width="24" height="24" />
-          <span>Quorate</span>
+          <span class="wide">Quorate</span>
         </a>
-        <nav aria-label="Views">
-          {VIEWS.map((name) => (
-            <a key={name} href={urlOf(name)} aria-current={name === view ? 'page' : undefined}>
-              {ROUTES[name].title}
-            </a>
-          ))}
-        </nav>
-        {tenant && <span class="tenant">tenant {tenant}</span>}
-        {isLoggedIn() && (
-          <button
-            type="button"
-            class="plain"
-            onClick={() => {
-              logOut();
-              location.reload();
-            }}
-          >
-            Log out
-          </button>
-        )}
+        <Navigation />
+        <Account />
       </div>
-      {hasTime && <TimeControls refresh={refresh} />}
+      <TimeControls />
     </header>
   );
-}
-
-/** Opens a modal dialog when it is mounted. */
-function useModal() {
-  const dialog = useRef<HTMLDialogElement>(null);
-  useEffect(() => {
-    dialog.current?.showModal();
-  }, []);
-  return dialog;
 }
 
 function LoginForm({ reason }: { reason: string }) {
@@ -223,9 +100,9 @@ function LoginForm({ reason }: { reason: string }) {
           </>
         )}
         <p class="faint">
-          An administrator can create a token with <code>quorate access token add NAME --role 'read@*'</code>.
-          Creating silences also requires the <code>rules</code> role. The login lasts until this tab is
-          closed.
+          An administrator can create a token with{' '}
+          <code>quorate access token create NAME --role 'read@*'</code>. Acknowledging and silencing also
+          require the <code>rules</code> role. The login lasts until this tab is closed.
         </p>
         <div class="buttons">
           <button type="button" onClick={() => dialog.current?.close()}>

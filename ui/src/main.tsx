@@ -1,9 +1,10 @@
 import { render } from 'preact';
-import { useEffect } from 'preact/hooks';
 import './styles/all.css';
-import { Footer, Header, Login } from './layout';
+import { AlertCounts, useCountsPolling } from './alert_counts';
+import { useCallerPolling } from './caller';
+import { ClockWarning, Footer, Header, Login } from './layout';
 import { Lazy } from './lazy';
-import { ROUTES, type View } from './routes';
+import type { View } from './routes';
 import { followLinks, useUrlState } from './url_state';
 import Explore from './views/explore';
 import Overview from './views/overview';
@@ -21,19 +22,27 @@ function Content({ view }: { view: View }) {
   );
 }
 
+function Page({ view, isReady }: { view: View; isReady: boolean }) {
+  return (
+    <AlertCounts.Provider value={useCountsPolling(isReady)}>
+      <Header />
+      <main id="content" tabIndex={-1} class={`view-${view}`}>
+        <ClockWarning />
+        {isReady && <Content view={view} />}
+      </main>
+    </AlertCounts.Provider>
+  );
+}
+
 function App() {
-  const { view } = useUrlState();
-  useEffect(() => {
-    document.title = view === 'overview' ? 'Quorate' : `${ROUTES[view].title} – Quorate`;
-  }, [view]);
+  const { view, params } = useUrlState();
+  const isReady = useCallerPolling();
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: handles clicks on links, which the keyboard triggers too
     // biome-ignore lint/a11y/useKeyWithClickEvents: see above
     <div class="page" onClick={followLinks}>
-      <Header />
-      <main id="content" tabIndex={-1} class={`view-${view}`}>
-        <Content view={view} />
-      </main>
+      {/* The key discards everything that was loaded for another tenant. */}
+      <Page key={params.get('tenant') ?? ''} view={view} isReady={isReady} />
       <Footer />
       <Login />
     </div>

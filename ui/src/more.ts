@@ -2,6 +2,7 @@
 
 import type { FunctionComponent } from 'preact';
 import type { View } from './routes';
+import alertStyles from './styles/alerts.css?inline';
 import analysisStyles from './styles/analysis.css?inline';
 import statusStyles from './styles/status.css?inline';
 import traceStyles from './styles/traces.css?inline';
@@ -15,11 +16,11 @@ export { merged } from './views/explore/merged';
 export { RawSamples } from './views/explore/raw_samples';
 export { StyledChart } from './views/explore/styled_chart';
 export { Membership } from './views/overview/membership';
-export { TenantOverview } from './views/overview/tenant';
+export { Problems } from './views/overview/problems';
 
 // These styles would otherwise be part of the first load. The content security policy forbids a <style> element.
 const sheet = new CSSStyleSheet();
-sheet.replaceSync(traceStyles + analysisStyles + statusStyles);
+sheet.replaceSync(traceStyles + analysisStyles + statusStyles + alertStyles);
 document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
 
 const files = import.meta.glob<FunctionComponent>(

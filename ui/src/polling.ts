@@ -1,16 +1,14 @@
-// Hooks that poll the cluster status and the alerts.
+// Polling, and the hook that polls the cluster status.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Summary } from './alerts';
 import { get } from './api';
 import type { Starting, Status } from './cluster';
 import { useRequest } from './query';
-import { useUrlState } from './url_state';
 
 /** How often the cluster status is polled while the tab is visible. */
 const POLL_MS = 2_500;
-/** Alerts are polled less often, because the node has to read all of them to count them. */
-const POLL_ALERTS_MS = 15_000;
+/** After an error, a slow poll is repeated this soon. */
+const RETRY_MS = 5_000;
 /** If a node's machine is gone, requests hang instead of failing. */
 const TIMEOUT_MS = 10_000;
 
@@ -21,22 +19,41 @@ export interface StatusHistory {
   before?: { status: Status; atMs: number };
 }
 
-/** Polls while the tab is visible. A request never starts before the previous one has finished. */
-export function usePolled<T>(everyMs: number, key: string, fetch: (signal: AbortSignal) => Promise<T>) {
+/**
+ * Polls while the tab is visible. A request never starts before the previous one has finished or timed out. An
+ * undefined key polls nothing.
+ */
+export function usePolled<T>(
+  everyMs: number,
+  key: string | undefined,
+  fetch: (signal: AbortSignal) => Promise<T>,
+  { whileHidden = false } = {},
+) {
   const [tick, setTick] = useState(0);
-  const response = useRequest(`${key} ${tick}`, fetch);
+  const response = useRequest(key && `${key} ${tick}`, (signal) => {
+    const either = new AbortController();
+    signal.addEventListener('abort', () => either.abort());
+    const timer = setTimeout(() => either.abort(new Error('this node doesn’t respond')), TIMEOUT_MS);
+    return fetch(either.signal).finally(() => clearTimeout(timer));
+  });
   useEffect(() => {
     // A successful login repeats the request anyway.
     if (response.loading || response.error?.needsLogin) return;
-    const timer = setInterval(() => document.hidden || setTick((before) => before + 1), everyMs);
-    return () => clearInterval(timer);
+    const poll = () => (document.hidden && !whileHidden) || setTick((before) => before + 1);
+    const timer = setInterval(poll, response.error ? Math.min(everyMs, RETRY_MS) : everyMs);
+    // Whoever returns to the tab must not see the state of hours ago.
+    document.addEventListener('visibilitychange', poll);
+    return () => {
+      clearInterval(timer);
+      document.removeEventListener('visibilitychange', poll);
+    };
   }, [everyMs, response]);
   return response;
 }
 
-export function useStatus() {
-  const response = usePolled(POLL_MS, 'status', () =>
-    get<Status | Starting>('status/cluster', {}, { signal: AbortSignal.timeout(TIMEOUT_MS) }),
+export function useStatus(isWanted = true) {
+  const response = usePolled(POLL_MS, isWanted ? 'status' : undefined, (signal) =>
+    get<Status | Starting>('status/cluster', {}, { signal }),
   );
   const seen = useRef<StatusHistory>(undefined);
   const status = response.data;
@@ -49,14 +66,4 @@ export function useStatus() {
     };
   }
   return { response, seen: seen.current };
-}
-
-/** Polls the counts of alerts and rules. A node that is starting has none. */
-export function useCounts(hasStarted: boolean) {
-  const tenant = useUrlState().params.get('tenant');
-  return usePolled(POLL_ALERTS_MS, `counts ${hasStarted} ${tenant}`, async () => {
-    if (!hasStarted) return undefined;
-    const signal = AbortSignal.timeout(TIMEOUT_MS);
-    return (await get<Summary>('alert_summary', { limit_alerts: 0 }, { signal })).counts;
-  });
 }

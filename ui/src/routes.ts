@@ -9,6 +9,8 @@ export interface Route {
   from?: string;
   /** The default refresh interval. Without one, the view doesn't refresh automatically. */
   refresh?: string;
+  /** The heading under which the menu lists the view. A view without one has a place in the bar. */
+  menu?: 'Analyse' | 'Operate';
 }
 
 /**
@@ -17,18 +19,18 @@ export interface Route {
  */
 const TABLE = {
   overview: { title: 'Overview', from: 'now-1h', refresh: '30s' },
+  alerts: { title: 'Alerts', refresh: '30s' },
   dashboards: { title: 'Dashboards', from: 'now-6h' },
   explore: { title: 'Explore', from: 'now-1h' },
-  traces: { title: 'Traces', from: 'now-1h' },
   hosts: { title: 'Hosts', from: 'now-1h' },
-  changes: { title: 'Changes', from: 'now-6h' },
-  'metrics-browser': { title: 'Metrics', from: 'now-1h' },
-  cardinality: { title: 'Cardinality' },
-  map: { title: 'Map', from: 'now-1h' },
-  alerts: { title: 'Alerts', refresh: '30s' },
-  rules: { title: 'Rules', refresh: '30s' },
-  targets: { title: 'Targets', refresh: '30s' },
-  admin: { title: 'Admin' },
+  traces: { title: 'Traces', from: 'now-1h' },
+  changes: { title: 'Changes', from: 'now-6h', menu: 'Analyse' },
+  'metrics-browser': { title: 'Metrics', from: 'now-1h', menu: 'Analyse' },
+  cardinality: { title: 'Cardinality', menu: 'Analyse' },
+  map: { title: 'Map', from: 'now-1h', menu: 'Analyse' },
+  rules: { title: 'Rules', refresh: '30s', menu: 'Operate' },
+  targets: { title: 'Targets', refresh: '30s', menu: 'Operate' },
+  admin: { title: 'Admin', menu: 'Operate' },
 } satisfies Record<string, Route>;
 
 export type View = keyof typeof TABLE;

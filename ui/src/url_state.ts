@@ -2,6 +2,7 @@
 // shows the same thing, and the Back button undoes a change.
 
 import { useLayoutEffect, useState } from 'preact/hooks';
+import { nodeNow } from './clock';
 import { pathOf, type View, viewAt } from './routes';
 import { Store, useSyncExternalStore } from './store';
 
@@ -35,15 +36,22 @@ function fromPrometheus(old: URLSearchParams): UrlState {
   return { view: 'explore', params };
 }
 
-/** Reads Alertmanager's links: `/#/alerts?receiver=…&filter=…` and `/#/silences/new?filter=…&comment=…`. */
+/** Reads Alertmanager's links: `/#/alerts?…`, `/#/silences`, `/#/silences/new?…`, `/#/silences/ID` and `/#/status`. */
 function fromAlertmanager(params: URLSearchParams): UrlState {
   const [path = '', ...query] = location.hash.split('?');
+  const [, page, id] = path.split('/');
   const old = new URLSearchParams(query.join('?'));
-  const isNew = path.startsWith('#/silences/new');
-  if (isNew) params.set('silence', old.get('filter') ?? '');
-  for (const name of isNew ? ['comment'] : ['receiver', 'filter']) {
-    const value = old.get(name);
-    if (value) params.set(name, value);
+  const copy = (...names: string[]) => {
+    for (const name of names) if (old.get(name)) params.set(name, old.get(name) ?? '');
+  };
+  if (page === 'status') return { view: 'overview', params };
+  if (page !== 'silences') copy('receiver', 'filter', 'group');
+  else if (id === 'new') {
+    params.set('silence', old.get('filter') ?? '');
+    copy('comment');
+  } else {
+    params.set('tab', 'silences');
+    if (id) params.set('silence_id', id);
   }
   return { view: 'alerts', params };
 }
@@ -52,7 +60,10 @@ let current = read();
 const listeners = new Set<() => void>();
 
 /** The time at which all charts of a view end. It advances with each refresh and each new query. */
-export const now = new Store(Date.now());
+export const now = new Store(nodeNow());
+
+/** What the view shows, such as the name of a dashboard. While it is set, it replaces the view's name in the tab's title. */
+export const viewTitle = new Store<string | undefined>(undefined);
 
 const queryKey = ({ view, params }: UrlState) =>
   JSON.stringify([view, params.getAll('q'), params.get('from'), params.get('to')]);
@@ -60,7 +71,7 @@ const queryKey = ({ view, params }: UrlState) =>
 function changed() {
   const before = current;
   current = read();
-  if (queryKey(before) !== queryKey(current)) now.set(Date.now());
+  if (queryKey(before) !== queryKey(current)) now.set(nodeNow());
   for (const listener of listeners) listener();
 }
 

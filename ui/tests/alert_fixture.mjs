@@ -20,7 +20,7 @@ groups:
       - alert: DiskFull
         expr: last_over_time(node_filesystem_avail_bytes[1h]) / last_over_time(node_filesystem_size_bytes[1h]) < 0.1
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.mountpoint }} of {{ $labels.instance }} is nearly full"}
+        annotations: {summary: "{{ $labels.mountpoint }} of {{ $labels.instance }} is nearly full", diagnosis: auto}
       - record: job:up:wrong
         expr: last_over_time(up[1h]) + on (job) last_over_time(up[1h])
 `;
@@ -30,11 +30,40 @@ route:
   receiver: on-call
   group_by: [alertname]
   group_wait: 0s
-  routes: [{receiver: tickets, matchers: [alertname="BackupLate"]}]
+  routes:
+    - {receiver: tickets, matchers: [alertname="BackupLate"]}
+    - {matchers: [alertname="DiskFull"], escalations: [{after: 5h, receiver: tickets}]}
 receivers:
   - {name: on-call, webhook_configs: [{url: "${url}/takes"}]}
   - {name: tickets, webhook_configs: [{url: "${url}/refuses"}]}
 `;
+
+/** Sends alerts as a Prometheus does. They fire for an hour. */
+export async function postAlerts(cluster, tenant, alerts) {
+  const endsAt = new Date(Date.now() + 3_600e3);
+  const sent = await fetch(`${cluster.url()}/alertmanager/api/v2/alerts`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', 'x-scope-orgid': tenant },
+    body: JSON.stringify(alerts.map((alert) => ({ endsAt, ...alert }))),
+  });
+  assert.ok(sent.ok, await sent.text());
+}
+
+/** Of `count` alerts, all are older or less severe than the last one, `DatabaseDown`. */
+export async function raiseStorm(cluster, tenant, count) {
+  const older = Array.from({ length: count - 1 }, (_, n) => ({
+    labels: {
+      alertname: `Storm${n % 40}`,
+      severity: ['critical', 'warning', 'info', 'info'][n % 4],
+      pod: `p${n}`,
+    },
+    annotations: { summary: `Pod p${n} has restarted` },
+    startsAt: new Date(Date.now() - 3_600e3),
+  }));
+  for (let at = 0; at < older.length; at += 1_000)
+    await postAlerts(cluster, tenant, older.slice(at, at + 1_000));
+  await postAlerts(cluster, tenant, [{ labels: { alertname: 'DatabaseDown', severity: 'critical' } }]);
+}
 
 /** Returns once one receiver has accepted its notification and the other has rejected it. */
 export async function raiseAlerts(cluster) {
@@ -54,15 +83,18 @@ export async function raiseAlerts(cluster) {
     file('notify.yml', receivers(`http://127.0.0.1:${server.address().port}`)),
   ]);
   cluster.run(['rules', 'apply', file('page.yml', RULES)]);
-  const inHours = (hours) => new Date(Date.now() + hours * 3_600e3);
-  const sent = await fetch(`${cluster.url()}/alertmanager/api/v2/alerts`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify([
-      { labels: { alertname: 'BackupLate', job: 'backup' }, startsAt: inHours(-3), endsAt: inHours(1) },
-    ]),
-  });
-  assert.ok(sent.ok, await sent.text());
+  await postAlerts(cluster, 'default', [
+    {
+      labels: { alertname: 'BackupLate', job: 'backup' },
+      annotations: {
+        summary: 'The backup is late',
+        description: 'Start it by hand, <b>now</b>',
+        runbook_url: 'https://wiki.example.org/backup',
+        dashboard: 'javascript:window.harmed=true',
+      },
+      startsAt: new Date(Date.now() - 3 * 3_600e3),
+    },
+  ]);
   await until('the notifications', async () => {
     const alerts = await cluster.json('/alertmanager/api/v2/alerts');
     const states = alerts.flatMap(({ deliveries }) => deliveries.map(({ state }) => state));

@@ -1,9 +1,9 @@
-// Alerts and silences, against three nodes that evaluate rules and notify a receiver.
+// Alerts, acknowledgements and silences, against three nodes that evaluate rules and notify a receiver.
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { assertAccessible } from './accessibility.mjs';
-import { raiseAlerts } from './alert_fixture.mjs';
+import { postAlerts, raiseAlerts, raiseStorm } from './alert_fixture.mjs';
 import { launch, open, settled } from './browser.mjs';
 import { Cluster, QUIET, until } from './cluster.mjs';
 
@@ -17,11 +17,7 @@ before(async () => {
   await raiseAlerts(cluster);
   ({ page, errors } = await open(browser));
   await page.goto(`${cluster.url()}/alerts`);
-  await page
-    .getByRole('heading', {
-      name: '2 alerts are firing. Notifications are failing for 1 alert. 1 rule is failing.',
-    })
-    .waitFor();
+  await page.getByRole('heading', { name: '2 alerts are firing, 1 critical.' }).waitFor();
   await settled(page);
 });
 
@@ -30,37 +26,73 @@ after(async () => {
   await cluster?.stop();
 });
 
-const card = (name) => page.locator('.alert', { has: page.getByRole('heading', { name, exact: true }) });
+const row = (name) => page.locator('.alert', { has: page.getByRole('heading', { name, exact: true }) });
+const button = (within, name) => within.getByRole('button', { name, exact: true });
+const names = () => page.locator('.alert > header h3').allInnerTexts();
+const lists = (...wanted) => until(`the list ${wanted}`, async () => `${await names()}` === `${wanted}`);
+const editor = () => page.getByRole('dialog', { name: /silence/ });
+const silences = () => cluster.json('/alertmanager/api/v2/silences?expired=false');
+const hoursOf = ({ startsAt, endsAt }) => Math.round((Date.parse(endsAt) - Date.parse(startsAt)) / 3_600e3);
 
-async function silence(name) {
-  await card(name).getByRole('button', { name: 'Silence' }).click();
-  await card(name).getByRole('button', { name: '8h' }).click();
+async function expand(name) {
+  for (const closed of await row(name).getByRole('button', { expanded: false, name }).all())
+    await closed.click();
+  await settled(page);
 }
 
-test('firing alerts come first, critical ones on top, with the state of each notification', async () => {
-  assert.deepEqual(await page.locator('.alert > header h3').allInnerTexts(), [
-    'DiskFull',
-    'BackupLate',
-    'HighLoad',
-  ]);
+async function saveSilence(fields) {
+  for (const [name, text] of Object.entries(fields)) await editor().getByRole('textbox', { name }).fill(text);
+  await editor()
+    .getByRole('button', { name: /^(Create silence|Save)$/ })
+    .click();
+  await editor().waitFor({ state: 'detached' });
+}
+
+test('rows are sorted by severity, and say what is failing and what comes next', async () => {
+  assert.deepEqual(await names(), ['DiskFull', 'BackupLate', 'HighLoad']);
   assert.match(
-    await card('DiskFull').innerText(),
-    /critical\s*firing for[\s\S]*\/data of db-1:9100 is nearly full[\s\S]*on-call via webhook: delivered/,
+    await row('DiskFull').innerText(),
+    /critical\s*firing for[\s\S]*escalates to tickets in 4 hours[\s\S]*\/data of db-1:9100 is nearly full/,
   );
   assert.match(
-    await card('BackupLate').innerText(),
-    /firing for 3 hours[\s\S]*tickets via webhook: retrying \(.*400/,
+    await row('BackupLate').innerText(),
+    /firing for 3 hours\s*notification failing[\s\S]*by hand/,
   );
-  assert.match(await card('HighLoad').innerText(), /pending for/);
+  assert.match(await row('HighLoad').innerText(), /pending for/);
+  assert.equal(await button(row('HighLoad'), 'Acknowledge').count(), 0);
+  assert.match(await page.getByRole('list', { name: 'Failing receivers' }).innerText(), /tickets[\s\S]*400/);
+  await page.getByRole('link', { name: '1 rule is failing' }).waitFor();
+  assert.equal(await page.title(), '(2) Alerts – Quorate');
+});
+
+test('an expanded alert has its annotations as text, its notifications and its history', async () => {
+  await expand('BackupLate');
+  const text = await row('BackupLate').innerText();
+  assert.match(
+    text,
+    /by hand, <b>now<\/b>[\s\S]*javascript:[\s\S]*tickets via webhook: retrying \(.*400[\s\S]*Fired/,
+  );
+  const links = await row('BackupLate')
+    .locator('a:not([href^="./"])')
+    .evaluateAll((all) => all.map(({ href }) => href));
+  assert.deepEqual([...new Set(links)], ['https://wiki.example.org/backup']);
+  await expand('DiskFull');
+  assert.doesNotMatch(await row('DiskFull').innerText(), /\bauto\b/);
+  assert.match(
+    await row('DiskFull').getByRole('link', { name: 'Diagnosis' }).getAttribute('href'),
+    /changes\?alert=/,
+  );
+  await assertAccessible(page, 'alerts');
 });
 
 test('the chart shows the measured series, and the threshold as a line', async () => {
-  const link = await card('DiskFull')
+  await expand('DiskFull');
+  const link = await row('DiskFull')
     .getByRole('link', { name: /^Explore/ })
     .getAttribute('href');
   assert.match(new URL(link, page.url()).searchParams.get('q'), /size_bytes\[1h\]\)$/);
-  assert.match(await card('DiskFull').locator('.legend').innerText(), /^last\s*0\.092$/, 'its series alone');
-  const redShare = await card('DiskFull')
+  assert.match(await row('DiskFull').locator('.legend').innerText(), /^last\s*0\.092$/, 'its series alone');
+  const redShare = await row('DiskFull')
     .locator('canvas')
     .evaluate((canvas) => {
       const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
@@ -72,93 +104,158 @@ test('the chart shows the measured series, and the threshold as a line', async (
   assert.ok(redShare > 0.4, `${redShare} of the width is red`);
 });
 
-test('a failing rule shows its error, at the top and among all rules', async () => {
-  assert.match(
-    await page.getByRole('region', { name: 'Failing rules' }).innerText(),
-    /job:up:wrong in group hosts[\s\S]*duplicate series/,
-  );
-  await page.getByText('All rules (3)').click();
+test('an acknowledgement says who has the alert, and can be undone', async () => {
+  await page.locator('.account summary').click();
+  await page.getByRole('textbox', { name: /^Your name/ }).fill('Ann');
+  await page.keyboard.press('Escape');
+  await row('DiskFull').getByRole('textbox', { name: 'Comment' }).fill('Deleting old logs');
+  await page.keyboard.press('Enter');
+  await row('DiskFull')
+    .getByText(/Acknowledged by Ann at .*: Deleting old logs/)
+    .waitFor();
+  assert.doesNotMatch(await row('DiskFull').innerText(), /escalates/);
+  await button(row('DiskFull'), 'Unacknowledge').click();
+  await button(row('DiskFull'), 'Acknowledge').waitFor();
+});
+
+test('filters and the grouping are in the URL', async () => {
+  await page.getByRole('combobox', { name: 'State' }).selectOption('pending');
+  await lists('HighLoad');
+  await button(page, 'Clear filters').click();
+  await page.getByRole('combobox', { name: 'Receiver' }).selectOption('tickets');
+  await lists('BackupLate');
+  await page.goBack();
+  const matchers = page.getByRole('textbox', { name: 'Filter by matchers' });
+  await matchers.fill('job=~"("');
+  await matchers.press('Enter');
   await page
-    .locator('.rules')
-    .getByText(/duplicate series/)
+    .getByRole('alert')
+    .getByText(/filter/)
+    .waitFor();
+  assert.deepEqual(await names(), []);
+  await matchers.fill('job=~"no.*"');
+  await matchers.press('Enter');
+  await lists('DiskFull', 'HighLoad');
+  await page.getByRole('combobox', { name: 'Group by' }).selectOption('instance');
+  await page.reload();
+  await page
+    .getByRole('region', { name: 'instance=db-1:9100' })
+    .getByText('2 alerts · 1 critical · 1 pending')
     .waitFor();
 });
 
-test('two clicks silence an alert, and one expires the silence', async () => {
-  await silence('DiskFull');
-  await card('DiskFull')
-    .getByText(/silenced · firing/)
-    .waitFor();
-  const [made] = await cluster.json('/alertmanager/api/v2/silences');
+test('a silence shows what it would match, and is extended, edited and expired', async () => {
+  await page.goto(`${cluster.url()}/alerts`);
+  await button(row('DiskFull'), 'Silence').click();
+  await editor().getByText('1 alert matches at present.').waitFor();
+  await editor().getByRole('textbox', { name: 'Matchers' }).fill('alertname=~"Disk.*|Backup.*"');
+  await editor().getByText('2 alerts match at present.').waitFor();
+  await assertAccessible(page, 'silence-editor');
+  await saveSilence({ 'Duration or end': '7h', Reason: 'Maintenance' });
+  await page.getByRole('heading', { name: '2 alerts are firing, all muted.' }).waitFor();
+  const [made] = await silences();
+  assert.deepEqual([hoursOf(made), made.createdBy, made.comment], [7, 'Ann', 'Maintenance']);
+
+  await page.getByRole('link', { name: 'Silences' }).click();
+  await page.getByRole('button', { name: '+1d' }).click();
+  await until('the extension', async () => hoursOf((await silences())[0]) === 31);
+  await assertAccessible(page, 'silences');
+  await page.goto(`${cluster.url()}/#/silences/${made.id}`);
+  await saveSilence({ Reason: 'Longer maintenance' });
   assert.deepEqual(
-    made.matchers.find(({ name }) => name === 'mountpoint'),
-    { name: 'mountpoint', value: '/data', isRegex: false, isEqual: true },
+    (await silences()).map((one) => [one.id, hoursOf(one), one.comment]),
+    [[made.id, 31, 'Longer maintenance']],
   );
-  assert.equal(Math.round((Date.parse(made.endsAt) - Date.parse(made.startsAt)) / 3_600e3), 8);
-  await assertAccessible(page, 'alerts');
-  await page.getByRole('button', { name: 'Expire' }).click();
+  await button(page, 'Expire').click();
   await page.getByText('No active silences.').waitFor();
-});
 
-test('the overview reports problems with alerts', async () => {
-  await page.getByRole('link', { name: 'Overview', exact: true }).click();
-  await page
-    .getByRole('heading', {
-      name: '1 critical alert is firing. Notifications are failing for 1 alert. 1 rule is failing.',
-    })
-    .waitFor();
-  await assertAccessible(page, 'overview with alerts');
-  await page.getByRole('link', { name: 'View alerts' }).click();
-  await card('DiskFull').waitFor();
-});
-
-async function post(tenant, labelSets) {
-  const sent = await fetch(`${cluster.url()}/alertmanager/api/v2/alerts`, {
-    method: 'POST',
-    headers: { 'x-scope-orgid': tenant },
-    body: JSON.stringify(labelSets.map((labels) => ({ labels }))),
+  await button(page, 'New silence').click();
+  await saveSilence({
+    Matchers: 'job=db',
+    Start: 'now+1d',
+    'Duration or end': 'now+1d3h',
+    Reason: 'Upgrade',
   });
-  assert.ok(sent.ok, await sent.text());
-}
+  const [planned] = await silences();
+  assert.deepEqual([planned.status.state, hoursOf(planned)], ['pending', 3]);
+});
+
+test('the history has what happened to all alerts', async () => {
+  await page.getByRole('link', { name: 'History' }).click();
+  assert.match(await page.getByRole('list', { name: 'History' }).innerText(), /Notified on-call[\s\S]*Fired/);
+  await assertAccessible(page, 'alert-history');
+});
+
+test('the overview leads with the problems, and links to each', async () => {
+  await page.getByRole('link', { name: 'Overview', exact: true }).click();
+  await page.getByRole('heading', { level: 1, name: '2 alerts are firing, 1 critical.' }).waitFor();
+  await page.getByText('1 receiver is failing. 1 rule is failing.').waitFor();
+  await assertAccessible(page, 'overview-with-alerts');
+  const problems = page.getByRole('list', { name: 'Problems' });
+  assert.match(
+    await problems.innerText(),
+    /DiskFull[\s\S]*Receiver tickets[\s\S]*job:up:wrong[\s\S]*duplicate series/,
+  );
+  await problems.getByRole('link', { name: 'DiskFull' }).click();
+  await row('DiskFull').getByRole('link', { name: 'Diagnose' }).waitFor();
+});
 
 test('links of notifications keep their tenant, their receiver and their matchers', async () => {
   await page.goto(`${cluster.url()}/#/alerts?receiver=tickets`);
-  await page.getByText('1 alert for receiver tickets').waitFor();
-  assert.deepEqual(await page.locator('.alert > header h3').allInnerTexts(), ['BackupLate']);
-
+  await lists('BackupLate');
   await page.goto(`${cluster.url()}/tenants/team-a/graph?g0.expr=up`);
   await page.getByText('tenant team-a').waitFor();
 
-  await post('team-a', [{ alertname: 'OvenCold', oven: 'a, "b"' }]);
+  await postAlerts(cluster, 'team-a', [{ labels: { alertname: 'OvenCold', oven: 'a, "b"' } }]);
   const link = (filter) =>
-    `${cluster.url()}/tenants/team-a/#/silences/new?filter=${encodeURIComponent(filter)}`;
+    `${cluster.url()}/tenants/team-a/#/silences/new?comment=Cleaning&filter=${encodeURIComponent(filter)}`;
   await page.goto(link('{alertname="OvenCold", oven}'));
-  await page.getByText(/no valid matchers/).waitFor();
-  await page.goto(link('{alertname=~Oven.*, oven="a, \\"b\\""}'));
-  await page.getByRole('region', { name: 'New silence' }).getByRole('button', { name: '1h' }).click();
-  await card('OvenCold')
-    .getByText(/silenced · firing/)
+  await editor()
+    .getByText(/not valid/)
     .waitFor();
-  assert.equal(await page.getByRole('region', { name: 'New silence' }).count(), 0);
+  assert.ok(await button(editor(), 'Create silence').isDisabled());
+  await page.goto(link('{alertname=~Oven.*, oven="a, \\"b\\""}'));
+  await editor().getByText('1 alert matches at present.').waitFor();
+  await saveSilence({});
+  await row('OvenCold').getByText('silenced', { exact: true }).waitFor();
 });
 
-test('a storm hides no critical alert, and a Watchdog is not a problem', async () => {
-  await post('storm', [{ alertname: 'Watchdog', severity: 'none' }]);
-  await page.goto(`${cluster.url()}/?tenant=storm`);
-  await page.getByRole('heading', { name: /^The cluster is healthy.* No critical alerts\.$/ }).waitFor();
-  await post(
-    'storm',
-    Array.from({ length: 500 }, (_, pod) => ({ alertname: 'PodRestarts', pod: `p${pod}` })),
-  );
-  await post('storm', [{ alertname: 'DatabaseDown', severity: 'critical' }]);
+test('a Watchdog is not a problem', async () => {
+  await postAlerts(cluster, 'calm', [{ labels: { alertname: 'Watchdog', severity: 'none' } }]);
+  await page.goto(`${cluster.url()}/?tenant=calm`);
+  await page.getByRole('heading', { name: 'Nothing needs attention.' }).waitFor();
+  assert.equal(await page.title(), 'Quorate');
+});
+
+test('the newest critical one of 10,000 alerts is in sight, also on a phone', async () => {
+  await raiseStorm(cluster, 'storm', 10_000);
   await page.goto(`${cluster.url()}/alerts?tenant=storm`);
-  await page.getByText('Showing the 100 most urgent of 502 alerts.').waitFor();
-  assert.equal(await page.locator('.alert > header h3').first().innerText(), 'DatabaseDown');
-  await page.getByRole('searchbox').fill('pod=p499');
-  await until('the search', async () => (await page.locator('.alert').count()) === 1);
+  await settled(page);
+  assert.equal((await names())[0], 'DatabaseDown');
+  for (const size of [
+    { width: 390, height: 660 },
+    { width: 1_024, height: 900 },
+  ]) {
+    await page.setViewportSize(size);
+    const { y, height } = await row('DatabaseDown').boundingBox();
+    assert.ok(y >= 0 && y + height <= size.height, `it is at ${y} of ${size.height} pixels`);
+  }
 });
 
-test('a read-only user is asked to log in again, and the silence is then created', async () => {
+test('a group is acknowledged as far as the search shows it, and leaves others their alerts', async () => {
+  await page.getByRole('searchbox').fill('pod=p99');
+  const group = page.getByRole('region', { name: 'Storm0', exact: true });
+  await group.getByText('2 alerts · 2 critical').waitFor();
+  await button(group, 'Acknowledge').first().click();
+  await group.getByText('1 unhandled').waitFor();
+  await button(group, 'Acknowledge all').click();
+  await button(group, 'Unacknowledge all').waitFor();
+  await page.getByText(/^9\s998 unhandled, 2 acknowledged$/).waitFor();
+  await button(page, 'Undo').click();
+  await page.getByText(/^9\s999 unhandled, 1 acknowledged$/).waitFor();
+});
+
+test('a read-only user is asked to log in again, and then acknowledges and silences by that login', async () => {
   const admin = cluster.token('admin', 'admin@*');
   const reader = cluster.token('reader', 'read@*', admin);
   const status = async (token) =>
@@ -173,10 +270,13 @@ test('a read-only user is asked to log in again, and the silence is then created
   };
   await page.goto(`${cluster.url()}/alerts`);
   await logIn(reader);
-  await silence('DiskFull');
+  await button(row('DiskFull'), 'Acknowledge').click();
   await logIn(admin);
-  await card('DiskFull')
-    .getByText(/silenced · firing/)
-    .waitFor();
+  await row('DiskFull').getByText('acknowledged by token admin').waitFor();
+  await button(row('DiskFull'), 'Silence').click();
+  await saveSilence({ Reason: 'A new disk is on its way' });
+  await row('DiskFull').getByText('silenced').waitFor();
+  await page.getByRole('link', { name: 'Silences' }).click();
+  assert.match(await page.locator('.silences').innerText(), /· token admin/);
   assert.deepEqual(errors, []);
 });

@@ -43,6 +43,14 @@ export async function refresh(page) {
   await page.waitForFunction(() => !document.querySelector('.loading'));
 }
 
+/** Goes to a view by the bar, or by its menu. */
+export async function goToView(page, title) {
+  const bar = page.getByRole('navigation', { name: 'Views' });
+  const link = bar.getByRole('link', { name: title });
+  if ((await link.count()) === 0) await bar.locator('summary').click();
+  await link.click();
+}
+
 const DIST = new URL('../dist/', import.meta.url);
 
 /**

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { raiseStorm } from './alert_fixture.mjs';
 import { launch, open, settled } from './browser.mjs';
 import { Cluster } from './cluster.mjs';
 import { hosts, manySeries, ownHistory } from './data.mjs';
@@ -16,7 +17,7 @@ const SHOWN = {
   Metrics: '.view-metrics-browser canvas',
   Cardinality: '.bars',
   Map: '.spots',
-  Alerts: '.view-alerts h1',
+  Alerts: '.view-alerts .empty',
   Explore: '.queries .faint',
   Overview: '.view-overview:has(.card) canvas',
 };
@@ -38,8 +39,11 @@ function report(what, value, bound, unit = 'ms') {
  */
 async function drawn([selector, link]) {
   const deadline = performance.now() + 10_000;
+  const find = () => [...document.querySelectorAll('.top nav a')].find(({ text }) => text.startsWith(link));
+  if (link && !find()) document.querySelector('.top nav summary').click();
+  while (link && !find()) await new Promise(requestAnimationFrame);
   const begun = link ? performance.now() : 0;
-  [...document.querySelectorAll('nav a')].find(({ text }) => text === link)?.click();
+  if (link) find().click();
   do await new Promise(requestAnimationFrame);
   while (!document.querySelector(selector) && performance.now() < deadline);
   await new Promise(requestAnimationFrame);
@@ -90,6 +94,18 @@ async function largeResult(browser, cluster, endMs) {
   await context.close();
 }
 
+async function storm(browser, cluster) {
+  await raiseStorm(cluster, 'storm', 10_000);
+  const times = [];
+  for (let round = 0; round < ROUNDS; round++) {
+    const { page, context } = await open(browser);
+    await page.goto(`${cluster.url()}/alerts?tenant=storm`, { waitUntil: 'commit' });
+    times.push(await page.evaluate(drawn, ['.alert-group[aria-label="DatabaseDown"]:first-child']));
+    await context.close();
+  }
+  report('the newest critical one of 10,000 alerts in sight, cold', median(times), 1_000);
+}
+
 async function watching(browser, cluster) {
   const used = async () => {
     const metrics = await (await fetch(`${cluster.url()}/metrics`)).text();
@@ -118,14 +134,20 @@ async function watching(browser, cluster) {
   const begun = performance.now();
   cluster.kill(1);
   cluster.kill(2);
-  await page.evaluate(drawn, ['.health.bad']);
+  await page.evaluate(drawn, ['#cluster.bad']);
   report('the overview says that two of three nodes are killed', performance.now() - begun, 5_000);
 }
 
-// Without rules, which would run in one of the two times that are compared and not in the other.
-const cluster = await Cluster.start(3, { QUORATE_ALERTING_RULE_FILES: '' });
+/** Without rules, which would run in one of the two times that are compared and not in the other. */
+const start = () => Cluster.start(3, { QUORATE_ALERTING_RULE_FILES: '' });
+
+let cluster = await start();
 const browser = await launch();
 try {
+  await storm(browser, cluster);
+  // The alerts would keep the nodes busy during the other measurements.
+  await cluster.stop();
+  cluster = await start();
   const endMs = Date.now();
   cluster.write(hosts(endMs) + manySeries(endMs));
   await cluster.json('/api/v1/query?query=up');

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { launch, open, settled } from './browser.mjs';
+import { goToView, launch, open, settled } from './browser.mjs';
 import { Cluster, freeAddresses, QUIET, until } from './cluster.mjs';
 
 /** Nothing else listens at this address of loopback. */
@@ -59,7 +59,12 @@ after(async () => {
   await cluster?.stop();
 });
 
-const NEW_SILENCE = `#/silences/new?filter=${encodeURIComponent('{a="b"}')}`;
+const NEW_SILENCE = `#/silences/new?comment=Work&filter=${encodeURIComponent('{a="b"}')}`;
+
+async function createSilence(page) {
+  await page.getByRole('button', { name: 'Create silence' }).click();
+  await page.getByRole('link', { name: 'Silences' }).click();
+}
 
 for (const prefix of ['/kept', '/stripped']) {
   test(`views, links and silences work below ${prefix}`, async () => {
@@ -80,7 +85,7 @@ for (const prefix of ['/kept', '/stripped']) {
       assert.match(await page.locator('.facts').innerText(), /^1 series/, path);
     }
     await page.goto(`${origin}${prefix}/alertmanager/${NEW_SILENCE}`);
-    await page.getByRole('button', { name: '1h' }).click();
+    await createSilence(page);
     await page.getByRole('button', { name: 'Expire' }).click();
     await page.getByText('No active silences.').waitFor();
     assert.deepEqual([outside, errors], [[], []]);
@@ -124,10 +129,10 @@ test("a tenant's reader logs in, sees no error and no totals, and silences in it
   assert.doesNotMatch(await dialog.innerText(), /Bearer|`/);
   await dialog.getByRole('textbox', { name: 'Token' }).fill(token);
   await dialog.getByRole('button', { name: 'Log in' }).click();
-  await page.getByRole('heading', { name: 'No alerts are firing.' }).waitFor();
+  await page.getByRole('heading', { name: 'Nothing needs attention.' }).waitFor();
   assert.equal(await page.getByRole('alert').count(), 0);
 
-  await page.getByRole('link', { name: 'Cardinality' }).click();
+  await goToView(page, 'Cardinality');
   assert.doesNotMatch(await page.locator('.summary').innerText(), /all tenants/);
   const { data } = await (await fetch(`${cluster.url()}/api/v1/status/cardinality`, { headers })).json();
   assert.deepEqual([data.allSeries, data.headSamples, data.head.headStats.chunkCount], [0, 0, 0]);
@@ -137,7 +142,7 @@ test("a tenant's reader logs in, sees no error and no totals, and silences in it
   assert.doesNotMatch(analyze(token), /postings|Flushed/);
 
   await page.goto(`${origin}/kept/tenants/team-a/${NEW_SILENCE}`);
-  await page.getByRole('button', { name: '1h' }).click();
+  await createSilence(page);
   assert.match(await page.locator('.silences').innerText(), /· token alice/);
   await context.close();
 });

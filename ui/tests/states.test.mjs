@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { assertAccessible } from './accessibility.mjs';
-import { launch, open, refresh, settled } from './browser.mjs';
+import { goToView, launch, open, refresh, settled } from './browser.mjs';
 import { Cluster, freeAddresses, QUIET, QUORATE, until } from './cluster.mjs';
 
 let browser;
@@ -62,7 +62,7 @@ test('an empty database says what to do next', async () => {
       ['cardinality', /No series received a sample/],
       ['map', /A world map appears here/],
       ['changes', /No host CPU metrics/],
-      ['alerts', /No alerts yet/],
+      ['alerts', /No rules are configured/],
     ]) {
       await page.goto(`${cluster.url()}/${view}`);
       await settled(page);
@@ -78,7 +78,7 @@ test('an empty database says what to do next', async () => {
 test('a cluster forms, and loses one node after the other', async (t) => {
   const { url, start, kill } = await zoned(t);
   const { page, errors } = await open(browser);
-  const says = (name) => page.getByRole('heading', { level: 1, name }).waitFor();
+  const says = (name) => page.getByRole('heading', { name }).first().waitFor();
   const received = page.getByRole('region', { name: 'Samples received' });
 
   await t.test('a starting node says what it is waiting for', async () => {
@@ -96,11 +96,10 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     start(1);
     start(2);
     await says(/^The cluster is healthy/);
-    assert.deepEqual(await page.locator('.zone h2').allInnerTexts(), [
-      'Zone dublin',
-      'Zone frankfurt',
-      'Zone paris',
-    ]);
+    await until('the zones', async () => {
+      const zones = await page.locator('.zone h2').allInnerTexts();
+      return zones.join() === 'Zone dublin,Zone frankfurt,Zone paris';
+    });
     await until('a chart', async () => {
       await refresh(page);
       return (await received.locator('canvas').count()) > 0;
@@ -111,7 +110,7 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     kill(2);
     await says(/^Node 3 is unreachable\. The cluster is still available/);
     await page.getByRole('region', { name: 'Membership' }).getByText('Node 3 is down.').waitFor();
-    await page.getByRole('link', { name: 'Map' }).click();
+    await goToView(page, 'Map');
     await page
       .getByRole('row', { name: /paris \d+ unreachable/ })
       .first()

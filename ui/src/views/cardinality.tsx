@@ -1,6 +1,7 @@
 // The Cardinality view: which metrics and labels have the most series and the most churn.
 
 import { get } from '../api';
+import { nodeNow } from '../clock';
 import { Empty, ErrorMessage, Placeholder } from '../components';
 import { defaultQuery } from '../default_query';
 import { useRequest } from '../query';
@@ -132,7 +133,7 @@ function Spans({ spans, utc }: { spans: ApiResponse['churn']['spans']; utc: bool
               <tr key={startTime}>
                 <td>
                   {clockText(startTime, utc)}{' '}
-                  <span class="faint">{lengthText(Date.now() - startTime)} ago</span>
+                  <span class="faint">{lengthText(nodeNow() - startTime)} ago</span>
                 </td>
                 <td class="figures">{count(active)}</td>
                 <td class="figures">{count(began)}</td>

@@ -2,12 +2,13 @@
 
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { parseMatchers } from '../alerts';
 import { oneLine } from '../analysis/promql';
 import { diagnose } from '../analysis/requests';
 import type { Params } from '../api';
+import { nodeNow } from '../clock';
 import { Empty, ErrorMessage, Placeholder } from '../components';
 import { LabelList } from '../labels';
+import { parseMatchers } from '../matchers';
 import { Panel } from '../panel';
 import { LOCAL, useRequest } from '../query';
 import { HOST_CPU } from '../standard_charts';
@@ -24,7 +25,7 @@ function SubjectForm({ atMs, query, time }: { atMs: number | undefined; query: s
     event.preventDefault();
     const given = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(given.get(name) ?? '').trim();
-    const ms = timeMs(text('at'), Date.now(), time.utc);
+    const ms = timeMs(text('at'), nodeNow(), time.utc);
     setInvalid(ms === undefined);
     if (ms !== undefined) setParams({ at: new Date(ms).toISOString(), q: text('q') || undefined });
   };
@@ -122,7 +123,7 @@ export default function Changes() {
   const { params } = useUrlState();
   const time = useTimeRange();
   const [at, alert, query] = [params.get('at'), params.get('alert'), oneLine(params.get('q') ?? '')];
-  const atMs = useMemo(() => (at ? timeMs(at, Date.now(), time.utc) : undefined), [at, time.utc]);
+  const atMs = useMemo(() => (at ? timeMs(at, nodeNow(), time.utc) : undefined), [at, time.utc]);
   if (alert) return <OfAlert alert={alert} atMs={atMs} time={time} />;
   const pick = (ms: number) => setParams({ at: new Date(Math.round(ms / 1e3) * 1e3).toISOString() });
   const drawn = query

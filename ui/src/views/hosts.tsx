@@ -1,17 +1,20 @@
-// The Hosts view: the built-in dashboards for hosts, containers, services and processes, busiest first.
+// The Hosts view: the built-in dashboards for hosts, containers, services and processes. Silent hosts come
+// first, then the busiest.
 
 import { useMemo } from 'preact/hooks';
 import { get, type Labels } from '../api';
 import { Sparkline } from '../chart';
-import { Empty, ErrorMessage, Placeholder, Search, Toggle } from '../components';
+import { nodeNow } from '../clock';
+import { Empty, ErrorMessage, Placeholder, Search, StatusIcon, Toggle } from '../components';
 import type { Line } from '../matrix';
 import { Panel } from '../panel';
 import { gridOf, LOCAL, queryRange, useRequest } from '../query';
 import { shortened } from '../series';
+import { fetchSilentHosts } from '../silent_hosts';
 import { Split, useSplit } from '../split';
 import { DASHBOARDS, type Dashboard, type Detail, detailQuery, type Indicator } from '../standard_charts';
 import { type Column, Table } from '../table';
-import { type TimeRange, useTimeRange } from '../time';
+import { lengthText, type TimeRange, useTimeRange } from '../time';
 import { formatValue } from '../units';
 import { setParams, urlOf, useUrlState } from '../url_state';
 import { OddOnesList, rowKey, rowName, rowUrl, useOddOnes } from './hosts/odd_ones';
@@ -21,6 +24,8 @@ interface Item {
   name: string;
   /** One line for each column of the dashboard. */
   lines: (Line | undefined)[];
+  /** Set for a host that has stopped reporting. */
+  silentForMs?: number;
 }
 
 /** The dashboards whose marker metric exists. */
@@ -43,6 +48,11 @@ const last = (line: Line | undefined): number => {
   return Number.NaN;
 };
 
+const isSilent = (item: Item) => item.silentForMs !== undefined;
+
+/** A rate outlasts its host by some minutes, but is then no current value. */
+const current = (item: Item, column: number) => (isSilent(item) ? Number.NaN : last(item.lines[column]));
+
 /** The highest utilisation among a row's columns, from 0 to 1. */
 function utilisation(item: Item, indicators: Indicator[]): number {
   const shares = indicators.map(({ full }, at) => (full ? last(item.lines[at]) / full : 0));
@@ -50,13 +60,20 @@ function utilisation(item: Item, indicators: Indicator[]): number {
 }
 
 function useItems(dashboard: Dashboard, time: TimeRange) {
-  const grid = useMemo(() => gridOf(time, 60, 15), [time.fromMs, time.toMs]);
+  // A range such as "today" ends in the future, where every row would lack data.
+  const toMs = useMemo(() => Math.min(time.toMs, nodeNow()), [time.toMs]);
+  const grid = gridOf({ fromMs: time.fromMs, toMs }, 60, 15);
   const { params } = useUrlState();
   return useRequest(JSON.stringify([dashboard.id, grid, params.get('tenant')]), async (signal) => {
     const requested = dashboard.indicators.map(({ query }) =>
       queryRange(query, grid, { signal, with: LOCAL, max: 1_000 }),
     );
-    const responses = await Promise.all(requested);
+    // Containers and processes come and go, so only a host is expected to stay.
+    const areHosts = dashboard.id === 'hosts' || dashboard.id === 'windows';
+    const [responses, silent] = await Promise.all([
+      Promise.all(requested),
+      areHosts ? fetchSilentHosts(toMs, { signal, with: LOCAL }, dashboard.marker) : [],
+    ]);
     const items = new Map<string, Item>();
     for (const [at, { lines }] of responses.entries()) {
       for (const line of lines) {
@@ -70,6 +87,11 @@ function useItems(dashboard: Dashboard, time: TimeRange) {
         items.set(key, item);
       }
     }
+    for (const { instance, silentForMs } of silent) {
+      const labels = { instance };
+      const key = rowKey(dashboard, labels);
+      items.set(key, { labels, name: rowName(dashboard, labels), lines: [], ...items.get(key), silentForMs });
+    }
     return [...items.values()];
   });
 }
@@ -78,13 +100,20 @@ function useItems(dashboard: Dashboard, time: TimeRange) {
 function columnsOf(dashboard: Dashboard, items: Item[], oddIn: (item: Item) => string[]): Column<Item>[] {
   const name: Column<Item> = {
     title: 'Name',
-    cell: ({ name, labels, lines }) => (
-      <a href={rowUrl(dashboard, labels)}>
-        <bdi>{shortened(name, 60)}</bdi>
-        {lines.every((line) => Number.isNaN(last(line))) && (
-          <span class="faint"> (no recent data, may be down)</span>
+    cell: ({ name, labels, lines, silentForMs }) => (
+      <>
+        <a href={rowUrl(dashboard, labels)}>
+          <bdi>{shortened(name, 60)}</bdi>
+        </a>
+        {silentForMs !== undefined ? (
+          <span class="silent">
+            {' '}
+            <StatusIcon state="bad" /> silent<span class="wide"> for {lengthText(silentForMs)}</span>
+          </span>
+        ) : (
+          lines.every((line) => Number.isNaN(last(line))) && <span class="faint"> (no recent data)</span>
         )}
-      </a>
+      </>
     ),
     by: (item) => item.name,
   };
@@ -98,9 +127,9 @@ function columnsOf(dashboard: Dashboard, items: Item[], oddIn: (item: Item) => s
       title: indicator.title,
       figures: true,
       wide: at > 2,
-      by: (item) => last(item.lines[at]),
+      by: (item) => current(item, at),
       cell: (item) => {
-        const value = last(item.lines[at]);
+        const value = current(item, at);
         const text = Number.isNaN(value) ? '–' : formatValue(value, indicator.unit);
         const high = indicator.high !== undefined && value >= indicator.high;
         const odd = oddIn(item).includes(indicator.title);
@@ -138,12 +167,15 @@ function List({ dashboard, time }: { dashboard: Dashboard; time: TimeRange }) {
       (a, b) =>
         utilisation(b, dashboard.indicators) - utilisation(a, dashboard.indicators) || first(b) - first(a),
     );
-    return [...wanted.filter(isOdd), ...wanted.filter((item) => !isOdd(item))];
+    return wanted.sort(
+      (a, b) => Number(isSilent(b)) - Number(isSilent(a)) || Number(isOdd(b)) - Number(isOdd(a)),
+    );
   }, [items, search, dashboard, odd.data]);
   if (error && !items) return <ErrorMessage error={error} />;
   if (!items) return <Placeholder height={240} />;
   return (
     <>
+      {error && <ErrorMessage error={error} />}
       <div class="controls">
         <Toggle param="odd">Find the odd one out</Toggle>
         {(items.length > 8 || search) && <Search param="search" label={`Search ${items.length} names`} />}

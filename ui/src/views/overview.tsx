@@ -1,6 +1,7 @@
-// The overview: whether the cluster is healthy, and what to do if it is not.
+// The overview: what needs attention in the user's systems, and then the health of the cluster.
 
-import { alertProblems } from '../alert_status';
+import { useLayoutEffect } from 'preact/hooks';
+import { caller, isLimitedToTenants } from '../caller';
 import {
   type Group,
   type Health,
@@ -12,14 +13,16 @@ import {
   type Starting,
 } from '../cluster';
 import { styleColourOf } from '../colours';
-import { ErrorMessage, Placeholder, StatusIcon } from '../components';
+import { Empty, ErrorMessage, Placeholder, StatusIcon } from '../components';
 import { Lazy } from '../lazy';
 import { Panel } from '../panel';
-import { useCounts, useStatus } from '../polling';
+import { type StatusHistory, useStatus } from '../polling';
 import { LOCAL } from '../query';
-import { useTimeRange } from '../time';
+import { useStore } from '../store';
+import { timeControls, useTimeRange } from '../time';
 import { count } from '../units';
 import { urlOf } from '../url_state';
+import { Checks } from './overview/checks';
 import { NodeCards } from './overview/nodes';
 import { Shards } from './overview/shards';
 
@@ -171,49 +174,18 @@ function Charts({ nodes }: { nodes: Node[] | undefined }) {
   );
 }
 
-/** Adds the state of the alerts. The overview is green only if they could be read and show no problem. */
-function withAlerts(health: Health, { data, error }: ReturnType<typeof useCounts>): Health {
-  const isGood = health.state === 'good';
-
-  if (error && isGood)
-    return { ...health, state: 'warn', summary: `Failed to load alerts: ${error.message}` };
-  if (error || !data) return health;
-  const problems = alertProblems(data);
-  if (problems.length === 0)
-    return isGood ? { ...health, summary: `${health.summary} No critical alerts.` } : health;
-  return { ...health, state: 'bad', summary: (isGood ? problems : [health.summary, ...problems]).join(' ') };
-}
-
-export default function Overview() {
-  const { response, seen } = useStatus();
-  const counts = useCounts(seen !== undefined);
-  const { data, error } = response;
-  // This login may not read the cluster status.
-  if (error?.needsLogin && error.status === 403) return <Lazy render={(more) => <more.TenantOverview />} />;
-  if (error && (!seen || error.status !== 0)) return <ErrorMessage error={error} />;
-  if (data && !data.nodes) return <Waiting starting={data} />;
-  const { state, summary, issues } = seen
-    ? withAlerts(healthOf(seen.status), counts)
-    : { state: 'unknown' as const, summary: '', issues: [] };
-  const here = seen?.status.node;
+function Cluster({ seen, health }: { seen: StatusHistory | undefined; health: Health | undefined }) {
   return (
     <>
-      {seen ? (
-        <section class={`health ${error ? 'bad' : state}`} role="status">
-          <StatusIcon state={error ? 'bad' : state} />
-          <h1>
-            {error
-              ? `Node ${here}, which serves this web UI, is unreachable. Open the web UI of another node.`
-              : summary}
-          </h1>
-          {!error && counts.data && alertProblems(counts.data).length > 0 && (
-            <a href={urlOf('alerts')}>View alerts</a>
-          )}
+      {health ? (
+        <section id="cluster" class={`health cluster ${health.state}`} role="status">
+          <StatusIcon state={health.state} />
+          <h2>{health.summary}</h2>
         </section>
       ) : (
-        <Placeholder height={304}>Loading cluster status…</Placeholder>
+        <Placeholder height={290}>Loading cluster status…</Placeholder>
       )}
-      <Issues issues={issues} />
+      <Issues issues={health?.issues ?? []} />
       {seen && (seen.status.isChanging || !seen.status.nodes.every(isUp)) && (
         <Lazy render={(more) => <more.Membership />} />
       )}
@@ -222,6 +194,49 @@ export default function Overview() {
       <Charts key="charts" nodes={seen?.status.nodes} />
       {seen && <Shards status={seen.status} />}
       {seen && <Ring groups={seen.status.groups} nodes={seen.status.nodes} />}
+    </>
+  );
+}
+
+function OfTenant() {
+  return (
+    <>
+      <Checks cluster="hidden" />
+      <Empty>
+        Your metrics are under <a href={urlOf('dashboards')}>Dashboards</a>,{' '}
+        <a href={urlOf('metrics-browser')}>Metrics</a> and <a href={urlOf('explore')}>Explore</a>. The
+        cluster’s health requires the role <code>read@*</code>.
+      </Empty>
+    </>
+  );
+}
+
+export default function Overview() {
+  const who = useStore(caller);
+  const isLimited = !!who && isLimitedToTenants(who);
+  const { response, seen } = useStatus(!isLimited);
+  const { data, error } = response;
+  const isHidden = isLimited || (!!error?.needsLogin && error.status === 403);
+  // Only the cluster's charts have a time range.
+  useLayoutEffect(() => {
+    timeControls.set(!isHidden);
+    return () => timeControls.set(true);
+  }, [isHidden]);
+  if (isHidden) return <OfTenant />;
+  if (error?.needsLogin || error?.kind === 'proxy') return <ErrorMessage error={error} />;
+  if (data && !data.nodes) return <Waiting starting={data} />;
+  let health = seen && healthOf(seen.status);
+  if (error) {
+    const summary =
+      seen && error.status === 0
+        ? `Node ${seen.status.node}, which serves this web UI, is unreachable. Open the web UI of another node.`
+        : `The cluster status could not be loaded: ${error.message}`;
+    health = { state: 'bad', summary, issues: [] };
+  }
+  return (
+    <>
+      <Checks cluster={health} />
+      <Cluster seen={seen} health={health} />
     </>
   );
 }

@@ -1,115 +1,99 @@
-// The list of silences, and the controls that create one.
+// The list of silences.
 
-import { useState } from 'preact/hooks';
 import * as api from '../../alerts';
-import { durationMs, durationText } from '../../time';
+import { nodeNow } from '../../clock';
+import { Empty, ErrorMessage, Placeholder, Search, Toggle } from '../../components';
+import { matchersText } from '../../matchers';
+import { usePolled } from '../../polling';
+import { durationMs, lengthText, timeText, useTimeRange } from '../../time';
 import { plural } from '../../units';
-import { setParams } from '../../url_state';
+import { setParams, useUrlState } from '../../url_state';
+import { runAction } from './actions';
+import { expire } from './silence_editor';
 
+const POLL_MS = 15_000;
 const MAX_SHOWN = 100;
-const DURATIONS = ['1h', '8h', '3d'];
+const EXTENSIONS = ['1h', '1d'];
 
-/** Runs a change, and shows the error if it fails. */
-export type RunAction = (what: () => Promise<void>) => Promise<void>;
-
-function Durations({ onChoice }: { onChoice: (forMs: number) => void }) {
+function SilenceRow({ silence, utc }: { silence: api.Silence; utc: boolean }) {
+  const { id, matchers, createdBy, comment, status } = silence;
+  const [startMs, endMs] = [Date.parse(silence.startsAt), Date.parse(silence.endsAt)];
+  const isExpired = status.state === 'expired';
+  const when = {
+    active: `ends in ${lengthText(endMs - nodeNow())}, at`,
+    pending: `from ${timeText(startMs, utc)} until`,
+    expired: 'at',
+  }[status.state];
+  const extend = (by: string) =>
+    runAction(async () => {
+      // Somebody else may have changed the silence since the list was loaded.
+      const current = await api.fetchSilence(id);
+      const toMs = Date.parse(current.endsAt) + (durationMs(by) ?? 0);
+      await api.saveSilence({ ...current, endsAt: new Date(toMs).toISOString() });
+      return { text: `The silence lasts until ${timeText(toMs, utc)}.` };
+    });
   return (
-    <span class="choice" role="group" aria-label="Silence for">
-      {DURATIONS.map((time) => (
-        <button key={time} type="button" onClick={() => onChoice(durationMs(time) ?? 0)}>
-          {time}
-        </button>
-      ))}
-    </span>
-  );
-}
-
-export function SilenceButtons({ alert, runAction }: { alert: api.Alert; runAction: RunAction }) {
-  const [open, setOpen] = useState(false);
-  if (open)
-    return (
-      <Durations onChoice={(forMs) => runAction(() => api.silence(api.matchersFor(alert.labels), forMs))} />
-    );
-  return (
-    <button type="button" onClick={() => setOpen(true)}>
-      Silence
-    </button>
-  );
-}
-
-/** The target of a link to a new silence. Opening the link doesn't create the silence yet. */
-export function NewSilence({
-  filter,
-  comment,
-  runAction,
-}: {
-  filter: string;
-  comment: string;
-  runAction: RunAction;
-}) {
-  const matchers = api.parseMatchers(filter);
-  const close = () => setParams({ silence: undefined, comment: undefined }, { replace: true });
-  const make = (all: api.Matcher[], forMs: number) =>
-    runAction(() => api.silence(all, forMs, comment || undefined).then(close));
-  return (
-    <section class="alert" aria-label="New silence">
-      <header>
-        <h2>New silence</h2>
-        <button type="button" onClick={close}>
-          Cancel
-        </button>
-      </header>
-      {matchers ? (
-        <>
-          <p>
-            <code>{api.matchersText(matchers)}</code> <bdi class="faint">{comment}</bdi>
-          </p>
-          <p>
-            Silence the matching alerts for <Durations onChoice={(forMs) => make(matchers, forMs)} />
-          </p>
-        </>
-      ) : (
-        <p role="alert">
-          The link has no valid matchers
-          {filter && (
-            <>
-              : <code>{filter}</code>
-            </>
-          )}
-          . Silence an alert below, or use <code>quorate silence add</code>.
+    <li>
+      <div>
+        <code>{matchersText(matchers)}</code>
+        <p>
+          <bdi>{comment}</bdi>
         </p>
-      )}
-    </section>
+        <p class="faint">
+          <span class={`tag ${status.state === 'active' ? 'good' : ''}`}>{status.state}</span> {when}{' '}
+          {timeText(endMs, utc)} · {createdBy}
+        </p>
+      </div>
+      <div class="actions">
+        {!isExpired &&
+          EXTENSIONS.map((by) => (
+            <button key={by} type="button" onClick={() => extend(by)}>
+              <span class="unseen">Extend: </span>+{by}
+            </button>
+          ))}
+        <button type="button" onClick={() => setParams({ silence_id: id })}>
+          {isExpired ? 'Recreate' : 'Edit'}
+        </button>
+        {!isExpired && (
+          <button type="button" onClick={() => expire(id)}>
+            Expire
+          </button>
+        )}
+      </div>
+    </li>
   );
 }
 
-export function SilenceList({ list, runAction }: { list: api.Silence[]; runAction: RunAction }) {
-  const shown = list.filter(({ status }) => status.state !== 'expired');
-  if (shown.length === 0) return <p class="faint">No active silences.</p>;
+export function Silences() {
+  const { params } = useUrlState();
+  const { utc } = useTimeRange();
+  const withExpired = params.has('expired');
+  const search = (params.get('search') ?? '').toLowerCase();
+  const { data, error } = usePolled(POLL_MS, `silences ${withExpired}`, (signal) =>
+    api.fetchSilences(withExpired, signal),
+  );
+  const found = data?.filter(({ matchers, comment, createdBy }) =>
+    `${matchersText(matchers)} ${comment} ${createdBy}`.toLowerCase().includes(search),
+  );
   return (
     <>
-      <ul class="silences">
-        {shown.slice(0, MAX_SHOWN).map(({ id, matchers, endsAt, createdBy, comment, status }) => (
-          <li key={id}>
-            <div>
-              <code>{api.matchersText(matchers)}</code>
-              <p class="faint">
-                {status.state === 'pending' ? 'pending, ' : ''}expires in{' '}
-                {durationText(Math.max(0, Math.round((Date.parse(endsAt) - Date.now()) / 60e3) * 60e3))}·{' '}
-                {createdBy}
-                {comment && `: ${comment}`}
-              </p>
-            </div>
-            <button type="button" onClick={() => runAction(() => api.expireSilence(id))}>
-              Expire
-            </button>
-          </li>
-        ))}
-      </ul>
-      {shown.length > MAX_SHOWN && (
+      <div class="controls">
+        <Search param="search" label="Search silences" />
+        <Toggle param="expired">Show expired</Toggle>
+      </div>
+      {error && <ErrorMessage error={error} />}
+      {!found && !error && <Placeholder height={120} />}
+      {found?.length === 0 && <Empty>{search ? 'No silences match.' : 'No active silences.'}</Empty>}
+      {!!found?.length && (
+        <ul class="silences sheet">
+          {found.slice(0, MAX_SHOWN).map((silence) => (
+            <SilenceRow key={silence.id} silence={silence} utc={utc} />
+          ))}
+        </ul>
+      )}
+      {found && found.length > MAX_SHOWN && (
         <p class="faint">
-          Showing the first {MAX_SHOWN} of {plural(shown.length, 'silence')}.{' '}
-          <code>quorate silence list</code> shows all of them.
+          Showing the first {MAX_SHOWN} of {plural(found.length, 'silence')}. The search covers all of them.
         </p>
       )}
     </>

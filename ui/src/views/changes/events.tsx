@@ -1,5 +1,6 @@
 // Restarts, targets that went down or recovered, and alerts that started firing around a time.
 
+import { nodeNow } from '../../clock';
 import { ErrorMessage, type State, StatusIcon } from '../../components';
 import { LOCAL, type Point, query, useRequest } from '../../query';
 import { fullName } from '../../series';
@@ -28,7 +29,7 @@ function describe(
 }
 
 async function eventsAround(atMs: number, signal: AbortSignal): Promise<ChangeEvent[]> {
-  const end = Math.min(Date.now(), atMs + AROUND_MS);
+  const end = Math.min(nodeNow(), atMs + AROUND_MS);
   if (end <= atMs - AROUND_MS) return [];
   const range = `[${Math.ceil((end - atMs + AROUND_MS) / 1e3)}s]`;
   const request = (expression: string) => query(expression, end, { signal, with: LOCAL });

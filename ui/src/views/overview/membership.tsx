@@ -1,6 +1,7 @@
 // Nodes that are draining or down, damaged replicas, the moves of replicas, and what blocks them.
 
 import { get } from '../../api';
+import { nodeNow } from '../../clock';
 import { ErrorMessage, type State, StatusIcon } from '../../components';
 import { usePolled } from '../../polling';
 import { type Column, Table } from '../../table';
@@ -69,7 +70,7 @@ function noticesOf({ id, state, maintenanceUntilMs, replicas, healing }: Member)
     note('unknown', what, `It still holds ${plural(replicas, 'replica')}.`);
   }
   if (maintenanceUntilMs !== null) {
-    const left = lengthText(maintenanceUntilMs - Date.now());
+    const left = lengthText(maintenanceUntilMs - nodeNow());
     note('unknown', 'is in maintenance.', `For ${left}, its replicas aren’t rebuilt when it is down.`);
   }
   return found;

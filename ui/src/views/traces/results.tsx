@@ -1,5 +1,6 @@
 // The traces that a search has found.
 
+import { nodeNow } from '../../clock';
 import { Empty, ErrorMessage, Notes, Placeholder, StatusIcon } from '../../components';
 import { type Loaded, useRequest } from '../../query';
 import { type Column, Table } from '../../table';
@@ -14,7 +15,7 @@ const MAX_NAMED_SERVICES = 3;
 
 function columnsOf(traces: Summary[], utc: boolean): Column<Summary>[] {
   const longestMs = Math.max(1, ...traces.map(({ durationMs }) => durationMs));
-  const today = dayText(Date.now(), utc);
+  const today = dayText(nodeNow(), utc);
   return [
     {
       title: 'Trace',

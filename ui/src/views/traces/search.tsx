@@ -1,6 +1,7 @@
 // The search for traces: a form that writes TraceQL, and a field for TraceQL or a trace id.
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { nodeNow } from '../../clock';
 import { ErrorMessage, Notes } from '../../components';
 import { useRequest } from '../../query';
 import { shortened } from '../../series';
@@ -20,7 +21,7 @@ const formOf = (value: (field: string) => string | null) =>
 
 /** The URL holds either the form or a query that was typed. */
 function search(form: Form, q?: string) {
-  now.set(Date.now());
+  now.set(nodeNow());
   setParams({ ...Object.fromEntries(FIELDS.map((field) => [field, form[field] || undefined])), q });
 }
 

@@ -1,0 +1,59 @@
+// The counts of the tenant's alerts. They are polled once for the bar, the tab's title, the overview and the Alerts view.
+
+import { createContext } from 'preact';
+import { get } from './api';
+import type { State } from './components';
+import { usePolled } from './polling';
+import type { Loaded } from './query';
+import { count, plural } from './units';
+
+export interface Counts {
+  /** Without pending alerts, and without those of the severity `none`. */
+  firing: number;
+  /** Those that are neither acknowledged nor suppressed. */
+  unhandled: number;
+  critical: number;
+  unhandledCritical: number;
+  acknowledged: number;
+  /** Silenced or inhibited. */
+  suppressed: number;
+  /** The most severe first. */
+  severities: { severity: string; firing: number; unhandled: number }[];
+  failingReceivers: { receiver: string; integration: string; alerts: number; lastError: string }[];
+  rules: number;
+  failingRules: number;
+}
+
+const POLL_MS = 10_000;
+
+export const AlertCounts = createContext<Loaded<Counts>>({ loading: true });
+
+/** It goes on in a hidden tab, because the tab's title has the count. */
+export const useCountsPolling = (isReady: boolean) =>
+  usePolled(
+    POLL_MS,
+    isReady ? 'counts' : undefined,
+    (signal) => get<Counts>('alert_counts', {}, { signal }),
+    {
+      whileHidden: true,
+    },
+  );
+
+/** An acknowledged alert is still a problem. A suppressed one is none, but isn't good news either. */
+export function firingState({ firing, suppressed, unhandledCritical }: Counts): State {
+  if (unhandledCritical > 0) return 'bad';
+  if (firing > suppressed) return 'warn';
+  return firing > 0 ? 'unknown' : 'good';
+}
+
+export function firingText({ firing, critical, unhandled, acknowledged, suppressed }: Counts): string {
+  if (firing === 0) return 'No alerts are firing.';
+  const all = `${plural(firing, `${critical === firing ? 'critical ' : ''}alert`)} ${firing === 1 ? 'is' : 'are'} firing`;
+  if (unhandled > 0)
+    return critical > 0 && critical < firing ? `${all}, ${count(critical)} critical.` : `${all}.`;
+  const how = [acknowledged > 0 && 'acknowledged', suppressed > 0 && 'muted'].filter(Boolean).join(' or ');
+  return `${all}, ${firing === 1 ? 'and is' : 'all'} ${how}.`;
+}
+
+export const failingReceiversOf = ({ failingReceivers }: Counts) =>
+  new Set(failingReceivers.map(({ receiver }) => receiver)).size;

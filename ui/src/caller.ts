@@ -1,0 +1,61 @@
+// Who is logged in, which tenants they may read, and what time it is on the node.
+
+import { useEffect, useState } from 'preact/hooks';
+import { get } from './api';
+import { clockOffsetMs, nodeNow, offsetOf } from './clock';
+import { usePolled } from './polling';
+import { Store } from './store';
+import { now, setParams, useUrlState } from './url_state';
+
+export interface Caller {
+  /** Null if the cluster needs no login. */
+  name: string | null;
+  scopes: string[];
+  /** The tenant of a request that names none. */
+  tenant: string;
+  tenants: string[];
+  /** The node's clock, in milliseconds. */
+  time: number;
+}
+
+/** The browser's clock may be set at any time. */
+const POLL_MS = 60_000;
+/** A node in trouble must not keep the view from loading. */
+const MAX_WAIT_MS = 1_000;
+/** A smaller change of the offset isn't worth drawing all charts again. */
+const MIN_JUMP_MS = 5_000;
+
+export const caller = new Store<Caller | undefined>(undefined);
+
+export const isLimitedToTenants = ({ name, scopes }: Caller) =>
+  name !== null && !scopes.some((scope) => scope.endsWith('@*'));
+
+/** The key in `localStorage` of the name that the user goes by if the cluster needs no login. */
+export const OWN_NAME = 'quorate-name';
+
+async function fetchCaller(signal: AbortSignal) {
+  const sentMs = Date.now();
+  const found = await get<Caller>('status/caller', {}, { signal, tenant: '' });
+  const [before, offset] = [clockOffsetMs.get(), offsetOf(found.time, sentMs, Date.now())];
+  clockOffsetMs.set(offset);
+  if (Math.abs(offset - before) > MIN_JUMP_MS) now.set(nodeNow());
+  caller.set(found);
+  return found;
+}
+
+/** Keeps `caller` and the clock up to date. Returns true once a view would ask for the right tenant and time. */
+export function useCallerPolling(): boolean {
+  const { data, error } = usePolled(POLL_MS, 'caller', fetchCaller);
+  const [hasWaited, setWaited] = useState(false);
+  useEffect(() => {
+    const timer = setTimeout(() => setWaited(true), MAX_WAIT_MS);
+    return () => clearTimeout(timer);
+  }, []);
+  // The node takes the default tenant for a login with several tenants, even if that login may not read it.
+  const isLost = !useUrlState().params.get('tenant') && data && !data.tenants.includes(data.tenant);
+  const home = isLost && isLimitedToTenants(data) ? data.tenants[0] : undefined;
+  useEffect(() => {
+    if (home) setParams({ tenant: home }, { replace: true });
+  }, [home]);
+  return !home && (hasWaited || !!data || !!error);
+}

@@ -1,0 +1,221 @@
+// The bar's links to the views, and its menu with the login, the tenants and the user's preferences.
+
+import type { ComponentChildren } from 'preact';
+import { useContext, useEffect, useRef, useState } from 'preact/hooks';
+import { AlertCounts, firingState, firingText } from './alert_counts';
+import { isLoggedIn, loginPrompt, logOut } from './api';
+import { caller, OWN_NAME } from './caller';
+import { chooseTheme, THEMES, theme } from './colours';
+import { Icon } from './components';
+import { ROUTES, VIEWS, type View } from './routes';
+import { Store, useStore } from './store';
+import { setParams, urlOf, useUrlState } from './url_state';
+
+const narrow = matchMedia('(max-width: 900px)');
+
+/** Whether the bar has room only for the alerts and the menu. */
+const isNarrow = new Store(narrow.matches);
+narrow.addEventListener('change', () => isNarrow.set(narrow.matches));
+
+interface MenuProps {
+  label: ComponentChildren;
+  children: ComponentChildren;
+  name?: string;
+  isCurrent?: boolean;
+}
+
+/** It closes on Escape, when a link in it is followed, and when a click or the focus goes elsewhere. */
+function Menu({ label, children, name = '', isCurrent }: MenuProps) {
+  const menu = useRef<HTMLDetailsElement>(null);
+  const [isOpen, setOpen] = useState(false);
+  useEffect(() => {
+    const close = (event: Event) => {
+      const [details, target] = [menu.current, event.target as Element];
+      const isEscape = (event as KeyboardEvent).key === 'Escape';
+      if (!details?.open) return;
+      if (isEscape || (event.type === 'click' && details.contains(target) && target.closest('a')))
+        details.querySelector('summary')?.focus();
+      else if (details.contains(target)) return;
+      details.open = false;
+    };
+    const stop = new AbortController();
+    // Capturing sees a click before it has replaced its target.
+    for (const type of ['click', 'focusin', 'keydown'])
+      document.addEventListener(type, close, { signal: stop.signal, capture: true });
+    return () => stop.abort();
+  }, []);
+  return (
+    <details ref={menu} class={`menu ${name}`} onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary class={isCurrent ? 'current' : ''}>{label}</summary>
+      <div>{isOpen && children}</div>
+    </details>
+  );
+}
+
+/** Muted alerts are not counted. If the counts are unknown, it says so rather than show none. */
+function AlertBadge() {
+  const { data, error } = useContext(AlertCounts);
+  const firing = data ? data.firing - data.suppressed : 0;
+  if (error)
+    return (
+      <span class="badge" title={`Alerts could not be checked: ${error.message}`}>
+        ?
+      </span>
+    );
+  if (!data || firing === 0) return null;
+  return (
+    <span class={`badge ${firingState(data)}`} title={firingText(data)}>
+      {firing > 999 ? '999+' : firing}
+    </span>
+  );
+}
+
+export function Navigation() {
+  const { view } = useUrlState();
+  const isShort = useStore(isNarrow);
+  const menuOf = (name: View) => ROUTES[name].menu ?? (isShort && name !== 'alerts' ? 'Watch' : undefined);
+  const links = (menu: string | undefined) =>
+    VIEWS.filter((name) => menuOf(name) === menu).map((name) => (
+      <a key={name} href={urlOf(name)} aria-current={name === view ? 'page' : undefined}>
+        {ROUTES[name].title} {name === 'alerts' && <AlertBadge />}
+      </a>
+    ));
+  const isInMenu = menuOf(view) !== undefined;
+  const label = (
+    <>
+      {isInMenu && <span class="unseen">More views. Current: </span>}
+      {isInMenu ? ROUTES[view].title : 'More'}
+      <Icon name="down" />
+    </>
+  );
+  return (
+    <nav aria-label="Views">
+      {links(undefined)}
+      <Menu label={label} isCurrent={isInMenu}>
+        {[...new Set(VIEWS.map(menuOf))].map(
+          (menu) =>
+            menu && (
+              <div key={menu}>
+                <h2>{menu}</h2>
+                {links(menu)}
+              </div>
+            ),
+        )}
+      </Menu>
+    </nav>
+  );
+}
+
+interface ChoiceProps<T> {
+  title: string;
+  options: readonly T[];
+  chosen: T;
+  onChoice: (option: T) => void;
+}
+
+function Choice<T extends string>({ title, options, chosen, onChoice }: ChoiceProps<T>) {
+  return (
+    <div role="group" aria-label={title}>
+      <h2>{title}</h2>
+      <div class="choice">
+        {options.map((option) => (
+          <button
+            key={option}
+            type="button"
+            aria-pressed={option === chosen}
+            onClick={() => onChoice(option)}
+          >
+            {option}
+          </button>
+        ))}
+      </div>
+    </div>
+  );
+}
+
+function Identity() {
+  const who = useStore(caller);
+  if (who?.name === null)
+    return (
+      <label>
+        <h2>Your name on silences and acknowledgements</h2>
+        <input
+          defaultValue={localStorage.getItem(OWN_NAME) ?? ''}
+          maxLength={50}
+          onInput={(event) => localStorage.setItem(OWN_NAME, event.currentTarget.value.trim())}
+        />
+      </label>
+    );
+  const leave = () => {
+    logOut();
+    location.reload();
+  };
+  return (
+    <>
+      {who && (
+        <p>
+          Logged in as <b>{who.name}</b>
+          <br />
+          <span class="faint">{who.scopes.join(', ')}</span>
+        </p>
+      )}
+      <div class="controls">
+        <button type="button" onClick={() => loginPrompt.set('')}>
+          {who ? 'Switch login' : 'Log in'}
+        </button>
+        {isLoggedIn() && (
+          <button type="button" onClick={leave}>
+            Log out
+          </button>
+        )}
+      </div>
+    </>
+  );
+}
+
+export function Account() {
+  const { view, params } = useUrlState();
+  const who = useStore(caller);
+  const tenant = params.get('tenant') || who?.tenant;
+  const tenants = [...new Set([...(who?.tenants ?? []), ...(tenant ? [tenant] : [])])];
+  const hasTenants = tenants.some((name) => name !== 'default');
+  const label = (
+    <>
+      {hasTenants && (
+        <span>
+          <span class="wide">tenant </span>
+          <b>{tenant}</b>
+        </span>
+      )}
+      <Icon name="user" />
+      {who?.name && <span class="login">{who.name}</span>}
+      <span class="unseen">Account and preferences</span>
+    </>
+  );
+  return (
+    <Menu name="account" label={label}>
+      <Identity />
+      {tenants.length > 1 && (
+        <div>
+          <h2>Tenant</h2>
+          <ul aria-label="Tenants">
+            {tenants.map((name) => (
+              <li key={name}>
+                <a href={urlOf(view, { tenant: name })} aria-current={name === tenant || undefined}>
+                  {name}
+                </a>
+              </li>
+            ))}
+          </ul>
+        </div>
+      )}
+      <Choice title="Theme" options={THEMES} chosen={useStore(theme)} onChoice={chooseTheme} />
+      <Choice
+        title="Time zone"
+        options={['local', 'UTC']}
+        chosen={params.get('tz') === 'utc' ? 'UTC' : 'local'}
+        onChoice={(zone) => setParams({ tz: zone === 'UTC' ? 'utc' : undefined }, { replace: true })}
+      />
+    </Menu>
+  );
+}

@@ -1,0 +1,72 @@
+// Runs the changes that the user asks for, and reports their outcome where it is seen however far the list is scrolled.
+
+import { useEffect } from 'preact/hooks';
+import { ApiError, loginPrompt, refreshCount } from '../../api';
+import { ErrorMessage, IconButton } from '../../components';
+import { Store, useStore } from '../../store';
+
+/** How long a success is reported. An error stays until it is dismissed. */
+const SHOWN_MS = 30_000;
+
+interface Done {
+  text: string;
+  undo?: Action;
+}
+
+type Action = () => Promise<Done>;
+
+interface Outcome {
+  action: Action;
+  /** The action is still running while neither this nor `error` is set. */
+  done?: Done;
+  error?: ApiError;
+}
+
+export const outcome = new Store<Outcome | undefined>(undefined);
+
+/** If the action needs another login, this opens the login dialog, and `Notice` repeats the action after the login. */
+export async function runAction(action: Action) {
+  outcome.set({ action });
+  try {
+    outcome.set({ action, done: await action() });
+    refreshCount.set(refreshCount.get() + 1);
+  } catch (reason) {
+    const error = reason instanceof ApiError ? reason : new ApiError(0, String(reason));
+    outcome.set({ action, error });
+    if (error.needsLogin) loginPrompt.set(error.message);
+  }
+}
+
+export function Notice() {
+  const last = useStore(outcome);
+  const logins = useStore(refreshCount);
+  useEffect(() => {
+    const failed = outcome.get();
+    if (failed?.error?.needsLogin) runAction(failed.action);
+  }, [logins]);
+  // An action must not be repeated or undone in another tenant.
+  useEffect(() => () => outcome.set(undefined), []);
+  useEffect(() => {
+    if (!last?.done) return;
+    const timer = setTimeout(() => outcome.set(undefined), SHOWN_MS);
+    return () => clearTimeout(timer);
+  }, [last]);
+  const undo = last?.done?.undo;
+  const dismiss = <IconButton icon="close" label="Dismiss" onClick={() => outcome.set(undefined)} />;
+  return (
+    <div class="notice" role="status">
+      {last?.error && <ErrorMessage error={last.error}>{dismiss}</ErrorMessage>}
+      {last && !last.error && (
+        <div class="note">
+          <div>{last.done?.text ?? 'Saving…'}</div>
+          {undo && (
+            <button type="button" class="link" onClick={() => runAction(undo)}>
+              Undo
+            </button>
+          )}
+          {dismiss}
+        </div>
+      )}
+    </div>
+  );
+}

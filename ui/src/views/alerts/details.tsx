@@ -1,0 +1,211 @@
+// What an expanded alert shows: annotations, labels, notifications, history and a chart.
+
+import { type Alert, type Delivery, type Routing, setAcknowledged, thresholdOf } from '../../alerts';
+import { selectorFor } from '../../analysis/promql';
+import { nodeNow } from '../../clock';
+import { type State, StatusIcon } from '../../components';
+import { matchersFor, matchersText, withMatcher } from '../../matchers';
+import { Panel } from '../../panel';
+import { LOCAL } from '../../query';
+import { useStore } from '../../store';
+import { lengthText, type Span, timeText, useTimeRange } from '../../time';
+import { formatValue } from '../../units';
+import { navigate, now, setParams, urlOf, useUrlState } from '../../url_state';
+import { runAction } from './actions';
+import { AlertHistory } from './history';
+
+/** Whoever sends an alert chooses its annotations, so no other scheme becomes a link. */
+export const isWebUrl = (text: string | undefined): text is string => /^https?:\/\/\S+$/i.test(text ?? '');
+
+export const diagnosisUrl = ({ labels, activeAt }: Alert) =>
+  urlOf('changes', { alert: selectorFor(labels), at: activeAt });
+
+export function escalationText({ receiver, at }: NonNullable<Routing['nextEscalation']>): string {
+  return `escalates to ${receiver} in ${lengthText(Date.parse(at) - nodeNow())}`;
+}
+
+const DELIVERY: Record<Delivery['state'], State> = {
+  delivered: 'good',
+  retrying: 'bad',
+  muted: 'unknown',
+  pending: 'unknown',
+};
+
+function deliveryText({ state, detail, time }: Delivery): string {
+  const agoMs = time ? nodeNow() - Date.parse(time) : 0;
+  if (state === 'delivered' && agoMs > 0) return `delivered ${lengthText(agoMs)} ago`;
+  if (state === 'pending' && agoMs < 0) return `pending, due in ${lengthText(-agoMs)}`;
+  return detail ? `${state} (${detail.replace(/:\s*$/, '')})` : state;
+}
+
+function Deliveries({ routing }: { routing: Routing }) {
+  // Without a configuration, alerts go to a receiver of this name, which has no integration.
+  const isConfigured =
+    routing.receivers.some((name) => name !== 'nobody') ||
+    routing.deliveries.some(({ integration }) => integration);
+  if (!isConfigured)
+    return (
+      <p class="faint">
+        No receivers are configured. Add them with <code>quorate alerts config apply</code>.
+      </p>
+    );
+  // A node of an older version names only the receivers.
+  if (routing.deliveries.length === 0) return <p class="faint">Routed to {routing.receivers.join(', ')}</p>;
+  return (
+    <ul>
+      {routing.deliveries.map((delivery, at) => (
+        <li key={at}>
+          <StatusIcon state={DELIVERY[delivery.state]} /> {delivery.receiver}
+          {delivery.integration && ` via ${delivery.integration}`}: <bdi>{deliveryText(delivery)}</bdi>
+        </li>
+      ))}
+      {routing.nextEscalation && (
+        <li>
+          <StatusIcon state="warn" /> Unless it is acknowledged, it {escalationText(routing.nextEscalation)}.
+        </li>
+      )}
+    </ul>
+  );
+}
+
+function Annotations({ annotations }: { annotations: Alert['annotations'] }) {
+  const { summary, description, message, ...others } = annotations;
+  if (others['diagnosis'] === 'auto') delete others['diagnosis'];
+  return (
+    <>
+      {[summary, description, message].map(
+        (text, at) =>
+          text && (
+            <p key={at} class="annotation" dir="auto">
+              {text}
+            </p>
+          ),
+      )}
+      {Object.entries(others).map(([name, text]) => (
+        <p key={name} class="annotation">
+          <span class="faint">{name}: </span>
+          {isWebUrl(text) ? (
+            <a href={text} target="_blank" rel="noreferrer">
+              {text}
+            </a>
+          ) : (
+            <bdi>{text}</bdi>
+          )}
+        </p>
+      ))}
+    </>
+  );
+}
+
+/** Charts the alert's series from an hour before it became active, but for at most a week. */
+function AlertChart({ alert, rule }: { alert: Alert; rule: NonNullable<Alert['rule']> }) {
+  const [markMs, toMs] = [Date.parse(alert.activeAt), useStore(now)];
+  const time = {
+    ...useTimeRange(),
+    fromMs: Math.max(Math.min(markMs, toMs) - 3_600e3, toMs - 7 * 86_400e3),
+    toMs,
+  };
+  const drawn = thresholdOf(rule.query);
+  const own = Object.entries(alert.labels).filter(([name]) => name !== 'alertname' && !rule.labels[name]);
+  const explore = (span: Span) =>
+    navigate(
+      urlOf('explore', {
+        q: drawn.query,
+        from: new Date(span.fromMs).toISOString(),
+        to: new Date(span.toMs).toISOString(),
+      }),
+    );
+  return (
+    <Panel
+      title={rule.query}
+      {...drawn}
+      {...{ time, markMs }}
+      like={Object.fromEntries(own)}
+      with={LOCAL}
+      onSelect={explore}
+    />
+  );
+}
+
+/** Acknowledges with a comment, also in place of somebody else. */
+function Acknowledgement({ alert: { fingerprint, acknowledgement }, utc }: { alert: Alert; utc: boolean }) {
+  const submit = (event: SubmitEvent) => {
+    event.preventDefault();
+    const form = event.currentTarget as HTMLFormElement;
+    const comment = String(new FormData(form).get('comment')).trim();
+    runAction(async () => {
+      await setAcknowledged([fingerprint], true, comment);
+      form.reset();
+      return { text: 'The alert is acknowledged.' };
+    });
+  };
+  return (
+    <>
+      {acknowledgement && (
+        <p>
+          Acknowledged by <b>{acknowledgement.by}</b> at {timeText(Date.parse(acknowledgement.at), utc)}
+          {acknowledgement.comment && ': '}
+          <bdi>{acknowledgement.comment}</bdi>
+        </p>
+      )}
+      <form class="controls" onSubmit={submit}>
+        <input name="comment" aria-label="Comment" placeholder="Comment" maxLength={250} />
+        <button type="submit">{acknowledgement ? 'Take over' : 'Acknowledge with comment'}</button>
+      </form>
+    </>
+  );
+}
+
+export function AlertDetails({ alert }: { alert: Alert }) {
+  const { rule, routing, labels, generatorURL } = alert;
+  const { utc } = useTimeRange();
+  const filter = useUrlState().params.get('filter') ?? '';
+  return (
+    <div class="alert-details">
+      <div>
+        <Annotations annotations={alert.annotations} />
+        <ul class="chips" aria-label="Labels">
+          {Object.entries(labels).map(([name, value]) => (
+            <li key={name}>
+              <button
+                type="button"
+                title="Show only alerts with this label"
+                onClick={() => setParams({ filter: withMatcher(filter, name, value) })}
+              >
+                <span class="faint">{name}=</span>
+                <bdi>{value}</bdi>
+              </button>
+            </li>
+          ))}
+        </ul>
+        <p class="links">
+          <span class="faint">
+            Since {timeText(Date.parse(alert.activeAt), utc)}
+            {rule && `, value ${formatValue(Number(rule.value.replace('Inf', 'Infinity')))}`}
+          </span>
+          <a href={diagnosisUrl(alert)}>Diagnose</a>
+          {!rule && isWebUrl(generatorURL) && (
+            <a href={generatorURL} target="_blank" rel="noreferrer">
+              Source
+            </a>
+          )}
+          {routing?.silencedBy.map((id) => (
+            <a key={id} href={urlOf('alerts', { tab: 'silences', silence_id: id })}>
+              Open its silence
+            </a>
+          ))}
+        </p>
+        {routing && <Acknowledgement alert={alert} utc={utc} />}
+      </div>
+      {routing && (
+        <div>
+          <h4>Notifications</h4>
+          <Deliveries routing={routing} />
+          <h4>History</h4>
+          <AlertHistory labels={matchersText(matchersFor(labels))} />
+        </div>
+      )}
+      {rule && <AlertChart alert={alert} rule={rule} />}
+    </div>
+  );
+}

@@ -1,0 +1,265 @@
+// The list of alerts: groups of compact rows that expand.
+
+import { useState } from 'preact/hooks';
+import * as api from '../../alerts';
+import { nodeNow } from '../../clock';
+import { Empty, ErrorMessage, Icon, Placeholder, StatusIcon } from '../../components';
+import { LabelList } from '../../labels';
+import { matchersFor, matchersText, withMatcher } from '../../matchers';
+import { usePolled } from '../../polling';
+import { lengthText } from '../../time';
+import { count, plural } from '../../units';
+import { setParams, useUrlState } from '../../url_state';
+import { runAction } from './actions';
+import { AlertDetails, diagnosisUrl, escalationText, isWebUrl } from './details';
+import { FilterBar, type Filters, filtersOf, groupingOf, UNGROUPED } from './filters';
+
+const POLL_MS = 10_000;
+/** How many groups or ungrouped alerts are listed at first. */
+const PAGE = 50;
+/** More would let the storm of one rule push the others out of sight. */
+const ROWS_PER_GROUP = 3;
+/** With more groups, the node would list no alerts for the last ones. */
+const MAX_GROUPS = 300;
+
+/** Runs `change`, which returns the fingerprints of the alerts that it has acknowledged or unacknowledged. */
+function acknowledge(isOn: boolean, change: () => Promise<string[]>) {
+  runAction(async () => {
+    const changed = await change();
+    const text = (word: string) => `${word} ${plural(changed.length, 'alert')}.`;
+    if (!isOn) return { text: text('Unacknowledged') };
+    const undo = () => api.setAcknowledged(changed, false).then(() => ({ text: text('Unacknowledged') }));
+    return { text: text('Acknowledged'), ...(changed.length > 0 && { undo }) };
+  });
+}
+
+function Status({ alert: { urgency, activeAt, routing, acknowledgement } }: { alert: api.Alert }) {
+  const age = lengthText(nodeNow() - Date.parse(activeAt));
+  return (
+    <p class="status">
+      <span class="faint">
+        {urgency === 'pending' ? 'pending' : 'firing'} for {age}
+      </span>
+      {urgency === 'expected' && <span class="tag">expected to fire</span>}
+      {routing?.silenced && <span class="tag">silenced</span>}
+      {routing?.inhibited && <span class="tag">inhibited</span>}
+      {acknowledgement && <span class="tag good">acknowledged by {acknowledgement.by}</span>}
+      {routing?.deliveries.some(({ state }) => state === 'retrying') && (
+        <span class="tag bad">notification failing</span>
+      )}
+      {routing?.nextEscalation && <span class="tag warn">{escalationText(routing.nextEscalation)}</span>}
+    </p>
+  );
+}
+
+/** The only alert of a list starts expanded, since a link has probably led to it. */
+function AlertRow({ alert, isOnly }: { alert: api.Alert; isOnly: boolean }) {
+  const { fingerprint, annotations, acknowledgement, routing } = alert;
+  const [opened, setOpened] = useState<boolean>();
+  const isOpen = opened ?? isOnly;
+  const { alertname = 'unnamed', severity, ...labels } = alert.labels;
+  const text = ['summary', 'description', 'message'].map((name) => annotations[name]).filter(Boolean);
+  const runbook = [annotations['runbook_url'], annotations['runbook']].find(isWebUrl);
+  const state = api.stateOf(alert);
+  const toggle = () =>
+    acknowledge(!acknowledgement, () =>
+      api.setAcknowledged([fingerprint], !acknowledgement).then(() => [fingerprint]),
+    );
+  return (
+    <li class={`alert ${state}`}>
+      <header>
+        <div class="what">
+          <h3>
+            <button type="button" aria-expanded={isOpen} onClick={() => setOpened(!isOpen)}>
+              <Icon name="down" />
+              <StatusIcon state={state} />
+              <bdi>{alertname}</bdi>
+            </button>
+          </h3>
+          {severity && <span class="severity">{severity}</span>}
+          <Status alert={alert} />
+        </div>
+        {!isOpen && (
+          <p class="brief">
+            {text.length > 0 && <bdi>{text.join(' — ')}</bdi>}
+            {Object.keys(labels).length > 0 && <LabelList labels={labels} max={60} />}
+          </p>
+        )}
+        <div class="actions">
+          {runbook && (
+            <a href={runbook} target="_blank" rel="noreferrer">
+              Runbook
+            </a>
+          )}
+          {annotations['diagnosis'] === 'auto' && <a href={diagnosisUrl(alert)}>Diagnosis</a>}
+          {(acknowledgement || api.isUnhandled(alert)) && (
+            <button type="button" onClick={toggle}>
+              {acknowledgement ? 'Unacknowledge' : 'Acknowledge'}
+            </button>
+          )}
+          {!routing?.silenced && (
+            <button
+              type="button"
+              onClick={() => setParams({ silence: matchersText(matchersFor(alert.labels)) })}
+            >
+              Silence
+            </button>
+          )}
+        </div>
+      </header>
+      {isOpen && <AlertDetails alert={alert} />}
+    </li>
+  );
+}
+
+interface GroupProps {
+  title: string;
+  /** They select the group's alerts. */
+  filters: Filters;
+  group: Pick<api.Group, 'matched' | 'alerts'> & Partial<api.Group>;
+  isOnly: boolean;
+  onShowAll?: () => void;
+}
+
+function AlertGroup({ title, filters, group, isOnly, onShowAll }: GroupProps) {
+  const { matched, alerts, unhandled, critical, pending } = group;
+  const isOn = !!unhandled || alerts.some(api.isUnhandled);
+  const owners = [...new Set(alerts.flatMap(({ acknowledgement }) => acknowledgement?.by ?? []))];
+  const facts = [
+    plural(matched, 'alert'),
+    critical && `${count(critical)} critical`,
+    pending && `${count(pending)} pending`,
+    unhandled && unhandled < matched && `${count(unhandled)} unhandled`,
+    !isOn && owners.length > 0 && `acknowledged by ${owners.join(', ')}`,
+  ];
+  // The row of a single alert already has its name and its buttons.
+  const hasHeader = matched > 1 || title !== alerts[0]?.labels['alertname'];
+  return (
+    <section class={`alert-group ${hasHeader ? 'headed' : ''}`} aria-label={title}>
+      {hasHeader && (
+        <header>
+          <div class="what">
+            <h2>
+              <bdi>{title}</bdi>
+            </h2>
+            <span class="faint">{facts.filter(Boolean).join(' · ')}</span>
+          </div>
+          {matched > 1 && (
+            <div class="actions">
+              {(isOn || owners.length > 0) && (
+                <button
+                  type="button"
+                  onClick={() => acknowledge(isOn, () => api.setAllAcknowledged(filters, isOn))}
+                >
+                  {isOn ? 'Acknowledge all' : 'Unacknowledge all'}
+                </button>
+              )}
+              {filters.filter && (
+                <button type="button" onClick={() => setParams({ silence: filters.filter })}>
+                  Silence all
+                </button>
+              )}
+            </div>
+          )}
+        </header>
+      )}
+      <ul>
+        {alerts.map((alert) => (
+          <AlertRow key={alert.fingerprint} alert={alert} isOnly={isOnly} />
+        ))}
+      </ul>
+      {onShowAll && matched > alerts.length && (
+        <button type="button" class="link" onClick={onShowAll}>
+          Show all {count(matched)}
+        </button>
+      )}
+    </section>
+  );
+}
+
+/** A result keeps what was asked for, because the URL may have changed since. */
+interface Result {
+  summary: api.Summary;
+  filters: Filters;
+  by: string;
+}
+
+function Groups({ summary, filters, by }: Result) {
+  const isOnly = summary.matched === 1;
+  if (!summary.groups) {
+    const title = Object.values(filters).some(Boolean) ? 'Matching alerts' : 'All alerts';
+    return <AlertGroup title={title} filters={filters} group={summary} isOnly={isOnly} />;
+  }
+  return (
+    <>
+      {summary.groups.map((group) => {
+        const { value } = group;
+        const filter = withMatcher(filters.filter, by, value);
+        return (
+          <AlertGroup
+            key={value}
+            title={!value ? `No ${by}` : by === 'alertname' ? value : `${by}=${value}`}
+            filters={{ ...filters, filter }}
+            onShowAll={() => setParams({ filter, group: UNGROUPED })}
+            {...{ group, isOnly }}
+          />
+        );
+      })}
+    </>
+  );
+}
+
+export function AlertList({ hasRules }: { hasRules: boolean }) {
+  const { params } = useUrlState();
+  const [filters, by] = [filtersOf(params), groupingOf(params)];
+  const [limit, setLimit] = useState(PAGE);
+  const max = by === UNGROUPED ? api.MAX_LISTED : MAX_GROUPS;
+  const asked = {
+    ...filters,
+    limit_alerts: Math.min(limit, max),
+    ...(by !== UNGROUPED && { group_by: by, limit_per_group: ROWS_PER_GROUP }),
+  };
+  const { data, error } = usePolled(POLL_MS, JSON.stringify(asked), async (signal): Promise<Result> => {
+    return { summary: await api.fetchSummary(asked, signal), filters, by };
+  });
+  // After a refused filter, the last result would pass for its result.
+  const summary = error?.status === 400 ? undefined : data?.summary;
+  const alerts = summary?.groups?.flatMap((group) => group.alerts) ?? summary?.alerts ?? [];
+  const labelNames = new Set(alerts.flatMap(({ labels }) => Object.keys(labels)));
+  labelNames.delete('alertname');
+  const shown = (summary?.groups ?? alerts).length;
+  const all = summary?.matchedGroups ?? summary?.matched ?? 0;
+  const isFiltered = Object.values(filters).some(Boolean);
+  return (
+    <>
+      {(isFiltered || all > 0) && <FilterBar labelNames={[...labelNames].sort()} />}
+      {error && <ErrorMessage error={error} />}
+      {!data && !error && <Placeholder height={120}>Loading alerts…</Placeholder>}
+      {summary?.matched === 0 && isFiltered && (
+        <Empty>No current alert matches these filters. Alerts that have resolved are in the history.</Empty>
+      )}
+      {summary?.matched === 0 && !isFiltered && !hasRules && (
+        <Empty>
+          No rules are configured. Add them with <code>quorate rules apply FILE</code>.
+        </Empty>
+      )}
+      {data && all > 0 && (
+        <div class="alert-groups">
+          <Groups {...data} />
+        </div>
+      )}
+      {all > shown && (
+        <p class="faint">
+          Showing the first {count(shown)} of {plural(all, summary?.groups ? 'group' : 'alert')}.{' '}
+          {limit < max ? (
+            <button type="button" class="link" onClick={() => setLimit(limit * 3)}>
+              Show more
+            </button>
+          ) : (
+            'Use the filters to find the others.'
+          )}
+        </p>
+      )}
+    </>
+  );
+}

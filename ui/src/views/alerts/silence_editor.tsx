@@ -1,0 +1,239 @@
+// The dialog that creates or changes a silence. Opening it from a link changes nothing yet.
+
+import type { ComponentChildren } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import * as api from '../../alerts';
+import { nodeNow } from '../../clock';
+import { ErrorMessage, Placeholder, StatusIcon, useModal } from '../../components';
+import { LabelList } from '../../labels';
+import { matchersText, parseMatchers } from '../../matchers';
+import { useRequest } from '../../query';
+import { useStore } from '../../store';
+import { timeText, useTimeRange } from '../../time';
+import { count, plural } from '../../units';
+import { setParams, useUrlState } from '../../url_state';
+import { outcome, runAction } from './actions';
+import { silenceSpan } from './silence_span';
+
+const DURATIONS = ['1h', '2h', '8h', '1d', '1w'];
+const MAX_PREVIEWED = 5;
+const TYPING_PAUSE_MS = 250;
+
+const close = () =>
+  setParams({ silence: undefined, silence_id: undefined, comment: undefined }, { replace: true });
+
+/** The alerts that the matchers select at present. The node evaluates them, so its regular expressions apply. */
+function Preview({ filter }: { filter: string }) {
+  const [settled, setSettled] = useState(filter);
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(filter), TYPING_PAUSE_MS);
+    return () => clearTimeout(timer);
+  }, [filter]);
+  const { data, error, loading } = useRequest(settled, (signal) =>
+    api.fetchSummary({ filter: settled, limit_alerts: MAX_PREVIEWED }, signal),
+  );
+  if (error) return <ErrorMessage error={error} />;
+  if (!data) return <p class="faint loading">Looking for matching alerts…</p>;
+  const { matched, alerts } = data;
+  return (
+    <div class={loading || settled !== filter ? 'loading' : ''}>
+      <b>
+        {matched === 0
+          ? 'No alert matches at present.'
+          : `${plural(matched, 'alert matches', 'alerts match')} at present.`}
+      </b>
+      <ul>
+        {alerts.map((alert) => {
+          const { alertname = 'unnamed', ...labels } = alert.labels;
+          return (
+            <li key={alert.fingerprint}>
+              <StatusIcon state={api.stateOf(alert)} />{' '}
+              <LabelList labels={{ ...labels, __name__: alertname }} max={40} />
+            </li>
+          );
+        })}
+        {matched > alerts.length && <li class="faint">and {count(matched - alerts.length)} more</li>}
+      </ul>
+    </div>
+  );
+}
+
+interface FormProps {
+  matchers: string;
+  comment: string;
+  /** The silence to change. */
+  old?: api.Silence;
+}
+
+function Form({ old, ...given }: FormProps) {
+  const { utc } = useTimeRange();
+  const shown = (time: string) => timeText(Date.parse(time), utc);
+  const [fields, setFields] = useState({
+    ...given,
+    start: old ? shown(old.startsAt) : 'now',
+    end: old ? shown(old.endsAt) : '2h',
+  });
+  const field = (name: keyof typeof fields) => ({
+    value: fields[name],
+    required: true,
+    onInput: ({ currentTarget }: { currentTarget: { value: string } }) =>
+      setFields((before) => ({ ...before, [name]: currentTarget.value })),
+  });
+  const last = useStore(outcome);
+  const matchers = parseMatchers(fields.matchers);
+  const span = silenceSpan(fields.start, fields.end, nodeNow(), utc);
+  const isValid = matchers && typeof span !== 'string';
+  const submit = (event: SubmitEvent) => {
+    event.preventDefault();
+    // A duration counts from the moment of saving.
+    const span = silenceSpan(fields.start, fields.end, nodeNow(), utc);
+    if (!matchers || typeof span === 'string') return;
+    // With another start, the node would replace the silence instead of changing it.
+    const keepsStart = old && fields.start === shown(old.startsAt);
+    const startsAt = keepsStart ? old.startsAt : new Date(span.fromMs).toISOString();
+    const endsAt = new Date(span.toMs).toISOString();
+    runAction(async () => {
+      await api.saveSilence({ id: old?.id, matchers, startsAt, endsAt, comment: fields.comment.trim() });
+      close();
+      return { text: `The silence lasts until ${shown(endsAt)}.` };
+    });
+  };
+  return (
+    <form onSubmit={submit}>
+      <label>
+        Matchers
+        <textarea
+          rows={3}
+          spellcheck={false}
+          autocapitalize="off"
+          aria-invalid={!matchers}
+          {...field('matchers')}
+        />
+      </label>
+      <div class="preview" role="status">
+        {matchers ? (
+          <Preview filter={matchersText(matchers)} />
+        ) : (
+          <p>
+            {fields.matchers.trim() && 'These matchers are not valid. '}Write them as{' '}
+            <code>alertname="DiskFull", instance=~"db-.*"</code>, with commas between them.
+          </p>
+        )}
+      </div>
+      <div class="when">
+        <label>
+          Start
+          <input {...field('start')} />
+        </label>
+        <label>
+          Duration or end
+          <input {...field('end')} />
+        </label>
+        <div class="choice" role="group" aria-label="Common durations">
+          {DURATIONS.map((end) => (
+            <button
+              key={end}
+              type="button"
+              aria-pressed={end === fields.end}
+              onClick={() => setFields({ ...fields, end })}
+            >
+              {end}
+            </button>
+          ))}
+        </div>
+      </div>
+      {typeof span === 'string' ? (
+        <p class="invalid" role="alert">
+          {span}
+        </p>
+      ) : (
+        <p class="faint">
+          From {timeText(span.fromMs, utc)} until {timeText(span.toMs, utc)}, {utc ? 'UTC' : 'local time'}
+        </p>
+      )}
+      <label>
+        Reason
+        <input autofocus={!!given.matchers} {...field('comment')} />
+      </label>
+      {last?.error && <ErrorMessage error={last.error} />}
+      <div class="buttons">
+        {old && (
+          <button type="button" onClick={() => expire(old.id, close)}>
+            Expire
+          </button>
+        )}
+        <button type="button" onClick={cancel}>
+          Cancel
+        </button>
+        <button type="submit" class="main" disabled={!isValid || (last && !last.done && !last.error)}>
+          {old ? 'Save' : 'Create silence'}
+        </button>
+      </div>
+    </form>
+  );
+}
+
+/** A save that has failed must not be repeated by a later login. */
+function cancel() {
+  outcome.set(undefined);
+  close();
+}
+
+export function expire(id: string, then?: () => void) {
+  runAction(async () => {
+    await api.expireSilence(id);
+    then?.();
+    return { text: 'The silence has expired.' };
+  });
+}
+
+function Dialog({ title, children }: { title: string; children: ComponentChildren }) {
+  // The error of an earlier action would pass for one of this form.
+  useEffect(() => outcome.set(undefined), []);
+  return (
+    <dialog ref={useModal()} class="silence-editor" aria-labelledby="silence-title" onClose={cancel}>
+      <h2 id="silence-title">{title}</h2>
+      {children}
+    </dialog>
+  );
+}
+
+function Existing({ id }: { id: string }) {
+  const { data, error } = useRequest(id, (signal) => api.fetchSilence(id, signal));
+  const isExpired = data?.status.state === 'expired';
+  return (
+    <Dialog title={isExpired ? 'Recreate an expired silence' : 'Edit silence'}>
+      {data ? (
+        <>
+          <p class="faint">By {data.createdBy}</p>
+          <Form
+            matchers={matchersText(data.matchers)}
+            comment={data.comment}
+            {...(!isExpired && { old: data })}
+          />
+        </>
+      ) : error ? (
+        <ErrorMessage error={error}>
+          <button type="button" onClick={cancel}>
+            Close
+          </button>
+        </ErrorMessage>
+      ) : (
+        <Placeholder height={300} />
+      )}
+    </Dialog>
+  );
+}
+
+/** It is open while the URL has `silence`, with the matchers of a new silence, or `silence_id`. */
+export function SilenceEditor() {
+  const { params } = useUrlState();
+  const [id, matchers] = [params.get('silence_id'), params.get('silence')];
+  if (id) return <Existing key={id} id={id} />;
+  if (matchers === null) return null;
+  return (
+    <Dialog key={matchers} title="New silence">
+      <Form matchers={matchers} comment={params.get('comment') ?? ''} />
+    </Dialog>
+  );
+}
