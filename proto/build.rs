@@ -13,6 +13,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "quorate/v1/backups.proto",
         "quorate/v1/alerts.proto",
         "quorate/v1/cleaning.proto",
+        "quorate/v1/dashboards.proto",
         "quorate/v1/scrape.proto",
         "quorate/v1/traces.proto",
         "quorate/internal/v1/internal.proto",

@@ -72,6 +72,9 @@ pub enum Command {
     /// Manage silences.
     #[command(alias = "silences")]
     Silence(crate::alerts::SilenceArgs),
+    /// Check, store and list Grafana dashboards, which the web UI shows.
+    #[command(alias = "dashboard")]
+    Dashboards(crate::dashboards::DashboardsArgs),
     /// Manage tokens and users.
     Access(crate::access::AccessArgs),
     /// Show the audit log: recent changes and denied requests.
@@ -112,6 +115,7 @@ impl Command {
                 Command::Rules(args) => crate::rules::run(args).await,
                 Command::Alerts(args) => crate::alerts::run(args).await,
                 Command::Silence(args) => crate::alerts::run_silence(args).await,
+                Command::Dashboards(args) => crate::dashboards::run(args).await,
                 Command::Access(args) => crate::access::run(args).await,
                 Command::Audit(args) => crate::audit::run(args).await,
                 Command::Cert(args) => crate::cert::run(args),

@@ -17,6 +17,7 @@ pub mod cluster;
 mod command;
 mod connect;
 mod csv;
+pub mod dashboards;
 pub mod dev;
 mod dev_cluster;
 pub mod export;

@@ -8,6 +8,7 @@ use quorate_proto::v1::alerts_client::AlertsClient;
 use quorate_proto::v1::backups_client::BackupsClient;
 use quorate_proto::v1::cleaning_client::CleaningClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
+use quorate_proto::v1::dashboards_client::DashboardsClient;
 use quorate_proto::v1::invitations_client::InvitationsClient;
 use quorate_proto::v1::membership_client::MembershipClient;
 use quorate_proto::v1::query_client::QueryClient;
@@ -91,6 +92,10 @@ impl Attempt {
 
     pub(crate) fn cleaning(&self) -> CleaningClient<Channel> {
         CleaningClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
+    }
+
+    pub(crate) fn dashboards(&self) -> DashboardsClient<Channel> {
+        DashboardsClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
     }
 
     pub(crate) fn membership(&self) -> MembershipClient<Channel> {

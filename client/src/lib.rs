@@ -23,6 +23,7 @@ mod backups;
 mod call;
 mod cleaning;
 mod cluster;
+mod dashboards;
 mod encoded;
 mod endpoints;
 mod error;
@@ -67,6 +68,9 @@ pub use quorate_proto::v1::{
     BlockedMove, GroupPlacement, Healing, LeaderMove, Member, MembershipSettings, MembershipStatus,
     PlanMovesRequest, ReplicaMove, ReplicaScrub, SetNodeRequest, SetSettingsRequest, healing, member,
     replica_move,
+};
+pub use quorate_proto::v1::{
+    DashboardReport, DashboardSummary, GetDashboardResponse, PanelProblem, SaveDashboardResponse,
 };
 pub use quorate_proto::v1::{
     DeleteSpansRequest, FoundService, FoundSpan, FoundSpanSet, FoundTrace, GetTraceResponse,

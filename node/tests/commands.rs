@@ -70,6 +70,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("rules apply FILE", "rules apply alerts.yml"),
     ("scrape apply FILE", "scrape apply prometheus.yml"),
     ("cleaning apply FILE", "cleaning apply cleaning.yml"),
+    ("dashboards apply FILE", "dashboards apply hosts.json"),
     // These two name addresses that aren't this test's. deploy.rs checks them.
     ("apply deploy/prometheus.yml", "apply prometheus.yml"),
     ("apply deploy/alertmanager.yml", "apply alertmanager.yml"),
@@ -352,12 +353,14 @@ fn every_command_that_needs_only_a_node_succeeds() {
     for (folder, file, text) in [
         ("rules", "slo.yml", recording),
         ("tests", "slo.yml", "rule_files: [../rules/slo.yml]\n"),
+        ("dashboards", "empty.json", r#"{"title": "Empty", "panels": []}"#),
     ] {
         std::fs::create_dir(home.join(folder)).unwrap();
         std::fs::write(home.join(folder).join(file), text).unwrap();
     }
     let config = "route: {receiver: db-pager}\nreceivers: [{name: db-pager}]\n";
     std::fs::write(home.join("alertmanager.yml"), config).unwrap();
+    std::fs::write(home.join("hosts.json"), crate::dashboards::FILE).unwrap();
     std::fs::write(home.join("prometheus.yml"), "scrape_configs: [{job_name: none}]").unwrap();
     std::fs::copy(root().join("deploy/cleaning.yml"), home.join("cleaning.yml")).unwrap();
     std::os::unix::fs::symlink(root().join("deploy"), home.join("deploy")).unwrap();

@@ -10,6 +10,7 @@ mod anomalies;
 mod backup;
 mod clients;
 mod commands;
+mod dashboards;
 mod deploy;
 mod diagnose;
 mod disk_space;

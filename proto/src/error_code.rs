@@ -66,6 +66,8 @@ error_codes! {
     RateLimited, "rate_limited", Unavailable, 503, "unavailable", true;
     /// Nothing of this name exists.
     NotFound, "not_found", NotFound, 404, "not_found", false;
+    /// What is stored is not what the request expects, because somebody else has changed it.
+    Conflict, "conflict", Aborted, 409, "conflict", false;
     /// An interface that the configuration leaves off.
     Disabled, "disabled", FailedPrecondition, 503, "unavailable", false;
     /// The expression is valid and can't be evaluated.
@@ -152,6 +154,7 @@ mod tests {
             ),
             RateLimited => (Storable, "the rate allows the same samples a moment later"),
             NotFound => (Nothing, "the sender's URL leads nowhere"),
+            Conflict => (NoWrite, "of dashboards"),
             Disabled => (NoWrite, "writes can't be switched off"),
             Execution => (NoWrite, "of queries"),
             QueryLimit => (NoWrite, "of queries"),

@@ -278,6 +278,11 @@ pub type Tested = (&'static str, &'static str, &'static str);
 /// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
 pub const TESTED: &[Tested] = &[
     (
+        "dashboard_acked_before_commit",
+        "node/ruler/src/tests/dashboards.rs",
+        "no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do",
+    ),
+    (
         "manifest_before_objects",
         "node/backup/store/src/tests.rs",
         "whichever_request_fails_every_finished_backup_is_whole",

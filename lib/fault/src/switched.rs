@@ -14,6 +14,7 @@ pub const MUTANTS: &[&str] = &[
     "apply_local_clock",
     "canonical_nan",
     "contradiction_ignored",
+    "dashboard_acked_before_commit",
     "dead_nodes_count_for_clock",
     "deletion_not_durable",
     "deletion_skips_ended_series",

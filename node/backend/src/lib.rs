@@ -13,6 +13,7 @@ use quorate_api::{
     AccessApi, AdminApi, ApiError, BackupApi, Caller, CleaningApi, ClusterApi, Grant, MembershipApi,
     PushgatewayApi, QueryApi, RecoveryApi, ScrapeApi, WriteApi,
 };
+use quorate_dashboards_api::DashboardApi;
 use quorate_records_api::{Deletion, TraceApi};
 use quorate_ruler_api::RulerApi;
 
@@ -41,6 +42,8 @@ pub struct Apis {
     pub access: Arc<dyn AccessApi>,
     /// Rules, alerts and notifications.
     pub ruler: Arc<dyn RulerApi>,
+    /// Stores dashboards.
+    pub dashboards: Arc<dyn DashboardApi>,
     /// Scrape jobs and their targets.
     pub scrape: Arc<dyn ScrapeApi>,
     /// Stores and finds spans.

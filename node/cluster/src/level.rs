@@ -12,7 +12,7 @@
 //! | 3 | the rules group, which holds rules and alerts |
 //! | 4 | parts with deltas; meta commands with their audit record; version 4 of the meta state, which holds what is scraped |
 //! | 5 | version 5 of the meta state, which holds documents; the journal |
-//! | 6 | changes of the rules group that take several entries; its intents without texts; an origin for a cluster that is founded at it; returns of quota, and version 6 of the meta state, which holds them; learners, moves and the states of nodes, also in that version; the documents of backups, and the command that recovers; span groups, their document and their limits; the series and the file of usage |
+//! | 6 | changes of the rules group that take several entries; its intents without texts; an origin for a cluster that is founded at it; returns of quota, and version 6 of the meta state, which holds them; learners, moves and the states of nodes, also in that version; the documents of backups, and the command that recovers; dashboards; span groups, their document and their limits; the series and the file of usage |
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
@@ -50,6 +50,8 @@ pub const BACKUPS: u32 = 6;
 pub const SPANS: u32 = 6;
 /// From here on, nodes store which metrics are read.
 pub const USAGE: u32 = 6;
+/// From here on, the rules group holds dashboards.
+pub const DASHBOARDS: u32 = 6;
 /// From here on, rules may call Quorate's own functions.
 pub const OWN_FUNCTIONS: u32 = 6;
 

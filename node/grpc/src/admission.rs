@@ -55,6 +55,10 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Cleaning", "GetCleaning") => Need::Tenant(Role::Admin),
         // Rules spend the time and memory of nodes, which all tenants share.
         ("quorate.v1.Cleaning", "ApplyCleaning") => Need::Cluster(Role::Admin),
+        ("quorate.v1.Dashboards", "ListDashboards" | "GetDashboard" | "CheckDashboard") => {
+            Need::Tenant(Role::Read)
+        }
+        ("quorate.v1.Dashboards", "SaveDashboard" | "DeleteDashboard") => Need::Tenant(Role::Rules),
         ("quorate.v1.Scrape", "ListTargets") => Need::Tenant(Role::Read),
         ("quorate.v1.Scrape", "GetScrapeConfig") => Need::Tenant(Role::Admin),
         // Jobs use the network and the files of the nodes, which belong to no tenant.

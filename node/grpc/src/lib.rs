@@ -1,5 +1,5 @@
 //! The gRPC frontend: the public services Write, Query, StreamingQuery, Cluster, Membership, Backups, Recovery, Alerts,
-//! Scrape, Cleaning and Traces, and those of OpenTelemetry.
+//! Scrape, Cleaning, Dashboards and Traces, and those of OpenTelemetry.
 //!
 //! The node behind them is reached through the traits in [`quorate_api`] alone.
 
@@ -10,6 +10,7 @@ mod caller;
 mod cardinality;
 mod cleaning;
 mod cluster;
+mod dashboards;
 mod gate;
 mod health;
 mod histogram;
@@ -37,6 +38,7 @@ use quorate_proto::v1::alerts_server::{Alerts, AlertsServer};
 use quorate_proto::v1::backups_server::{Backups, BackupsServer};
 use quorate_proto::v1::cleaning_server::{Cleaning, CleaningServer};
 use quorate_proto::v1::cluster_server::{Cluster, ClusterServer};
+use quorate_proto::v1::dashboards_server::{Dashboards, DashboardsServer};
 use quorate_proto::v1::membership_server::{Membership, MembershipServer};
 use quorate_proto::v1::query_server::{Query, QueryServer};
 use quorate_proto::v1::recovery_server::{Recovery, RecoveryServer};
@@ -135,6 +137,13 @@ impl Frontend {
     /// `quorate.v1.Cleaning`.
     pub fn cleaning(&self) -> CleaningServer<impl Cleaning + use<>> {
         CleaningServer::new(cleaning::CleaningService(self.clone())).accept_compressed(Gzip)
+    }
+
+    /// `quorate.v1.Dashboards`.
+    pub fn dashboards(&self) -> DashboardsServer<impl Dashboards + use<>> {
+        DashboardsServer::new(dashboards::DashboardsService(self.clone()))
+            .accept_compressed(Gzip)
+            .max_decoding_message_size(dashboards::MAX_REQUEST_BYTES)
     }
 
     /// `quorate.v1.Scrape`.

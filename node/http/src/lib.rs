@@ -11,6 +11,7 @@ mod app;
 mod ast;
 mod backend;
 mod body;
+mod dashboards;
 mod escape;
 mod expressions;
 mod extras;

@@ -445,7 +445,8 @@ pub(super) fn with_warnings(data: String, warnings: &[String]) -> Response {
     write_json(Success::new(Data::Raw(data.into()), warnings, &[]), false)
 }
 
-fn write_json(pieces: impl Iterator<Item = String> + Send + 'static, gzip: bool) -> Response {
+/// A successful response of these pieces, which are compressed if `gzip`.
+pub(super) fn write_json(pieces: impl Iterator<Item = String> + Send + 'static, gzip: bool) -> Response {
     let (body, compressed) = body::write(pieces, gzip);
     let mut response = Response::new(body);
     let headers = response.headers_mut();

@@ -28,9 +28,9 @@ use crate::questions;
 use crate::ruler::Ruler;
 
 /// Longest wait for an answer, elections included.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest wait for the newest state before a read uses the local one: people look at alerts when much is broken.
-const FRESH_WITHIN: Duration = Duration::from_millis(500);
+pub(crate) const FRESH_WITHIN: Duration = Duration::from_millis(500);
 /// For how long a node tries to report to the leader what it has done.
 const REPORT_WITHIN: Duration = Duration::from_secs(120);
 /// The pause before a node that is still sending is asked again.
@@ -200,6 +200,9 @@ impl GroupHandler for Ruler {
 
     fn handle(&self, _: GroupId, request: Bytes) -> BoxFuture<'_, Result<Bytes, CallError>> {
         Box::pin(async move {
+            if let Some(response) = self.handle_dashboards(&request).await {
+                return response;
+            }
             let unreadable =
                 |error| ApiError::new(ErrorCode::BadData, format!("an unreadable call: {error}"));
             let message: Message = postcard::from_bytes(&request).map_err(unreadable)?;

@@ -4,6 +4,7 @@
 mod api;
 mod backend;
 mod budget;
+mod dashboards;
 mod diagnoses;
 mod evaluate;
 mod group;

@@ -94,6 +94,12 @@ pub(crate) struct Call {
     pub(crate) reply: oneshot::Sender<Result<RulerResponse, ApiError>>,
 }
 
+/// A change of a dashboard for the leader, with the sender of its response.
+pub(crate) type DashboardCall = (
+    quorate_dashboards::Request,
+    oneshot::Sender<Result<quorate_dashboards::Response, ApiError>>,
+);
+
 /// Why the response of another node can't be decoded.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DecodeError {

@@ -19,7 +19,7 @@ use tokio::sync::{Semaphore, mpsc};
 use crate::backend::{LocalReplica, Notifier};
 use crate::diagnoses::Diagnoses;
 use crate::group::RULES_TABLE;
-use crate::message::Call;
+use crate::message::{Call, DashboardCall};
 use crate::metrics::RulerMetrics;
 
 /// The most changes that wait for the leader's loop.
@@ -71,6 +71,8 @@ pub struct Ruler {
     pub(crate) calls: mpsc::Sender<Call>,
     /// The other end of `calls`, until [`Ruler::run`] takes it.
     pub(crate) inbox: Mutex<Option<mpsc::Receiver<Call>>>,
+    /// Where changes of dashboards go while this node leads.
+    pub(crate) dashboard_inbox: Mutex<Option<mpsc::Sender<DashboardCall>>>,
     /// The notifications that this node is sending, by tenant and id.
     pub(crate) sending: Mutex<HashSet<(Arc<str>, String)>>,
     pub(crate) large_answers: Semaphore,
@@ -100,6 +102,7 @@ impl Ruler {
             replica: Mutex::default(),
             calls,
             inbox: Mutex::new(Some(inbox)),
+            dashboard_inbox: Mutex::default(),
             sending: Mutex::default(),
             large_answers: Semaphore::new(MAX_LARGE_ANSWERS),
             diagnoses: Diagnoses::default(),

@@ -70,6 +70,7 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(public.alerts())
         .add_service(public.scrape())
         .add_service(public.traces())
+        .add_service(public.dashboards())
         .add_service(public.cleaning());
     let server = quorate_transport::serve(port, raft, routes, cells.access, stop);
     tokio::select! {

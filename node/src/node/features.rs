@@ -10,6 +10,7 @@ use quorate_clean::Cleaner;
 use quorate_cluster::Ownership;
 use quorate_config::Config;
 use quorate_context::{Context, Spawner};
+use quorate_dashboards::Dashboards;
 use quorate_metrics::Metrics;
 use quorate_pushgateway::Pushgateway;
 use quorate_record_groups::Traces;
@@ -27,6 +28,7 @@ pub(super) struct Features {
     pub cleaner: Arc<Cleaner>,
     pub pushgateway: Arc<Pushgateway>,
     pub ruler: Arc<Ruler>,
+    pub dashboards: Arc<Dashboards>,
     pub backups: Arc<Backups>,
     pub recovery: Arc<Recovery>,
     pub traces: Arc<Traces>,
@@ -91,6 +93,11 @@ impl Features {
             scraping,
             cleaner,
             pushgateway,
+            dashboards: Arc::new(Dashboards::new(
+                ruler.clone(),
+                groups.audit(),
+                groups.gate.clone(),
+            )),
             ruler,
             traces,
         }

@@ -13,7 +13,7 @@ use crate::support::{data, wait_for};
 const SLOW: &str = "--store-bytes-per-second=1MiB";
 const SAMPLES: i64 = 30_000;
 
-/// A scrape job, two alerts for the series of the job `later`, and a silence for one of them.
+/// A scrape job, two alerts for the series of the job `later`, a silence for one of them, and a dashboard.
 fn configure(nodes: &Nodes, hook: &Hook) {
     let alert = |name: &str| json!({"alert": name, "expr": "count(noise{job='later'}) > 0"});
     let rules =
@@ -25,6 +25,7 @@ fn configure(nodes: &Nodes, hook: &Hook) {
     });
     nodes.apply("alerts config apply", &alerting.to_string());
     nodes.run("silence add Muted --comment planned --author test");
+    nodes.apply("dashboards apply", crate::dashboards::FILE);
     let targets = json!([{"targets": [serve(|_, _| (200, "text/plain", "answer 42\n".into()))]}]);
     let job = json!({"job_name": "job", "scrape_interval": "1s", "static_configs": targets});
     nodes.apply("scrape apply", &json!({"scrape_configs": [job]}).to_string());
@@ -49,6 +50,7 @@ fn is_quiet_until_resumed(nodes: &Nodes, hook: &Hook) {
     let scrapes = || value(nodes, 1, "count_over_time(answer[1h])");
     let restored = scrapes();
     assert!(nodes.run("cluster status").contains("is quiet"));
+    assert_eq!(nodes.run("dashboards show hosts"), crate::dashboards::FILE);
     nodes.assert_refused("backup create", "quorate cluster resume");
     write(nodes, 2, "later", 1);
     assert!(delete(nodes, "later", false).1.contains("nothing was changed"));

@@ -136,6 +136,11 @@ async fn what_a_release_stored_is_answered_alike() {
             }
             if finalize {
                 refuses_to_change_nodes(&cluster);
+                let (status, said) = crate::support::get(cluster.http(0), "/api/v1/dashboards", &[]);
+                assert!(
+                    status == 503 && said.contains("quorate cluster finalize"),
+                    "{said}"
+                );
                 let endpoint = cluster.grpc(0).to_string();
                 let finalized = quorate()
                     .args(["cluster", "finalize", "--endpoint", &endpoint])

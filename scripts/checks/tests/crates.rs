@@ -45,9 +45,11 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("ruler-api", &["alerting", "api", "proto", "series"]),
     ("records-api", &["api", "ingest", "proto", "search", "span"]),
     ("analysis-api", &["api", "proto", "query", "series"]),
+    ("dashboards-api", &["api", "dashboard-format", "proto"]),
     (
         "backend",
         &[
+            "dashboards-api",
             "analysis-api",
             "search",
             "proto",
@@ -61,6 +63,17 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
         "cluster",
         &[
             "fault", "series", "proto", "ring", "raft-log", "storage", "api", "replica", "runtime",
+        ],
+    ),
+    (
+        "dashboards",
+        &[
+            "api",
+            "cluster",
+            "dashboard-format",
+            "dashboards-api",
+            "proto",
+            "runtime",
         ],
     ),
     ("config", &["yaml", "series", "ingest", "query", "api"]),
@@ -117,6 +130,8 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "dashboard-format",
+            "dashboards-api",
             "analysis-api",
             "span",
             "series",
@@ -142,6 +157,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "http",
         &[
+            "dashboards-api",
             "analysis-api",
             "records-api",
             "search",
@@ -167,6 +183,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "grpc",
         &[
+            "dashboards-api",
             "analysis-api",
             "records-api",
             "search",
@@ -205,6 +222,8 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "ruler",
         &[
+            "dashboards",
+            "dashboards-api",
             "fault",
             "series",
             "proto",
@@ -358,6 +377,8 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "dashboards",
+            "dashboards-api",
             "analysis",
             "analysis-api",
             "record-groups",
@@ -441,6 +462,8 @@ const NESTED: &[(&str, &str)] = &[
     ("alertmanagers", "node/alertmanagers"),
     ("clean", "node/clean"),
     ("agent", "cli/agent"),
+    ("dashboards", "node/dashboards"),
+    ("dashboards-api", "node/dashboards/api"),
     ("intake", "node/intake"),
     ("http", "node/http"),
     ("grpc", "node/grpc"),

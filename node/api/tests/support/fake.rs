@@ -11,6 +11,7 @@ use futures_util::stream::{self, BoxStream, StreamExt as _};
 use parking_lot::Mutex;
 use quorate_api::*;
 use quorate_backend::Apis;
+use quorate_dashboards_api::{DashboardApi, Report, Saved, Summary};
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::{ErrorCode, v1};
 use quorate_query::value::Value;
@@ -89,6 +90,7 @@ impl Fake {
             scrape: Arc::new(NoScraping),
             traces: self.traces.clone(),
             analysis: Arc::new(quorate_analysis_api::NoAnalysis),
+            dashboards: Arc::new(EmptyDashboard),
             ruler: self.clone(),
             pending: Arc::new(move || fake.pending.lock().clone()),
         }
@@ -438,6 +440,49 @@ impl PushgatewayApi for Fake {
 
     fn groups<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<Vec<PushedGroup>, ApiError>> {
         Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
+/// Has one dashboard without panels, whatever it is asked.
+struct EmptyDashboard;
+
+impl DashboardApi for EmptyDashboard {
+    fn list<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<Vec<Summary>, ApiError>> {
+        Box::pin(async { Ok(vec![Summary::default()]) })
+    }
+
+    fn get<'a>(&'a self, _: &'a str, _: &'a str) -> BoxFuture<'a, Result<(Summary, String), ApiError>> {
+        Box::pin(async { Ok((Summary::default(), "{}".to_owned())) })
+    }
+
+    fn check<'a>(&'a self, _: &'a str, _: &'a str) -> BoxFuture<'a, Result<Report, ApiError>> {
+        Box::pin(std::future::ready(Ok(Report {
+            uid: String::new(),
+            title: String::new(),
+            panels: 0,
+            shown: 0,
+            problems: Vec::new(),
+            warnings: Vec::new(),
+        })))
+    }
+
+    fn save<'a>(
+        &'a self,
+        by: &'a Grant,
+        json: &'a str,
+        _: Option<u64>,
+    ) -> BoxFuture<'a, Result<Saved, ApiError>> {
+        Box::pin(async {
+            Ok(Saved {
+                summary: Summary::default(),
+                report: self.check(&by.tenant, json).await?,
+                is_changed: false,
+            })
+        })
+    }
+
+    fn delete<'a>(&'a self, _: &'a Grant, _: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async { Ok(()) })
     }
 }
 

@@ -98,7 +98,11 @@ impl Disk {
     /// Writes the rows that differ from the stored ones, `before`, and the head, all in one batch.
     pub(super) fn store(&self, head: &Head, rows: &Rows, before: &Rows) -> io::Result<()> {
         let family = meta_family(&self.db)?;
-        let changed = rows.iter().filter(|(key, value)| before.get(*key) != Some(value));
+        // A value that has not changed is the same allocation, so its bytes needn't be read.
+        let is_same = |old: &[u8], new: &[u8]| std::ptr::eq(old, new) || old == new;
+        let changed = rows
+            .iter()
+            .filter(|(key, value)| !before.get(*key).is_some_and(|old| is_same(old, value)));
         let changed: Vec<(&Bytes, &Bytes)> = changed.collect();
         // A batch that has to grow needs twice its size for a moment, which is much after a large change.
         let bytes = changed

@@ -6,6 +6,7 @@
 mod access;
 mod advise;
 mod alertmanager;
+mod dashboards;
 mod description;
 mod diagnose;
 mod explain;
@@ -46,6 +47,7 @@ pub(crate) fn sections() -> Vec<Section> {
         alertmanager::alerts(),
         alertmanager::silences(),
         alertmanager::configuration(),
+        dashboards::section(),
         node::discovery(),
         node::storage(),
         node::status(),

@@ -8,6 +8,7 @@ mod attempt;
 mod backlog;
 mod changes;
 mod commit;
+mod dashboards;
 mod evaluations;
 mod notify;
 mod outbox;
@@ -109,6 +110,9 @@ pub(crate) async fn lead(
         for (name, rows) in tenants {
             workers.start(&name, rows, false);
         }
+        workers
+            .tasks
+            .spawn(dashboards::commit_changes(leadership.clone(), table.clone()));
         workers.serve(calls).await
     };
     let handover = async {

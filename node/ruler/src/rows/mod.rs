@@ -147,13 +147,15 @@ fn prefix(tenant: &str) -> Vec<u8> {
     postcard::to_allocvec(tenant).unwrap_or_default()
 }
 
-/// The rows of each tenant, and the keys of parts that a leader has staged without completing them.
+/// The rows of each tenant without its dashboards, and the keys of parts that a leader has staged without completing them.
 pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Stored>, Vec<Bytes>) {
     let (mut tenants, mut staged) = (BTreeMap::<String, Vec<_>>::new(), Vec::new());
     for (key, value) in rows {
         if key.starts_with(STAGED) {
             staged.push(key);
-        } else if let Ok(name) = postcard::from_bytes::<&str>(&key) {
+        } else if !key.starts_with(quorate_dashboards::PREFIX)
+            && let Ok(name) = postcard::from_bytes::<&str>(&key)
+        {
             match tenants.get_mut(name) {
                 Some(rows) => rows.push((key, value)),
                 None => drop(tenants.insert(name.to_owned(), vec![(key.clone(), value)])),

@@ -36,6 +36,7 @@ fn tenants_are_loaded_as_they_were_saved() {
     let mut rows: table::Rows = saved(&mut tenant, Formats::Level6).into_iter().collect();
     assert_eq!(saved(&mut tenant, Formats::Level6), []);
     rows.insert(STAGED.into(), "part".into());
+    rows.insert(quorate_dashboards::PREFIX.into(), "revision".into());
     let (mut tenants, staged) = by_tenant(rows);
     assert_eq!((tenants.len(), staged.len()), (1, 1));
     let loaded = load(tenants.remove("t").unwrap(), 0).unwrap();

@@ -21,6 +21,7 @@ pub(super) const STATUSES: &[(u16, &str)] = &[
     (401, "The request has no valid credential."),
     (403, "The credential lacks the role."),
     (404, "The object does not exist."),
+    (409, "The object is not at the revision that the request expects."),
     (413, "The body exceeds a limit."),
     (414, "The path is too long."),
     (415, "The content type or the content encoding is not supported."),

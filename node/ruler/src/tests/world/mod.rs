@@ -48,7 +48,7 @@ const STORM: usize = 150;
 const MAX_ENTRY_BYTES: usize = 8 << 10;
 
 const STORM_RULES: &str = "name: hosts\nrules: [{alert: Down, expr: storm, annotations: {summary: 'The instance {{ $labels.instance }} is down'}}]\n";
-const RULES: &str = "name: hosts\nrules: [{alert: Down, expr: up == 0}]\n";
+pub(super) const RULES: &str = "name: hosts\nrules: [{alert: Down, expr: up == 0}]\n";
 pub(super) const CONFIG: &str = "
 route: {receiver: phone, group_by: [instance], group_wait: 0s, group_interval: 5s, repeat_interval: 4h}
 receivers: [{name: phone, webhook_configs: [{url: 'http://phone.test'}]}]
@@ -157,7 +157,7 @@ impl Clock for VirtualClock {
 }
 
 /// An empty database.
-fn database(path: &std::path::Path) -> Arc<Db> {
+pub(super) fn database(path: &std::path::Path) -> Arc<Db> {
     let mut options = rocksdb::Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);
@@ -317,6 +317,19 @@ impl World {
 
     pub(super) fn deliveries(&self) -> Vec<Delivery> {
         self.state.lock().deliveries.clone()
+    }
+
+    /// The ruler of one of the nodes that run, whatever its health.
+    pub(super) fn any_ruler(&self, choice: usize) -> Arc<Ruler> {
+        let state = self.state.lock();
+        let running = state.nodes.iter().filter_map(|node| node.running.as_ref());
+        running.cycle().nth(choice).unwrap().0.clone()
+    }
+
+    /// Begins or ends the failures of leaders.
+    pub(super) fn let_leaders_fail(&self, may_fail: bool) {
+        let mut state = self.state.lock();
+        (state.is_calm, state.steps_left) = (!may_fail, 20);
     }
 
     /// Whether a node failed then.

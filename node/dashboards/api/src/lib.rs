@@ -1,0 +1,97 @@
+//! The interface between frontends and the stored dashboards.
+
+use futures_util::future::BoxFuture;
+use quorate_api::{ApiError, Grant};
+pub use quorate_dashboard_format::{MAX_BYTES, Report};
+use quorate_proto::{ErrorCode, v1};
+use serde::{Deserialize, Serialize};
+
+/// Stores Grafana's dashboard files, unchanged and by tenant.
+///
+/// A read includes every change that was acknowledged before it. Without a majority, it shows what one replica has.
+pub trait DashboardApi: Send + Sync {
+    /// The dashboards of a tenant, by title.
+    fn list<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, Result<Vec<Summary>, ApiError>>;
+
+    /// A dashboard with its text. Fails with [`ErrorCode::NotFound`].
+    fn get<'a>(&'a self, tenant: &'a str, uid: &'a str)
+    -> BoxFuture<'a, Result<(Summary, String), ApiError>>;
+
+    /// Says which panels of a file the web UI shows. Nothing is stored.
+    fn check<'a>(&'a self, tenant: &'a str, json: &'a str) -> BoxFuture<'a, Result<Report, ApiError>>;
+
+    /// Stores a file under its uid, with a record in the audit log. If `revision` is given, the stored dashboard must have
+    /// it, or must not exist for 0; otherwise the call fails with [`ErrorCode::Conflict`].
+    fn save<'a>(
+        &'a self,
+        by: &'a Grant,
+        json: &'a str,
+        revision: Option<u64>,
+    ) -> BoxFuture<'a, Result<Saved, ApiError>>;
+
+    /// Deletes a dashboard, with a record in the audit log. Fails with [`ErrorCode::NotFound`].
+    fn delete<'a>(&'a self, by: &'a Grant, uid: &'a str) -> BoxFuture<'a, Result<(), ApiError>>;
+}
+
+/// What a list says about a dashboard. Nodes send it to each other, serialised by position.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Summary {
+    /// Its name within the tenant.
+    pub uid: String,
+    /// Its title. Like the tags, it may have control characters.
+    pub title: String,
+    /// Its tags.
+    pub tags: Vec<String>,
+    /// Greater than 0, and than every revision that the uid has had.
+    pub revision: u64,
+    /// When it was last changed, in Unix milliseconds.
+    pub updated_at_ms: i64,
+    /// Who changed it last.
+    pub updated_by: String,
+    /// The length of its text.
+    pub bytes: u64,
+}
+
+/// The outcome of a save.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Saved {
+    /// The dashboard as it is stored now.
+    pub summary: Summary,
+    /// Which of its panels the web UI shows.
+    pub report: Report,
+    /// `false` if the same text was stored already.
+    pub is_changed: bool,
+}
+
+/// The bytes of a file as text. They are not converted, because a dashboard is stored unchanged.
+pub fn as_text(file: &[u8]) -> Result<&str, ApiError> {
+    let refuse = |what: &str| ApiError::new(ErrorCode::BadData, format!("{what}; save it as UTF-8"));
+    // Without a byte order mark, UTF-16 shows by a zero in its first character, which JSON never has.
+    if matches!(
+        file,
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, _, ..] | [_, 0, ..]
+    ) {
+        return Err(refuse("the dashboard is in UTF-16"));
+    }
+    std::str::from_utf8(file).map_err(|error| {
+        let line = file[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
+        refuse(&format!("line {line} of the dashboard is not valid UTF-8"))
+    })
+}
+
+/// A report as gRPC carries it.
+pub fn report_message(report: Report) -> v1::DashboardReport {
+    let problems = report.problems.into_iter().map(|problem| v1::PanelProblem {
+        path: problem.path,
+        title: problem.title,
+        missing: problem.missing,
+    });
+    v1::DashboardReport {
+        uid: report.uid,
+        title: report.title,
+        panels: report.panels as u64,
+        shown: report.shown as u64,
+        problems: problems.collect(),
+        warnings: report.warnings,
+    }
+}

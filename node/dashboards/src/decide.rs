@@ -1,0 +1,195 @@
+//! The response to a request and the rows that it changes, as a function of the stored rows.
+
+use bytes::Bytes;
+use quorate_api::ApiError;
+use quorate_cluster::table::Row;
+use quorate_dashboards_api::Summary;
+use quorate_proto::ErrorCode;
+
+use crate::request::{Change, Draft, Request, Response};
+use crate::rows::{self, PREFIX, Stored};
+
+/// A dashboard counts for at least so many bytes. That bounds the number of rows, which every flush and every new leader
+/// copies.
+pub(crate) const MIN_BYTES: usize = 4 << 10;
+
+/// Keys with their values.
+type Rows = [(Bytes, Bytes)];
+
+/// What dashboards may take. Bytes are those of their rows, so they are counted after compression.
+#[derive(Debug, Clone, Copy)]
+pub struct Limits {
+    /// The most dashboards of a tenant.
+    pub tenant_dashboards: usize,
+    /// The most bytes of a tenant.
+    pub tenant_bytes: usize,
+    /// The most bytes of all tenants. Every replica of the rules group holds them in memory.
+    pub cluster_bytes: usize,
+}
+
+impl Limits {
+    /// The limits of every cluster.
+    pub const STANDARD: Limits = Limits {
+        tenant_dashboards: 1_000,
+        tenant_bytes: 8 << 20,
+        cluster_bytes: 64 << 20,
+    };
+}
+
+/// What follows from a request.
+#[derive(Debug)]
+pub struct Decision {
+    /// For a [`Request::Commit`], these have to be committed before the response is sent.
+    pub rows: Vec<Row>,
+    /// The response.
+    pub response: Response,
+}
+
+impl From<Response> for Decision {
+    fn from(response: Response) -> Decision {
+        let rows = Vec::new();
+        Decision { rows, response }
+    }
+}
+
+/// Decides on a request. `stored` are the rows whose keys begin with [`Request::key_prefix`].
+pub fn decide(request: &Request, stored: &Rows, limits: Limits, now_ms: i64) -> Result<Decision, ApiError> {
+    match request {
+        Request::List(_) => {
+            let summaries = stored.iter().map(|(_, value)| Ok(Stored::decode(value)?.summary));
+            let mut summaries = summaries.collect::<Result<Vec<Summary>, ApiError>>()?;
+            summaries.sort_by_cached_key(|summary| summary.title.to_lowercase());
+            Ok(Response::List(summaries).into())
+        }
+        Request::Get(tenant, uid) => {
+            let value = find(stored, &rows::key(tenant, uid)).ok_or_else(|| not_found(uid))?;
+            let Stored { summary, packed, .. } = Stored::decode(value)?;
+            Ok(Response::Found(summary, packed).into())
+        }
+        Request::DryRun(tenant, Change::Delete(uid)) => match find(stored, &rows::key(tenant, uid)) {
+            Some(_) => Ok(Response::Deleted.into()),
+            None => Err(not_found(uid)),
+        },
+        // An earlier attempt of the same request may have deleted it already.
+        Request::Commit(tenant, Change::Delete(uid)) => Ok(Decision {
+            rows: vec![Row::new(rows::key(tenant, uid), None)],
+            response: Response::Deleted,
+        }),
+        Request::DryRun(tenant, Change::Save(draft)) | Request::Commit(tenant, Change::Save(draft)) => {
+            save(tenant, draft, stored, limits, now_ms)
+        }
+    }
+}
+
+fn find<'a>(stored: &'a Rows, key: &[u8]) -> Option<&'a Bytes> {
+    stored.iter().find(|row| row.0 == key).map(|row| &row.1)
+}
+
+fn not_found(uid: &str) -> ApiError {
+    let uid: String = uid.chars().take(200).collect();
+    ApiError::new(
+        ErrorCode::NotFound,
+        format!("there is no dashboard with the uid {uid:?}"),
+    )
+}
+
+fn save(
+    tenant: &str,
+    draft: &Draft,
+    stored: &Rows,
+    limits: Limits,
+    now_ms: i64,
+) -> Result<Decision, ApiError> {
+    let key = rows::key(tenant, &draft.summary.uid);
+    match find(stored, &key).map(Stored::decode).transpose()? {
+        Some(old) if old.save_id == draft.id => return Ok(Response::Saved(old.summary).into()),
+        Some(old) => {
+            check_revision(draft, Some(&old.summary))?;
+            if old.packed == draft.packed {
+                return Ok(Response::Unchanged(old.summary).into());
+            }
+        }
+        None => check_revision(draft, None)?,
+    }
+    let last_revision = find(stored, PREFIX).map_or(Ok(0), |value| rows::decode_revision(value))?;
+    let new = Stored {
+        summary: Summary {
+            revision: last_revision.saturating_add(1),
+            updated_at_ms: now_ms,
+            ..draft.summary.clone()
+        },
+        save_id: draft.id,
+        packed: draft.packed.clone(),
+    };
+    let value = new.encode();
+    check_limits(tenant, (&key, &value), stored, limits)?;
+    Ok(Decision {
+        rows: vec![
+            Row::new(key, Some(value)),
+            rows::revision_row(new.summary.revision),
+        ],
+        response: Response::Saved(new.summary),
+    })
+}
+
+fn check_revision(draft: &Draft, old: Option<&Summary>) -> Result<(), ApiError> {
+    let uid = &draft.summary.uid;
+    let what = match (draft.expected_revision, old) {
+        (None, _) | (Some(0), None) => return Ok(()),
+        (Some(expected), Some(old)) if expected == old.revision => return Ok(()),
+        (Some(0), Some(old)) => format!(
+            "the dashboard {:?} has the uid {uid:?} already; replace it, or choose another uid",
+            old.title
+        ),
+        (Some(expected), Some(old)) => format!(
+            "{} has changed the dashboard {uid:?}: it is at revision {}, not {expected}; load it again",
+            old.updated_by, old.revision
+        ),
+        (Some(_), None) => format!("the dashboard {uid:?} was deleted; save it as a new one"),
+    };
+    Err(ApiError::new(ErrorCode::Conflict, what))
+}
+
+fn counted_bytes(key: &[u8], value: &[u8]) -> usize {
+    MIN_BYTES.max(key.len() + value.len())
+}
+
+fn check_limits(
+    tenant: &str,
+    (key, value): (&[u8], &[u8]),
+    stored: &Rows,
+    limits: Limits,
+) -> Result<(), ApiError> {
+    let prefix = rows::tenant_prefix(tenant);
+    let bytes = counted_bytes(key, value);
+    let (mut tenant_dashboards, mut tenant_bytes, mut cluster_bytes) = (1, bytes, bytes);
+    for (other, value) in stored.iter().filter(|row| row.0 != key && row.0 != PREFIX) {
+        let bytes = counted_bytes(other, value);
+        cluster_bytes += bytes;
+        if other.starts_with(&prefix) {
+            tenant_dashboards += 1;
+            tenant_bytes += bytes;
+        }
+    }
+    let what = if tenant_dashboards > limits.tenant_dashboards {
+        format!(
+            "a tenant may have {} dashboards, and this one has them; delete one first",
+            limits.tenant_dashboards
+        )
+    } else if tenant_bytes > limits.tenant_bytes {
+        format!(
+            "the dashboards of a tenant may take {} bytes after compression, and those of this one would take \
+             {tenant_bytes}; delete some first",
+            limits.tenant_bytes
+        )
+    } else if cluster_bytes > limits.cluster_bytes {
+        format!(
+            "the dashboards of all tenants together may take {} bytes after compression, and this one doesn't fit; \
+             delete some first, or ask the cluster's operator",
+            limits.cluster_bytes
+        )
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::new(ErrorCode::TooLarge, what))
+}

@@ -1,0 +1,107 @@
+//! Requests about dashboards to the rules group. They are serialised by position, so variants are only appended.
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use quorate_api::ApiError;
+use quorate_cluster::groups::GroupRequest;
+use quorate_dashboards_api::Summary;
+use serde::{Deserialize, Serialize};
+
+use crate::rows::{self, PREFIX, Packed};
+
+/// A request between nodes begins with these bytes, of which the last is its version. The ruler's own requests begin with
+/// a small number.
+const TAG: &[u8] = b"QDSH\x01";
+
+/// The group that holds the rows.
+pub trait DashboardGroup: Send + Sync {
+    /// Has a request answered on this node or on another one.
+    fn ask<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, Result<Response, ApiError>>;
+}
+
+/// A request, with its tenant first.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Request {
+    /// Lists the dashboards. Any replica may answer, however stale it is.
+    List(String),
+    /// Reads the dashboard with a uid. Any replica may answer, however stale it is.
+    Get(String, String),
+    /// Says what a change would do. The replica must have caught up.
+    DryRun(String, Change),
+    /// Makes a change, at the leader. It may be repeated.
+    Commit(String, Change),
+}
+
+/// A change of one dashboard.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Change {
+    /// Adds or replaces it.
+    Save(Draft),
+    /// Deletes the dashboard with this uid.
+    Delete(String),
+}
+
+/// A dashboard that is not stored yet.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Draft {
+    /// A random number, by which a repeated request is told from one that conflicts.
+    pub id: u64,
+    /// The revision that must be stored, or 0 for none.
+    pub expected_revision: Option<u64>,
+    /// The leader sets its revision and its time.
+    pub summary: Summary,
+    /// Its text.
+    pub packed: Packed,
+}
+
+/// The response to a [`Request`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Response {
+    /// The dashboards of the tenant, by title.
+    List(Vec<Summary>),
+    /// One dashboard.
+    Found(Summary, Packed),
+    /// The save has changed the dashboard.
+    Saved(Summary),
+    /// The same text was stored already.
+    Unchanged(Summary),
+    /// The dashboard is gone.
+    Deleted,
+}
+
+impl Request {
+    /// The prefix of the keys of the rows that [`decide`](crate::decide) needs.
+    pub fn key_prefix(&self) -> Vec<u8> {
+        match self {
+            Request::List(tenant) => rows::tenant_prefix(tenant),
+            Request::Get(tenant, uid) => rows::key(tenant, uid),
+            Request::DryRun(..) | Request::Commit(..) => PREFIX.to_vec(),
+        }
+    }
+
+    /// Reads the request of another node. `None` if it isn't about dashboards.
+    pub fn decode(bytes: &[u8]) -> Option<Result<Request, postcard::Error>> {
+        bytes.strip_prefix(TAG).map(postcard::from_bytes)
+    }
+}
+
+impl Response {
+    /// The bytes for the node that asked.
+    pub fn encode(&self) -> Bytes {
+        // It can't fail: a response holds only what postcard knows.
+        postcard::to_allocvec(self).unwrap_or_default().into()
+    }
+}
+
+impl GroupRequest for Request {
+    type Response = Response;
+    type Error = postcard::Error;
+
+    fn encode(&self) -> Result<Bytes, postcard::Error> {
+        Ok([TAG, &postcard::to_allocvec(self)?].concat().into())
+    }
+
+    fn decode_response(&self, response: Bytes) -> Result<Response, postcard::Error> {
+        postcard::from_bytes(&response)
+    }
+}

@@ -1,0 +1,101 @@
+//! The keys and values of the rows that hold dashboards.
+
+use bytes::Bytes;
+use quorate_api::ApiError;
+use quorate_cluster::table::{Blob, Row};
+use quorate_dashboards_api::{MAX_BYTES, Summary};
+use quorate_proto::ErrorCode;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// The keys of all rows begin with it, and it is the key of the last revision. The other keys of the rules group begin
+/// with the name of a tenant, which can't have a slash.
+pub const PREFIX: &[u8] = b"\x0b/dashboards";
+/// The version of a value.
+const VERSION: u8 = 1;
+const ZSTD_LEVEL: i32 = 6;
+
+/// The text of a dashboard, as a frame of Zstandard.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Packed(pub(crate) Blob);
+
+impl Packed {
+    /// Compresses a text.
+    pub fn new(text: &str) -> Result<Packed, ApiError> {
+        let mut frame = vec![0; zstd_safe::compress_bound(text.len())];
+        let length = zstd_safe::compress(&mut frame[..], text.as_bytes(), ZSTD_LEVEL);
+        let failed = |code| ApiError::new(ErrorCode::Internal, zstd_safe::get_error_name(code));
+        let length = length.map_err(failed)?;
+        Ok(Packed(Blob(Bytes::copy_from_slice(&frame[..length]))))
+    }
+
+    /// The text, which has so many bytes.
+    pub fn text(&self, bytes: u64) -> Result<String, ApiError> {
+        let bytes = usize::try_from(bytes).ok().filter(|bytes| *bytes <= MAX_BYTES);
+        let mut text = vec![0; bytes.ok_or_else(|| unreadable("it is too large"))?];
+        if zstd_safe::decompress(&mut text[..], &self.0.0) != Ok(text.len()) {
+            return Err(unreadable("it can't be decompressed"));
+        }
+        String::from_utf8(text).map_err(unreadable)
+    }
+}
+
+/// The value of a dashboard's row. The summary is first, so that a list needs no decompression.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Stored {
+    pub(crate) summary: Summary,
+    /// The [id](crate::Draft::id) of the save that wrote it.
+    pub(crate) save_id: u64,
+    pub(crate) packed: Packed,
+}
+
+/// What the keys of a tenant's dashboards begin with, and those of no other tenant.
+pub(crate) fn tenant_prefix(tenant: &str) -> Vec<u8> {
+    [PREFIX, tenant.as_bytes(), &[0]].concat()
+}
+
+pub(crate) fn key(tenant: &str, uid: &str) -> Vec<u8> {
+    [&tenant_prefix(tenant), uid.as_bytes()].concat()
+}
+
+impl Stored {
+    pub(crate) fn encode(&self) -> Bytes {
+        [&encode(&(&self.summary, self.save_id))[..], &self.packed.0.0[..]]
+            .concat()
+            .into()
+    }
+
+    /// The compressed text is shared with `value`.
+    pub(crate) fn decode(value: &Bytes) -> Result<Stored, ApiError> {
+        let ((summary, save_id), rest) = decode(value)?;
+        Ok(Stored {
+            summary,
+            save_id,
+            packed: Packed(Blob(value.slice(value.len() - rest.len()..))),
+        })
+    }
+}
+
+/// The row with the last revision that any dashboard got. It outlasts deletions, so that no revision is used twice.
+pub(crate) fn revision_row(revision: u64) -> Row {
+    Row::new(PREFIX, Some(encode(&revision).into()))
+}
+
+pub(crate) fn decode_revision(value: &[u8]) -> Result<u64, ApiError> {
+    Ok(decode(value)?.0)
+}
+
+fn encode(fields: &impl Serialize) -> Vec<u8> {
+    // It can't fail: the fields hold only what postcard knows.
+    postcard::to_allocvec(&(VERSION, fields)).unwrap_or_default()
+}
+
+fn decode<T: DeserializeOwned>(value: &[u8]) -> Result<(T, &[u8]), ApiError> {
+    let fields = value.strip_prefix(&[VERSION]);
+    postcard::take_from_bytes(fields.ok_or_else(|| unreadable("it has another version"))?).map_err(unreadable)
+}
+
+fn unreadable(why: impl std::fmt::Display) -> ApiError {
+    let what = format!("a stored dashboard can't be read by this version ({why})");
+    ApiError::new(ErrorCode::Internal, what)
+}

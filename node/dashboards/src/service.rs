@@ -1,0 +1,185 @@
+//! What the node does that gets a request: it parses, compresses and audits, and asks the group for the rest.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_api::{ApiError, Grant};
+use quorate_cluster::{Audit, Gate, level};
+use quorate_dashboard_format::{Dashboard, Error};
+use quorate_dashboards_api::{DashboardApi, Report, Saved, Summary};
+use quorate_proto::ErrorCode;
+use quorate_runtime::off_worker;
+use tokio::sync::Semaphore;
+
+use crate::request::{Change, DashboardGroup, Draft, Request, Response};
+use crate::rows::Packed;
+use crate::turns::Turns;
+
+/// The most texts that a node parses, compresses or decompresses at a time.
+const MAX_THREADS: usize = 2;
+
+/// The dashboards of all tenants, as one node offers them.
+pub struct Dashboards {
+    group: Arc<dyn DashboardGroup>,
+    audit: Audit,
+    gate: Arc<Gate>,
+    threads: Semaphore,
+    thread_turns: Turns,
+    /// Reads don't take these turns, because a change waits for long when there is no majority.
+    change_turns: Turns,
+}
+
+impl Dashboards {
+    /// `gate` says whether the node's disk has room.
+    pub fn new(group: Arc<dyn DashboardGroup>, audit: Audit, gate: Arc<Gate>) -> Dashboards {
+        Dashboards {
+            group,
+            audit,
+            gate,
+            threads: Semaphore::new(MAX_THREADS),
+            thread_turns: Turns::default(),
+            change_turns: Turns::default(),
+        }
+    }
+
+    async fn ask(&self, request: Request) -> Result<Response, ApiError> {
+        if self.audit.view.known()?.level < level::DASHBOARDS {
+            let what = "dashboards need the newest formats; run `quorate cluster finalize` first";
+            return Err(ApiError::new(ErrorCode::Disabled, what));
+        }
+        self.group.ask(&request).await
+    }
+
+    /// Works on a text, off the runtime's workers.
+    async fn compute<T>(
+        &self,
+        tenant: &str,
+        work: impl FnOnce() -> Result<T, ApiError>,
+    ) -> Result<T, ApiError> {
+        let _turn = self.thread_turns.take(tenant).await?;
+        let _thread = self.threads.acquire().await;
+        off_worker(true, work)
+    }
+
+    /// A change that is refused or has no effect leaves no record: the audit log is short, and scripts apply the same
+    /// files again and again.
+    async fn change(&self, by: &Grant, change: Change, what: String) -> Result<Response, ApiError> {
+        let tenant = &*by.tenant;
+        let _turn = self.change_turns.take(tenant).await?;
+        let expected = self
+            .ask(Request::DryRun(tenant.to_owned(), change.clone()))
+            .await?;
+        match expected {
+            Response::Unchanged(_) => return Ok(expected),
+            // The rules group may use the disk's reserve, but that is meant for alerts.
+            Response::Saved(_) if self.gate.disk_low() => {
+                let what =
+                    "the disk of this node is down to its reserve; free some space, or use another node";
+                return Err(ApiError::new(ErrorCode::DiskReserve, what));
+            }
+            _ => {}
+        }
+        self.audit
+            .record(by.asks(format!("{what} of tenant {tenant}")))
+            .await?;
+        self.ask(Request::Commit(tenant.to_owned(), change)).await
+    }
+}
+
+impl DashboardApi for Dashboards {
+    fn list<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, Result<Vec<Summary>, ApiError>> {
+        async move {
+            match self.ask(Request::List(tenant.to_owned())).await? {
+                Response::List(summaries) => Ok(summaries),
+                _ => Err(unexpected()),
+            }
+        }
+        .boxed()
+    }
+
+    fn get<'a>(
+        &'a self,
+        tenant: &'a str,
+        uid: &'a str,
+    ) -> BoxFuture<'a, Result<(Summary, String), ApiError>> {
+        async move {
+            let request = Request::Get(tenant.to_owned(), uid.to_owned());
+            let Response::Found(summary, packed) = self.ask(request).await? else {
+                return Err(unexpected());
+            };
+            let text = self.compute(tenant, || packed.text(summary.bytes)).await?;
+            Ok((summary, text))
+        }
+        .boxed()
+    }
+
+    fn check<'a>(&'a self, tenant: &'a str, json: &'a str) -> BoxFuture<'a, Result<Report, ApiError>> {
+        self.compute(tenant, move || Ok(parse(json)?.report())).boxed()
+    }
+
+    fn save<'a>(
+        &'a self,
+        by: &'a Grant,
+        json: &'a str,
+        revision: Option<u64>,
+    ) -> BoxFuture<'a, Result<Saved, ApiError>> {
+        async move {
+            let (draft, report) = self.compute(&by.tenant, || draft(by, json, revision)).await?;
+            let what = format!("save dashboard {} ({:?})", report.uid, report.title);
+            let (summary, is_changed) = match self.change(by, Change::Save(draft), what).await? {
+                Response::Saved(summary) => (summary, true),
+                Response::Unchanged(summary) => (summary, false),
+                _ => return Err(unexpected()),
+            };
+            Ok(Saved {
+                summary,
+                report,
+                is_changed,
+            })
+        }
+        .boxed()
+    }
+
+    fn delete<'a>(&'a self, by: &'a Grant, uid: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
+        let deleted = self.change(
+            by,
+            Change::Delete(uid.to_owned()),
+            format!("delete dashboard {uid}"),
+        );
+        deleted.map(|response| response.map(drop)).boxed()
+    }
+}
+
+fn parse(json: &str) -> Result<Dashboard, ApiError> {
+    Dashboard::parse(json).map_err(|error| {
+        let code = match error {
+            Error::TooLarge(_) => ErrorCode::TooLarge,
+            _ => ErrorCode::BadData,
+        };
+        ApiError::new(code, error.to_string())
+    })
+}
+
+fn draft(by: &Grant, json: &str, expected_revision: Option<u64>) -> Result<(Draft, Report), ApiError> {
+    let dashboard = parse(json)?;
+    let draft = Draft {
+        id: rand::random(),
+        expected_revision,
+        summary: Summary {
+            uid: dashboard.uid().to_owned(),
+            title: dashboard.title().to_owned(),
+            tags: dashboard.tags().to_vec(),
+            updated_by: by.who.to_string(),
+            bytes: json.len() as u64,
+            ..Summary::default()
+        },
+        packed: Packed::new(json)?,
+    };
+    Ok((draft, dashboard.report()))
+}
+
+/// The error for a response of the wrong kind, which is a bug.
+fn unexpected() -> ApiError {
+    ApiError::new(ErrorCode::Internal, "an unexpected response about dashboards")
+}

@@ -1,0 +1,150 @@
+//! `/api/v1/dashboards` and `/api/v1/dashboard_check`.
+
+use axum::body::Body;
+use axum::extract::{Path, Request, State};
+use axum::response::Response;
+use bytes::Bytes;
+use http::request::Parts;
+use quorate_alerting::notify::show_time;
+use quorate_api::{ApiError, Charge};
+use quorate_dashboards_api::{MAX_BYTES, Report, Summary, as_text};
+use quorate_proto::ErrorCode;
+use quorate_runtime::off_worker;
+use serde::Serialize;
+
+use crate::app::{App, grant};
+use crate::body::{self, BodyLimits};
+use crate::params::Params;
+use crate::{long_uri, query};
+
+/// A response is compressed in pieces of this size, so that other tasks run in between.
+const PIECE_BYTES: usize = 64 << 10;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DashboardJson {
+    uid: String,
+    title: String,
+    tags: Vec<String>,
+    revision: u64,
+    updated_at: String,
+    updated_by: String,
+    bytes: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    json: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    report: Option<Report>,
+}
+
+impl DashboardJson {
+    fn new(summary: Summary, json: Option<String>, report: Option<Report>) -> DashboardJson {
+        DashboardJson {
+            uid: summary.uid,
+            title: summary.title,
+            tags: summary.tags,
+            revision: summary.revision,
+            updated_at: show_time(summary.updated_at_ms),
+            updated_by: summary.updated_by,
+            bytes: summary.bytes,
+            json,
+            report,
+        }
+    }
+}
+
+pub(crate) async fn list(State(app): State<App>, head: Parts) -> Response {
+    let listed = async {
+        let tenant = &grant(&head.extensions)?.tenant;
+        let summaries = app.backend.apis()?.dashboards.list(tenant).await?.into_iter();
+        Ok(Vec::from_iter(
+            summaries.map(|summary| DashboardJson::new(summary, None, None)),
+        ))
+    };
+    respond(&app, &head, listed.await)
+}
+
+pub(crate) async fn get(State(app): State<App>, Path(uid): Path<String>, head: Parts) -> Response {
+    let found = async {
+        let (dashboards, tenant) = (&app.backend.apis()?.dashboards, &grant(&head.extensions)?.tenant);
+        let (summary, json) = dashboards.get(tenant, &uid).await?;
+        let _charge = app.metrics.read_bytes_in_flight().charge(summary.bytes)?;
+        let report = dashboards.check(tenant, &json).await?;
+        Ok(DashboardJson::new(summary, Some(json), Some(report)))
+    };
+    respond(&app, &head, found.await)
+}
+
+pub(crate) async fn save(State(app): State<App>, request: Request) -> Response {
+    let (head, body) = request.into_parts();
+    let saved = async {
+        let (file, _charge) = read_file(&app, &head, body).await?;
+        let revision = Params::new(&[], long_uri::query(&head))?.count("revision")?;
+        let (by, revision) = (grant(&head.extensions)?, revision.map(|revision| revision as u64));
+        let saved = app
+            .backend
+            .apis()?
+            .dashboards
+            .save(by, as_text(&file)?, revision)
+            .await?;
+        Ok(DashboardJson::new(saved.summary, None, Some(saved.report)))
+    };
+    respond(&app, &head, saved.await)
+}
+
+pub(crate) async fn delete(State(app): State<App>, Path(uid): Path<String>, head: Parts) -> Response {
+    let deleted = async {
+        let by = grant(&head.extensions)?;
+        app.backend.apis()?.dashboards.delete(by, &uid).await
+    };
+    respond(&app, &head, deleted.await)
+}
+
+pub(crate) async fn check(State(app): State<App>, request: Request) -> Response {
+    let (head, body) = request.into_parts();
+    let report = async {
+        let (file, _charge) = read_file(&app, &head, body).await?;
+        let tenant = &grant(&head.extensions)?.tenant;
+        app.backend
+            .apis()?
+            .dashboards
+            .check(tenant, as_text(&file)?)
+            .await
+    };
+    respond(&app, &head, report.await)
+}
+
+async fn read_file(app: &App, head: &Parts, body: Body) -> Result<(Bytes, Charge), ApiError> {
+    let limits = BodyLimits {
+        max_bytes: MAX_BYTES as u64,
+        ..app.limits.query_body
+    };
+    let read = body::read_charged(&head.headers, body, limits, app.metrics.read_bytes_in_flight()).await;
+    read.map_err(|error| match error.code {
+        // The usual message names keys of the configuration, which don't change this limit.
+        ErrorCode::TooLarge => ApiError::new(
+            error.code,
+            format!("a dashboard may have {MAX_BYTES} bytes; remove its indentation, or split it"),
+        ),
+        _ => error,
+    })
+}
+
+fn respond(app: &App, head: &Parts, result: Result<impl Serialize, ApiError>) -> Response {
+    let response = result.and_then(|data| {
+        let data = off_worker(true, || serde_json::to_string(&data));
+        let data = data.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+        let text = format!("{{\"status\":\"success\",\"data\":{data}}}");
+        // A large response counts until a slow client has taken it.
+        let charge =
+            (text.len() > PIECE_BYTES).then(|| app.metrics.read_bytes_in_flight().charge(text.len() as u64));
+        let (charge, mut sent) = (charge.transpose()?, 0);
+        let pieces = std::iter::from_fn(move || {
+            let _held = &charge;
+            let piece = &text[sent..text.floor_char_boundary(sent + PIECE_BYTES)];
+            sent += piece.len();
+            (!piece.is_empty()).then(|| piece.to_owned())
+        });
+        Ok(query::write_json(pieces, body::takes_gzip(&head.headers)))
+    });
+    response.unwrap_or_else(|error| query::failure(&error))
+}

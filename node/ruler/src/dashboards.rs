@@ -1,0 +1,90 @@
+//! Carries requests about dashboards to the rows of the rules group. What they mean is in `quorate_dashboards`.
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_api::ApiError;
+use quorate_cluster::groups::CallError;
+use quorate_cluster::table::Table;
+use quorate_dashboards::{DashboardGroup, Decision, Limits, Request, Response, decide};
+use quorate_proto::ErrorCode;
+use quorate_runtime::off_worker;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use crate::api::{ANSWER_TIMEOUT, FRESH_WITHIN};
+use crate::ruler::Ruler;
+
+impl DashboardGroup for Ruler {
+    fn ask<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, Result<Response, ApiError>> {
+        let deadline = Instant::now() + ANSWER_TIMEOUT;
+        let here = move || self.answer_dashboards(request);
+        self.client.call(request, deadline, here).boxed()
+    }
+}
+
+impl Ruler {
+    /// Answers the request of another node. `None` if it isn't about dashboards.
+    pub(crate) async fn handle_dashboards(&self, request: &[u8]) -> Option<Result<Bytes, CallError>> {
+        Some(match Request::decode(request)? {
+            Ok(request) => self
+                .answer_dashboards(&request)
+                .await
+                .map(|response| response.encode()),
+            Err(error) => {
+                Err(ApiError::new(ErrorCode::BadData, format!("an unreadable call: {error}")).into())
+            }
+        })
+    }
+
+    /// Decides on a request from what this replica has applied.
+    pub(crate) fn decide_dashboards(&self, table: &Table, request: &Request) -> Result<Decision, ApiError> {
+        off_worker(!matches!(request, Request::Get(..)), || {
+            let stored = table.rows_with(&[request.key_prefix()]);
+            decide(request, &stored, Limits::STANDARD, self.clock.now_ms())
+        })
+    }
+
+    /// Answers here, if this node can.
+    async fn answer_dashboards(&self, request: &Request) -> Result<Response, CallError> {
+        let here = self.replica.lock().clone();
+        let Some((table, log)) = here.filter(|(_, log)| log.answers_stale_reads()) else {
+            return Err(ApiError::new(ErrorCode::NotLeader, "this node holds no dashboards").into());
+        };
+        match request {
+            // A stale answer is better than none.
+            Request::List(_) | Request::Get(..) => drop(log.catch_up(FRESH_WITHIN).await),
+            Request::DryRun(..) => log.catch_up(4 * FRESH_WITHIN).await.map_err(|error| {
+                // With this code the caller tries again, so that a change outlasts an election.
+                let what = format!(
+                    "dashboards can't be changed without a majority: {}",
+                    error.message
+                );
+                ApiError::new(ErrorCode::NoLeader, what)
+            })?,
+            Request::Commit(..) if log.lead_term().is_some() => {
+                return Ok(self.commit_dashboard(request).await?);
+            }
+            Request::Commit(..) => {
+                return Err(CallError {
+                    error: ApiError::new(ErrorCode::NotLeader, "this node doesn't lead the rules group"),
+                    leader: log.leader().filter(|node| *node != self.client.network().own()),
+                });
+            }
+        }
+        Ok(self.decide_dashboards(&table, request)?.response)
+    }
+
+    async fn commit_dashboard(&self, request: &Request) -> Result<Response, ApiError> {
+        let inbox = self.dashboard_inbox.lock().clone();
+        let (reply, response) = oneshot::channel();
+        let answered = async {
+            inbox?.send((request.clone(), reply)).await.ok()?;
+            response.await.ok()
+        };
+        let gone = || ApiError::new(ErrorCode::NoLeader, "the leader of the rules group has changed");
+        let late = |_| ApiError::new(ErrorCode::Timeout, "the leader of the rules group is busy");
+        let answered = tokio::time::timeout(ANSWER_TIMEOUT, answered).await;
+        answered.map_err(late)?.ok_or_else(gone)?
+    }
+}

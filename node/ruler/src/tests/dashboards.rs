@@ -1,0 +1,172 @@
+//! Dashboards beside alerts: no failure loses a change, and no change delays an alert.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use quorate_alerting::notify::show_time;
+use quorate_cluster::table::{self, Row, Table};
+use quorate_dashboards::{Change, DashboardGroup as _, Draft, Limits, PREFIX, Packed, Request, Response};
+use quorate_dashboards_api::Summary;
+use quorate_raft_log::{LogPosition, Payload, StateMachine as _};
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::time::{sleep, timeout};
+
+use super::judge;
+use super::world::{CONFIG, RULES, Setting, Trouble, World, database};
+use crate::{RULES_TABLE, rows};
+
+/// The tenant of the world's alerts.
+const TENANT: &str = "default";
+
+fn save(uid: &str, bytes: usize, expected_revision: u64, dice: &mut StdRng) -> Draft {
+    let text: String = (0..bytes).map(|_| dice.random_range('!'..='~')).collect();
+    Draft {
+        id: dice.random(),
+        expected_revision: Some(expected_revision),
+        summary: Summary {
+            uid: uid.to_owned(),
+            ..Summary::default()
+        },
+        packed: Packed::new(&text).unwrap(),
+    }
+}
+
+/// Sends a request to any node. `None` if its outcome is unknown.
+async fn ask(world: &World, request: Request, dice: &mut StdRng) -> Option<Response> {
+    let ruler = world.any_ruler(dice.random_range(0..6));
+    match timeout(Duration::from_secs(15), ruler.ask(&request)).await.ok()? {
+        Ok(response) => Some(response),
+        Err(error) if error.code.retryable() => None,
+        Err(error) => panic!("broken rule `dashboard_lost`, {error}"),
+    }
+}
+
+/// Saves a dashboard, and perhaps replaces or deletes it. Returns what must be stored then, or `None` if that is unknown.
+async fn edit(world: &World, uid: &str, dice: &mut StdRng) -> Option<Option<Response>> {
+    let (mut revision, mut stored) = (0, None);
+    for _ in 0..dice.random_range(1..=2) {
+        // Most take several entries.
+        let draft = save(uid, dice.random_range(1..4_000), revision, dice);
+        let commit = Request::Commit(TENANT.into(), Change::Save(draft.clone()));
+        let (Response::Saved(summary) | Response::Unchanged(summary)) = ask(world, commit, dice).await?
+        else {
+            panic!("a save has another response");
+        };
+        revision = summary.revision;
+        stored = Some(Response::Found(summary, draft.packed));
+    }
+    if dice.random() {
+        ask(
+            world,
+            Request::Commit(TENANT.into(), Change::Delete(uid.into())),
+            dice,
+        )
+        .await?;
+        stored = None;
+    }
+    Some(stored)
+}
+
+/// Checks DSH-1.
+#[test]
+fn no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do() {
+    for seed in 1..=3 {
+        let setting = Setting {
+            trouble: Trouble::Any,
+            ..Setting::USUAL
+        };
+        let world = World::with(seed, setting, async |world| {
+            let (mut dice, mut acknowledged) = (StdRng::seed_from_u64(seed), BTreeMap::new());
+            world.set_up(TENANT, CONFIG, RULES).await;
+            world.let_leaders_fail(true);
+            for uid in (0..Limits::STANDARD.tenant_dashboards).map(|uid| uid.to_string()) {
+                if world.failures(0, i64::MAX).len() >= 40 {
+                    break;
+                }
+                let stored = edit(world, &uid, &mut dice).await;
+                acknowledged.extend(stored.map(|stored| (uid, stored)));
+                sleep(Duration::from_millis(dice.random_range(0..1_000))).await;
+            }
+            world.let_leaders_fail(false);
+            sleep(Duration::from_secs(120)).await;
+            assert!(acknowledged.len() > 100 && world.failures(0, i64::MAX).len() > 20);
+            for (uid, expected) in acknowledged {
+                let get = Request::Get(TENANT.into(), uid.clone());
+                let found = world.any_ruler(dice.random_range(0..6)).ask(&get).await.ok();
+                assert!(
+                    found == expected,
+                    "broken rule `dashboard_lost`, seed {seed}: {uid}"
+                );
+            }
+        });
+        judge(&world, seed);
+    }
+}
+
+/// Checks DSH-2. Each save takes about 50 entries, and so more than a second.
+#[test]
+fn alerts_are_on_time_while_their_tenant_saves_large_dashboards_without_a_pause() {
+    let world = World::with(1, Setting::USUAL, async |world| {
+        let mut dice = StdRng::seed_from_u64(1);
+        world.set_up(TENANT, CONFIG, RULES).await;
+        let drafts = [(); 2].map(|()| Draft {
+            expected_revision: None,
+            ..save("large", 60_000, 0, &mut dice)
+        });
+        let saving = async {
+            for draft in drafts.iter().cycle() {
+                let commit = Request::Commit(TENANT.into(), Change::Save(draft.clone()));
+                assert!(matches!(
+                    ask(world, commit, &mut dice).await,
+                    Some(Response::Saved(_))
+                ));
+            }
+        };
+        timeout(Duration::from_secs(330), saving).await.unwrap_err();
+    });
+    let (told, outages) = (world.deliveries(), world.outages());
+    assert!(!outages.is_empty());
+    for (instance, tick_ms) in outages {
+        let event = (instance, show_time(tick_ms), false);
+        let first = told.iter().find(|delivery| delivery.alerts.contains(&event));
+        let delay_ms = first.unwrap().at_ms - tick_ms;
+        assert!(delay_ms <= 500, "{event:?} was told after {delay_ms} ms");
+    }
+}
+
+/// Prints what the rules group spends on as many dashboards as a cluster can hold.
+#[test]
+#[ignore = "a measurement"]
+fn manual_cost_of_a_full_budget_of_dashboards() {
+    fn timed<T>(what: &str, work: impl FnOnce() -> T) -> T {
+        let (began, done) = (Instant::now(), work());
+        println!("{what}: {:.1?}", began.elapsed());
+        done
+    }
+    const ROW_BYTES: usize = 4 << 10;
+    let folder = tempfile::tempdir().unwrap();
+    let db = database(folder.path());
+    let open = || Table::open(Arc::clone(&db), &RULES_TABLE, 1).unwrap();
+    let row = |at: usize| {
+        let value = Bytes::from_iter(rand::random_iter::<u8>().take(ROW_BYTES));
+        Row::new([PREFIX, &at.to_be_bytes()].concat(), Some(value))
+    };
+    let change = table::Change {
+        rows: (0..Limits::STANDARD.cluster_bytes / ROW_BYTES).map(row).collect(),
+        ..table::Change::default()
+    };
+    let (table, entry) = (open(), change.encode().unwrap());
+    table
+        .apply(LogPosition::new(1, 1), Payload::Command(&entry), false)
+        .unwrap();
+    timed("the first flush", || table.flush().unwrap());
+    timed("a further flush", || table.flush().unwrap());
+    timed("a new leader's load", || rows::by_tenant(table.state().rows));
+    timed("the rows for a save", || table.rows_with(&[PREFIX.to_vec()]));
+    let mut chunks = table.snapshot().unwrap().chunks;
+    timed("a snapshot", || while chunks.next_chunk().unwrap().is_some() {});
+    timed("a start", open);
+}
