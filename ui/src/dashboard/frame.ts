@@ -26,16 +26,43 @@ export interface Frame {
   fields: Field[];
 }
 
+/** The label that all fields have as their only one, if there is such a label. */
+function onlyLabelOf(frames: readonly Frame[]): string | undefined {
+  let only: string | undefined;
+  for (const { fields } of frames) {
+    for (const { labels } of fields) {
+      for (const name in labels) {
+        only ??= name;
+        if (name !== only) return undefined;
+      }
+    }
+  }
+  return only;
+}
+
+function labelsText(labels: Labels, frames: readonly Frame[]): string {
+  const only = onlyLabelOf(frames);
+  if (only !== undefined) return labels[only] ?? '';
+  const pairs = Object.keys(labels)
+    .sort()
+    .map((name) => `${name}="${labels[name]}"`);
+  return pairs.length > 0 ? `{${pairs.join(', ')}}` : '';
+}
+
 /** The name by which legends, overrides and transformations know a field, as Grafana derives it. */
 export function nameOf(field: Field, frame: Frame, frames: readonly Frame[]): string {
-  if (field.displayName !== undefined) return field.displayName;
-  const labels = Object.entries(field.labels ?? {}).filter(([name]) => name !== '__name__');
-  const selector = labels.map(([name, value]) => `${name}=${JSON.stringify(value)}`).join(', ');
-  const namesDiffer = frames.some((other) => other.name !== frame.name);
+  if (field.displayName) return field.displayName;
+  if (field.type === 'time' && !field.labels) return field.name;
+  const namesDiffer = frames.some((other) => other.name !== frames[0]?.name);
   const parts = [
-    namesDiffer && field.type !== 'time' ? frame.name : undefined,
-    field.name === 'Value' ? undefined : field.name,
-    selector && `{${selector}}`,
+    namesDiffer && frame.name,
+    field.name !== 'Value' && field.name,
+    field.labels && labelsText(field.labels, frames),
   ];
-  return parts.filter(Boolean).join(' ') || frame.name || field.name;
+  const name =
+    parts.filter(Boolean).join(' ') || (field.name === 'Value' && frame.name) || field.name || 'Value';
+  if (name !== field.name) return name;
+  // Fields of one frame that have the same name are numbered.
+  const namesakes = frame.fields.filter((other) => other.name === name);
+  return namesakes.length > 1 && namesakes.includes(field) ? `${name} ${namesakes.indexOf(field) + 1}` : name;
 }

@@ -21,3 +21,9 @@ export function number(value: unknown): number | undefined {
 
 /** A panel needs something that Quorate doesn't have. The message names it, as in `the panel type "geomap"`. */
 export class Unsupported extends Error {}
+
+/** What to tell the user about anything that was thrown. */
+export const messageOf = (error: unknown): string =>
+  error instanceof Unsupported
+    ? `Quorate doesn’t support ${error.message}.`
+    : String(error instanceof Error ? error.message : error);

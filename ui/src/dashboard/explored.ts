@@ -1,0 +1,59 @@
+// Converts a chart of Explore into a panel.
+
+import type { Unit } from '../units';
+import type { Json } from './frame';
+import { targetsOf } from './queries';
+
+export interface ExploredChart {
+  queries: string[];
+  shape: 'lines' | 'table' | 'heatmap';
+  unit: Unit;
+  stacked: boolean;
+  logarithmic: boolean;
+  /** The step that the user chose, such as `30s`. */
+  step?: string | undefined;
+}
+
+const UNITS: Record<Unit, string> = {
+  plain: 'short',
+  bytes: 'bytes',
+  'bytes/s': 'binBps',
+  seconds: 's',
+  ratio: 'percentunit',
+  '/s': 'cps',
+  time: 'dateTimeAsIso',
+};
+
+export function panelOfChart(chart: ExploredChart, title: string): Json {
+  const { queries, shape, stacked, logarithmic, step } = chart;
+  const unit = UNITS[chart.unit];
+  const common = (target: Json) => ({
+    title,
+    ...(step ? { interval: step } : {}),
+    targets: targetsOf({
+      // Grafana's dates are in milliseconds.
+      targets: queries.map((query) => ({
+        expr: chart.unit === 'time' ? `(${query}) * 1000` : query,
+        ...target,
+      })),
+    }),
+  });
+  if (shape === 'heatmap') {
+    const options = { calculate: false, cellValues: { unit } };
+    return { type: 'heatmap', ...common({ format: 'heatmap', legendFormat: '{{le}}' }), options };
+  }
+  if (shape === 'table') {
+    const transformations = [
+      ...(queries.length > 1 ? [{ id: 'merge', options: {} }] : []),
+      { id: 'organize', options: { excludeByName: { Time: true } } },
+    ];
+    const fieldConfig = { defaults: { unit }, overrides: [] };
+    return { type: 'table', ...common({ format: 'table', instant: true }), fieldConfig, transformations };
+  }
+  const custom = {
+    ...(stacked ? { stacking: { mode: 'normal', group: 'A' }, fillOpacity: 30 } : {}),
+    ...(logarithmic ? { scaleDistribution: { type: 'log', log: 10 } } : {}),
+  };
+  const fieldConfig = { defaults: { unit, custom }, overrides: [] };
+  return { type: 'timeseries', ...common({ legendFormat: '__auto' }), fieldConfig };
+}

@@ -1,0 +1,99 @@
+// Turns the targets of a panel into requests of the Prometheus API.
+
+import type { Span } from '../time';
+import type { Json } from './frame';
+import { interpolate, interpolateQuery, type Scope, withValues } from './interpolate';
+import { builtIns, intervalMs, intervalsOf, type Resolution, zoneOffsetMs } from './intervals';
+import { number, objects, text } from './read';
+
+const MAX_QUERIES = 100;
+/** The most characters of a panel's queries and legends together, with the variables filled in. */
+const MAX_LENGTH = 1_000_000;
+const MAX_RANGE_SERIES = 500;
+const MAX_INSTANT_SERIES = 5_000;
+/** A range query with many steps may return fewer series. */
+const MAX_POINTS = 1_000_000;
+
+/** The times at which a range query is evaluated. */
+export interface Steps {
+  startMs: number;
+  stepMs: number;
+  count: number;
+}
+
+export interface Query {
+  refId: string;
+  expr: string;
+  legend: string;
+  format: 'time_series' | 'table' | 'heatmap';
+  /** The steps of a range query, or the time of an instant query. */
+  at: Steps | number;
+  maxSeries: number;
+}
+
+/** `A` to `Z`, then `AA`. */
+const letters = (index: number): string =>
+  (index < 26 ? '' : letters(Math.floor(index / 26) - 1)) + String.fromCharCode(65 + (index % 26));
+
+/** The panel's targets. Each that lacks a `refId` gets the first free one. */
+export function targetsOf(panel: Json): Json[] {
+  const targets = objects(panel['targets']);
+  const taken = new Set(targets.map((target) => target['refId']));
+  let next = 0;
+  return targets.map((target) => {
+    if (text(target['refId'])) return target;
+    while (taken.has(letters(next))) next++;
+    return { ...target, refId: letters(next++) };
+  });
+}
+
+/** A built-in variable as the least interval sets no limit, except for `$__rate_interval`. */
+function leastInterval(given: unknown, scope: Scope): Resolution['queryMs'] {
+  if (/^\$\{?__rate_interval\}?$/.test(text(given))) return 'rate';
+  if (/^\$\{?__/.test(text(given))) return undefined;
+  const filled = interpolate(text(given), scope).trim();
+  const ms = intervalMs(filled);
+  if (filled && ms === undefined)
+    throw new Error(`The interval “${filled}” is invalid. Use one like 30s or 5m.`);
+  return ms;
+}
+
+/** Steps are multiples of their length in the time zone, so that a refresh moves no point. */
+function stepsOf({ fromMs, toMs }: Span, stepMs: number, utc: boolean): Steps {
+  const offsetMs = zoneOffsetMs(toMs, utc);
+  const [first = 0, last = 0] = [fromMs, toMs].map((ms) => Math.floor((ms + offsetMs) / stepMs));
+  return { startMs: first * stepMs - offsetMs, stepMs, count: last - first + 1 };
+}
+
+/** The queries of a panel that is `width` pixels wide. Throws if the panel has an invalid setting. */
+export function queriesOf(panel: Json, scope: Scope, span: Span, utc: boolean, width: number): Query[] {
+  const targets = targetsOf(panel).filter((target) => target['hide'] !== true && text(target['expr']).trim());
+  if (targets.length > MAX_QUERIES)
+    throw new Error(`The panel has ${targets.length} queries, and the limit is ${MAX_QUERIES}. Split it.`);
+  const panelMs = leastInterval(panel['interval'], scope);
+  let length = 0;
+  return targets.flatMap((target) => {
+    const intervals = intervalsOf(span, {
+      maxDataPoints: Math.max(1, number(panel['maxDataPoints']) || width),
+      panelMs: panelMs === 'rate' ? undefined : panelMs,
+      queryMs: leastInterval(target['interval'], scope),
+      factor: Math.max(1, number(target['intervalFactor']) ?? 1),
+    });
+    const own = withValues(scope, builtIns(span, intervals));
+    const { format, instant, range } = target;
+    const common = {
+      refId: text(target['refId']),
+      expr: interpolateQuery(text(target['expr']), own),
+      legend: interpolate(text(target['legendFormat']), own),
+      format: format === 'table' || format === 'heatmap' ? format : 'time_series',
+    } as const;
+    length += common.expr.length + common.legend.length;
+    if (length > MAX_LENGTH) throw new Error('The panel’s queries are too long. Select fewer values.');
+    const steps = stepsOf(span, intervals.stepMs, utc);
+    const maxSeries = Math.min(MAX_RANGE_SERIES, Math.floor(MAX_POINTS / steps.count));
+    return [
+      ...(range === true || instant !== true ? [{ ...common, at: steps, maxSeries }] : []),
+      ...(instant === true ? [{ ...common, at: span.toMs, maxSeries: MAX_INSTANT_SERIES }] : []),
+    ];
+  });
+}

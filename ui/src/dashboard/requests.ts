@@ -1,0 +1,175 @@
+// The requests of dashboards: for stored files, for the values of variables, and for the data of panels.
+
+import { type ApiResponse, get, type Labels, type Params, request, withParams } from '../api';
+import { type Ast, childrenOf } from '../ast';
+import { requestQuery } from '../query';
+import type { Span } from '../time';
+import { count } from '../units';
+import type { Frame } from './frame';
+import { patternOf } from './patterns';
+import type { Query } from './queries';
+import { messageOf } from './read';
+import { type ApiResult, type ApiSeries, framesOf, type Result, resultOf, selectorOf } from './results';
+import { MAX_OPTIONS } from './variables';
+
+/** The route for label values takes no POST, so a longer selector asks for series instead. */
+const MAX_GET_LENGTH = 2_000;
+
+export interface Summary {
+  uid: string;
+  title: string;
+  tags: string[];
+  revision: number;
+  updatedAt: string;
+  updatedBy: string;
+}
+
+/** What the node's check finds in a file. */
+export interface Report {
+  uid: string;
+  title: string;
+  panels: number;
+  shown: number;
+  problems: { path: string; title: string; missing: string[] }[];
+  warnings: string[];
+}
+
+export interface Stored extends Summary {
+  json: string;
+  report: Report;
+}
+
+const pathOf = (uid: string) => `dashboards/${encodeURIComponent(uid)}`;
+
+export const listDashboards = (signal?: AbortSignal) => get<Summary[]>('dashboards', {}, { signal });
+
+export const getDashboard = (uid: string, signal?: AbortSignal) => get<Stored>(pathOf(uid), {}, { signal });
+
+export const checkDashboard = (text: string) => get<Report>('dashboard_check', {}, { method: 'POST', text });
+
+/** Fails with status 409 unless the stored dashboard has this revision. With 0, there must be none. */
+export async function saveDashboard(text: string, revision: number): Promise<Stored> {
+  const saved = await get<Omit<Stored, 'json'>>('dashboards', { revision }, { method: 'POST', text });
+  return { ...saved, json: text };
+}
+
+export const deleteDashboard = (uid: string) => request(withParams(pathOf(uid), {}), { method: 'DELETE' });
+
+async function read<T>(path: string, params: Params, signal: AbortSignal): Promise<ApiResponse<T>> {
+  return (await requestQuery(path, params, { signal })).json();
+}
+
+const rangeOf = ({ fromMs, toMs }: Span) => ({ start: Math.floor(fromMs / 1e3), end: Math.ceil(toMs / 1e3) });
+
+/** Each series as `name{labels} value milliseconds`, from which a variable's regular expression takes its part. */
+function resultLines({ resultType, result }: ApiResult): string[] {
+  if (resultType === 'scalar' || resultType === 'string') return [result[1]];
+  return (result as ApiSeries[]).map(({ metric, value = [0, ''] }) => {
+    const series = selectorOf(metric, ',');
+    return `${series.endsWith('}') ? series : `${series}{}`} ${value[1]} ${Math.round(value[0] * 1e3)}`;
+  });
+}
+
+/** Runs the query of a variable: one of Grafana's four functions, or a series selector. */
+export async function variableValues(query: string, span: Span, signal: AbortSignal): Promise<string[]> {
+  const limit = MAX_OPTIONS + 1;
+  const names = async <T = string>(path: string, selector = '') => {
+    const match = /^(\{\s*\})?$/.test(selector) ? undefined : selector;
+    return (await read<T[]>(path, { 'match[]': match, ...rangeOf(span), limit }, signal)).data;
+  };
+  const [, name, inside = ''] =
+    /^(label_values|label_names|metrics|query_result)\s*\((.*)\)$/s.exec(query) ?? [];
+  const argument = inside.trim();
+  switch (name) {
+    case 'label_values': {
+      const comma = argument.lastIndexOf(',');
+      const label = argument
+        .slice(comma + 1)
+        .trim()
+        .replace(/^"(.*)"$/, '$1');
+      // These would leave the path of the request.
+      if (/^\.{0,2}$/.test(label)) throw new Error('label_values() needs the name of a label.');
+      const selector = argument.slice(0, Math.max(0, comma)).trim();
+      if (encodeURIComponent(selector).length < MAX_GET_LENGTH)
+        return names(`label/${encodeURIComponent(label)}/values`, selector);
+      const { data } = await read<Labels[]>('series', { 'match[]': selector, ...rangeOf(span) }, signal);
+      return [...new Set(data.flatMap((labels) => labels[label] ?? []))].sort();
+    }
+    case 'label_names':
+      return names('labels', argument.includes('{') ? argument : argument && `{__name__=~".*${argument}.*"}`);
+    case 'metrics': {
+      const pattern = patternOf(`/${argument}/`);
+      const all = await read<string[]>('label/__name__/values', rangeOf(span), signal);
+      return all.data.filter((metric) => pattern.test(metric));
+    }
+    case 'query_result':
+      return resultLines(
+        (await read<ApiResult>('query', { query: argument, time: span.toMs / 1e3, limit }, signal)).data,
+      );
+    default:
+      return query ? (await names<Labels>('series', query)).map((labels) => selectorOf(labels, ',')) : [];
+  }
+}
+
+export interface PanelData {
+  frames: Frame[];
+  errors: string[];
+  warnings: string[];
+}
+
+function requestOf({ expr: query, at, maxSeries: limit }: Query): [string, Params] {
+  if (typeof at === 'number') return ['query', { query, time: at / 1e3, limit }];
+  const endMs = at.startMs + (at.count - 1) * at.stepMs;
+  return ['query_range', { query, start: at.startMs / 1e3, end: endMs / 1e3, step: at.stepMs / 1e3, limit }];
+}
+
+/** Runs the queries of a panel. One that fails doesn't hide the results of the others. */
+export async function panelData(
+  queries: Query[],
+  isHeatmap: boolean,
+  signal: AbortSignal,
+): Promise<PanelData> {
+  const [errors, warnings] = [new Map<string, string[]>(), new Set<string>()];
+  const run = async (query: Query): Promise<Result> => {
+    try {
+      const response = await read<ApiResult>(...requestOf(query), signal);
+      const cut = `Query ${query.refId} has more than ${count(query.maxSeries)} series; the others are left out.`;
+      for (const warning of response.warnings ?? [])
+        warnings.add(/truncated due to limit/.test(warning) ? cut : warning);
+      return resultOf(query, response.data, isHeatmap);
+    } catch (error) {
+      errors.set(messageOf(error), [...(errors.get(messageOf(error)) ?? []), query.refId]);
+      return { query, series: [] };
+    }
+  };
+  const frames = framesOf(await Promise.all(queries.map(run)));
+  const failures = Array.from(
+    errors,
+    ([message, refIds]) => `Query ${[...new Set(refIds)].sort().join(', ')}: ${message}`,
+  );
+  return { frames, errors: failures, warnings: [...warnings] };
+}
+
+const metricsIn = (node: Ast): string[] => [
+  ...(node.name ? [node.name] : []),
+  ...childrenOf(node).flatMap(metricsIn),
+];
+
+/** A metric of the first few queries that has no series in the time range, if there is one. */
+export async function missingMetric(
+  queries: Query[],
+  span: Span,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const trees = await Promise.all(
+    queries.slice(0, 3).map(({ expr }) => read<Ast>('parse_query', { query: expr }, signal)),
+  );
+  const names = [...new Set(trees.flatMap(({ data }) => metricsIn(data)))].slice(0, 10);
+  if (names.length === 0) return undefined;
+  const { data } = await read<string[]>(
+    'label/__name__/values',
+    { 'match[]': names, ...rangeOf(span) },
+    signal,
+  );
+  return names.find((name) => !data.includes(name));
+}

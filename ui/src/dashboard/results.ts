@@ -1,0 +1,196 @@
+// Shapes the results of a panel's queries into frames, as Grafana's Prometheus data source does.
+
+import type { Labels } from '../api';
+import { type Field, type Frame, nameOf } from './frame';
+import type { Query } from './queries';
+
+const MAX_BUCKETS = 500;
+
+type Sample = [seconds: number, value: string];
+type Histogram = [
+  seconds: number,
+  { buckets?: [rule: number, lower: string, upper: string, count: string][] },
+];
+
+export interface ApiSeries {
+  metric: Labels;
+  value?: Sample;
+  values?: Sample[];
+  histogram?: Histogram;
+  histograms?: Histogram[];
+}
+
+export type ApiResult =
+  | { resultType: 'matrix' | 'vector'; result: ApiSeries[] }
+  | { resultType: 'scalar' | 'string'; result: Sample };
+
+export interface Series {
+  labels: Labels;
+  timesMs: number[];
+  values: (number | null)[];
+}
+
+export interface Result {
+  query: Query;
+  series: Series[];
+}
+
+const parsed = (value: string) => Number(value.replace(/inf(inity)?/i, 'Infinity'));
+
+/** Returns a function that makes a series of samples. A range query's has a value or null at every step. */
+function seriesMaker({ at }: Query): (labels: Labels, samples: Sample[]) => Series {
+  if (typeof at === 'number')
+    return (labels, samples) => ({
+      labels,
+      timesMs: samples.map(([seconds]) => Math.round(seconds * 1e3)),
+      values: samples.map(([, value]) => parsed(value)),
+    });
+  const timesMs = Array.from({ length: at.count }, (_, step) => at.startMs + step * at.stepMs);
+  return (labels, samples) => {
+    const values: Series['values'] = new Array(at.count).fill(null);
+    for (const [seconds, value] of samples) {
+      const step = Math.round((seconds * 1e3 - at.startMs) / at.stepMs);
+      if (step >= 0 && step < at.count) values[step] = parsed(value);
+    }
+    return { labels, timesMs, values };
+  };
+}
+
+/** The samples of each bucket of a native histogram, by ascending upper bound. */
+function bucketsOf(histograms: Histogram[]): [le: string, Sample[]][] {
+  // A lower bound gets a bucket too. Otherwise, a bucket would seem to cover the empty ones below it.
+  const bounds = new Set(
+    histograms.flatMap(([, { buckets = [] }]) => buckets.flatMap(([, low, high]) => [low, high])),
+  );
+  bounds.delete('-Inf');
+  const counts = histograms.map(
+    ([seconds, { buckets = [] }]) =>
+      [seconds, new Map(buckets.map(([, , high, count]) => [high, count]))] as const,
+  );
+  return [...bounds]
+    .sort((a, b) => parsed(a) - parsed(b))
+    .map((le) => [le, counts.map(([seconds, byBound]) => [seconds, byBound.get(le) ?? '0'])]);
+}
+
+/** Sorts the buckets of each classic histogram, and subtracts from each the one below it. */
+function deaccumulated(all: Series[]): Series[] {
+  const histograms = new Map<string, Series[]>();
+  for (const series of all) {
+    const key = JSON.stringify({ ...series.labels, le: undefined });
+    histograms.set(key, [...(histograms.get(key) ?? []), series]);
+  }
+  const bound = ({ labels }: Series) => parsed(labels['le'] ?? '');
+  return [...histograms.values()].flatMap((buckets) =>
+    buckets
+      .sort((a, b) => bound(a) - bound(b))
+      .map((series, index) => {
+        const below = buckets[index - 1]?.values;
+        const own = (value: number | null, step: number) => {
+          const count = value === null ? null : value - (below?.[step] ?? 0);
+          // Rates of equal counts differ by rounding errors.
+          return below && count !== null && count < 1e-9 ? 0 : count;
+        };
+        return { ...series, values: series.values.map(own) };
+      }),
+  );
+}
+
+/** Reads the response to a query. Throws if a panel can't show it. */
+export function resultOf(query: Query, data: ApiResult, isHeatmap: boolean): Result {
+  const make = seriesMaker(query);
+  if (data.resultType === 'string') throw new Error('The query returns a string. A panel needs numbers.');
+  const all = (
+    data.resultType === 'scalar' ? [{ metric: {}, value: data.result }] : data.result
+  ) as ApiSeries[];
+  const floats: Series[] = [];
+  const buckets: Series[] = [];
+  for (const { metric, value, values, histogram, histograms } of all.slice(0, query.maxSeries)) {
+    const native = histogram ? [histogram] : histograms;
+    if (!native) floats.push(make(metric, value ? [value] : (values ?? [])));
+    else if (!isHeatmap && query.format !== 'heatmap')
+      throw new Error('The query returns native histograms. Use a heatmap, or histogram_quantile().');
+    else for (const [le, samples] of bucketsOf(native)) buckets.push(make({ ...metric, le }, samples));
+    if (buckets.length > MAX_BUCKETS)
+      throw new Error(`The histograms have more than ${MAX_BUCKETS} buckets. Aggregate them with sum().`);
+  }
+  if (buckets.length > 0) return { query: { ...query, format: 'heatmap' }, series: buckets };
+  return { query, series: query.format === 'heatmap' ? deaccumulated(floats) : floats };
+}
+
+/** Writes a series as PromQL selects it. */
+export function selectorOf({ __name__: name = '', ...labels }: Labels, separator = ', '): string {
+  const pairs = Object.entries(labels).map(([label, value]) => `${label}=${JSON.stringify(value)}`);
+  return name && pairs.length === 0 ? name : `${name}{${pairs.sort().join(separator)}}`;
+}
+
+const labelOf = (labels: Labels, name: string) => (Object.hasOwn(labels, name) ? (labels[name] ?? '') : '');
+
+function legendOf({ legend, expr, format }: Query, labels: Labels): string | undefined {
+  if (format === 'heatmap' && labels['le']) return labels['le'];
+  if (legend === '__auto' && Object.keys(labels).length > 0) return undefined;
+  const name =
+    legend && legend !== '__auto'
+      ? legend.replace(/\{\{([^{}]{1,200})\}\}/g, (_, label: string) => labelOf(labels, label.trim()))
+      : selectorOf(labels);
+  return name === '{}' ? expr : name || undefined;
+}
+
+function seriesFrame(query: Query, { labels, timesMs, values }: Series): Frame {
+  const name = labels['__name__'] ?? 'Value';
+  return {
+    refId: query.refId,
+    fields: [
+      { name: 'Time', type: 'time', values: timesMs },
+      { name, type: 'number', values, labels, displayName: legendOf(query, labels) },
+    ],
+  };
+}
+
+/** A row for each sample, with a column for each label. */
+function tableFrame(refId: string, all: Series[], valueName: string): Frame {
+  const rows = all
+    .flatMap(({ labels, timesMs, values }) =>
+      values.flatMap((value, step) =>
+        value === null ? [] : [{ labels, value, timeMs: timesMs[step] ?? 0 }],
+      ),
+    )
+    .sort((a, b) => a.timeMs - b.timeMs);
+  const names = new Set(all.flatMap(({ labels }) => Object.keys(labels).sort()));
+  const column = (name: string): Field => ({
+    name,
+    type: 'string',
+    values: rows.map(({ labels }) => labelOf(labels, name)),
+  });
+  return {
+    refId,
+    fields: [
+      { name: 'Time', type: 'time', values: rows.map(({ timeMs }) => timeMs) },
+      ...Array.from(names, column),
+      { name: valueName, type: 'number', values: rows.map(({ value }) => value) },
+    ],
+  };
+}
+
+/** The frames of a panel: first its series, then its tables. There are none if no query returned anything. */
+export function framesOf(results: Result[]): Frame[] {
+  if (results.every(({ series }) => series.length === 0)) return [];
+  const frames: Frame[] = [];
+  const automatic: Frame[] = [];
+  const tables = new Map<string, Series[]>();
+  for (const { query, series } of results) {
+    if (query.format === 'table') tables.set(query.refId, [...(tables.get(query.refId) ?? []), ...series]);
+    else {
+      const own = series.map((one) => seriesFrame(query, one));
+      frames.push(...own);
+      if (query.legend === '__auto') automatic.push(...own);
+    }
+  }
+  // The metric's name is among the labels, so an automatic legend doesn't repeat it.
+  for (const frame of automatic) {
+    const field = frame.fields[1];
+    if (field?.labels?.['__name__']) field.displayName ??= nameOf({ ...field, name: 'Value' }, frame, frames);
+  }
+  for (const [refId, series] of tables)
+    frames.push(tableFrame(refId, series, tables.size > 1 ? `Value #${refId}` : 'Value'));
+  return frames;
+}

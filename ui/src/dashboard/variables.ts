@@ -1,0 +1,261 @@
+// A dashboard's variables: their definitions, their options, and which of these are selected.
+
+import type { Span } from '../time';
+import type { Json } from './frame';
+import {
+  ALL,
+  type Binding,
+  interpolate,
+  interpolateQuery,
+  type Option,
+  referencesOf,
+  type Scope,
+  withValues,
+} from './interpolate';
+import { builtIns, intervalMs, intervalsOf, intervalText, roundInterval } from './intervals';
+import { patternOf } from './patterns';
+import { isObject, list, messageOf, number, object, objects, text, Unsupported } from './read';
+
+const MAX_VARIABLES = 200;
+export const MAX_OPTIONS = 20_000;
+/** The page handles events after a regular expression has matched this many values. */
+const BATCH = 1_000;
+const AUTO = '$__auto';
+
+export interface Definition {
+  name: string;
+  type: string;
+  label: string;
+  hidden: boolean;
+  /** Whether the user can select several values. */
+  multi: boolean;
+  includeAll: boolean;
+  query: string;
+  /** The other variables that it uses. */
+  needs: string[];
+  json: Json;
+}
+
+export interface Variable extends Binding {
+  definition: Definition;
+  options: Option[];
+  /** Why the options are missing or incomplete. */
+  problem?: string;
+}
+
+/** Finds the values of a variable's query, in which the other variables are filled in. */
+export type Lookup = (query: string, followsTime: boolean) => Promise<string[]>;
+
+const scalar = (value: unknown) => (typeof value === 'number' ? String(value) : text(value));
+
+const PICKED = ['query', 'custom', 'interval', 'textbox'];
+
+export function definitionsOf(dashboard: Json): Definition[] {
+  // A file that was exported for sharing has its constants among its inputs.
+  const inputs = objects(dashboard['__inputs'])
+    .filter((input) => input['type'] === 'constant')
+    .map((input): Json => ({ ...input, query: input['value'] }));
+  const all = [...inputs, ...objects(object(dashboard['templating'])['list'])];
+  const byName = new Map(all.map((json) => [text(json['name']), json]));
+  return Array.from(byName, ([name, json]) => {
+    const type = text(json['type'], 'query');
+    const query = scalar(isObject(json['query']) ? json['query']['query'] : json['query']);
+    const used = referencesOf(`${query} ${text(json['regex'])} ${text(json['allValue'])}`);
+    const isList = type === 'query' || type === 'custom';
+    return {
+      name,
+      type,
+      label: text(json['label']) || name,
+      hidden: !PICKED.includes(type) || number(json['hide']) === 2,
+      multi: isList && json['multi'] === true,
+      includeAll: isList && json['includeAll'] === true,
+      query,
+      needs: [...new Set(used)].filter((other) => other !== name && byName.has(other)),
+      json,
+    };
+  });
+}
+
+/** The variables that use this one, directly or through others. It is among them if it is part of a cycle. */
+export function dependentsOf(name: string, definitions: Definition[]): Set<string> {
+  const found = new Set<string>();
+  const open = [name];
+  for (const used of open) {
+    for (const other of definitions) {
+      if (found.has(other.name) || !other.needs.includes(used)) continue;
+      found.add(other.name);
+      open.push(other.name);
+    }
+  }
+  return found;
+}
+
+const optionOf = (value: string): Option => ({ text: value, value });
+
+/** Parses `a, b\,c, text : value`. */
+function listedOptions(query: string): Option[] {
+  const entries = query.split(/(?<!\\),/).map((entry) => entry.replaceAll('\\,', ',').trim());
+  return entries.filter(Boolean).map((entry) => {
+    const at = entry.lastIndexOf(' : ');
+    return at < 0 ? optionOf(entry) : { text: entry.slice(0, at).trim(), value: entry.slice(at + 3).trim() };
+  });
+}
+
+/** Keeps the values that match, and reduces each to its first group or to its groups `text` and `value`. */
+async function extracted(values: string[], regex: string): Promise<Option[]> {
+  if (!regex) return values.map(optionOf);
+  const pattern = patternOf(regex);
+  const optionsIn = (whole: string) => {
+    const matches = pattern.matches(whole);
+    const named = (name: string) => matches.find(({ groups }) => groups?.[name])?.groups?.[name];
+    const value = named('value') ?? named('text');
+    if (value !== undefined) return [{ text: named('text') ?? value, value }];
+    return matches.map((match) => optionOf(match.length > 1 ? (match[1] ?? '') : whole));
+  };
+  let options: Option[] = [];
+  for (let start = 0; start < values.length; start += BATCH) {
+    if (start > 0) await new Promise((resolve) => setTimeout(resolve));
+    options = options.concat(values.slice(start, start + BATCH).flatMap(optionsIn));
+  }
+  return options;
+}
+
+const ascending = <T>(a: T, b: T) => Number(a > b) - Number(a < b);
+const firstNumber = (name: string) => Number(/\d+/.exec(name)?.[0] ?? -1);
+
+/** Grafana numbers these orders from 1, each ascending and then descending. */
+const ORDERS: ((a: string, b: string) => number)[] = [
+  ascending,
+  (a, b) => ascending(firstNumber(a), firstNumber(b)),
+  (a, b) => ascending(a.toLowerCase(), b.toLowerCase()),
+  new Intl.Collator(undefined, { sensitivity: 'accent', numeric: true }).compare,
+];
+
+function sorted(options: Option[], sort: number): Option[] {
+  const order = ORDERS[Math.ceil(sort / 2) - 1];
+  if (!order) return options;
+  options.sort((a, b) => order(a.text, b.text));
+  return sort % 2 === 0 ? options.reverse() : options;
+}
+
+async function optionsOf({ type, query, json }: Definition, scope: Scope, lookUp: Lookup): Promise<Option[]> {
+  if (type === 'query') {
+    const source = text(object(json['datasource'])['type']);
+    if (source && source !== 'datasource' && !source.includes('prometheus'))
+      throw new Unsupported(`the data source ${JSON.stringify(source)}`);
+    const values = await lookUp(interpolateQuery(query, scope).trim(), number(json['refresh']) === 2);
+    const found = await extracted(values, interpolate(text(json['regex']), scope, 'regex'));
+    const distinct = new Map<string, Option>();
+    for (const option of found) if (!distinct.has(option.value)) distinct.set(option.value, option);
+    return sorted([...distinct.values()], number(json['sort']) ?? 0);
+  }
+  if (type === 'custom' || type === 'interval') {
+    const saved = objects(json['options']).map((option) => ({
+      text: scalar(option['text']),
+      value: scalar(option['value']),
+    }));
+    const listed = query ? listedOptions(interpolate(query, scope)) : saved;
+    const options = listed.filter(({ value }) => value !== ALL && !value.startsWith(AUTO));
+    return type === 'interval' && json['auto'] === true
+      ? [{ text: 'auto', value: AUTO }, ...options]
+      : options;
+  }
+  if (type === 'constant' || type === 'textbox') return [optionOf(interpolate(query, scope))];
+  return [optionOf(type === 'datasource' ? 'Quorate' : '')];
+}
+
+/** The values that were selected when the file was saved. */
+function savedValues({ json }: Definition): string[] {
+  const saved = object(json['current'])['value'];
+  // Some generators nest the selection twice.
+  const value = isObject(saved) ? saved['value'] : saved;
+  return value === undefined ? [] : (Array.isArray(value) ? list(value) : [value]).map(scalar);
+}
+
+/** What the URL selects. */
+export interface Choices {
+  valuesOf(name: string): string[];
+  /**
+   * The variables whose values must be among their options, because one that they use has just changed. For the others,
+   * a link to a host that is gone shows that host without data, instead of another host.
+   */
+  checked: ReadonlySet<string>;
+}
+
+function selectionOf(definition: Definition, options: Option[], choices: Choices): Binding {
+  const { name, type, multi, includeAll } = definition;
+  const given = PICKED.includes(type) ? choices.valuesOf(name) : [];
+  if (type === 'textbox') {
+    const typed = given[0] ?? savedValues(definition)[0];
+    return { selected: typed === undefined ? options : [optionOf(typed)] };
+  }
+  const byValue = new Map(options.map((option) => [option.value, option]));
+  const byText = new Map(options.map((option) => [option.text, option]));
+  const known = (value: string) => byValue.get(value.startsWith(AUTO) ? AUTO : value) ?? byText.get(value);
+  const all = { selected: options, isAll: true };
+  const isFree = !choices.checked.has(name);
+  for (const values of [given, savedValues(definition)]) {
+    if (includeAll && values.some((value) => value === ALL || (value === 'All' && !known(value)))) return all;
+    const selected = values.flatMap(
+      (value) => known(value) ?? (values === given && isFree ? optionOf(value) : []),
+    );
+    if (selected.length > 0) return { selected: multi ? selected : selected.slice(0, 1) };
+  }
+  return includeAll ? all : { selected: [options[0] ?? { text: 'None', value: '' }] };
+}
+
+function autoInterval({ json }: Definition, { fromMs, toMs }: Span): Option {
+  const stepMs = roundInterval((toMs - fromMs) / Math.max(1, number(json['auto_count']) ?? 30));
+  const value = intervalText(Math.max(stepMs, intervalMs(text(json['auto_min'], '10s')) ?? 0));
+  return { text: value, value };
+}
+
+/** The values that stand for a variable's selection in the URL. */
+export const urlValuesOf = (variable: Variable): string[] =>
+  variable.isAll ? [ALL] : variable.selected.map(({ value }) => value);
+
+export interface Resolved {
+  variables: Variable[];
+  /** The variables, and the built-in ones for the dashboard's time range. */
+  scope: Scope;
+}
+
+/** Finds the options and the selection of each variable, after those of the variables that it uses. */
+export async function resolve(
+  definitions: Definition[],
+  choices: Choices,
+  span: Span,
+  lookUp: Lookup,
+  given: Record<string, string> = {},
+): Promise<Resolved> {
+  if (definitions.length > MAX_VARIABLES)
+    throw new Error(`The dashboard has ${definitions.length} variables, and the limit is ${MAX_VARIABLES}.`);
+  const builtIn = { ...builtIns(span, intervalsOf(span, { maxDataPoints: 1_000 })), ...given };
+  const scope = new Map(withValues(new Map(), builtIn));
+  const started = new Map<string, Promise<Variable>>();
+  const load = async (definition: Definition): Promise<Variable> => {
+    const { name, needs, json, multi, includeAll } = definition;
+    const variable: Variable = { definition, options: [], selected: [], isMulti: multi || includeAll };
+    try {
+      if (needs.length > 0 && dependentsOf(name, definitions).has(name))
+        throw new Error(`It depends on itself through ${needs.map((other) => `$${other}`).join(', ')}.`);
+      await Promise.all(definitions.filter((other) => needs.includes(other.name)).map(start));
+      variable.allValue = interpolate(text(json['allValue']), scope);
+      const options = await optionsOf(definition, scope, lookUp);
+      variable.options = options.slice(0, MAX_OPTIONS);
+      if (options.length > MAX_OPTIONS) variable.problem = `Only its first ${MAX_OPTIONS} values are used.`;
+    } catch (error) {
+      variable.problem = messageOf(error);
+    }
+    Object.assign(variable, selectionOf(definition, variable.options, choices));
+    const isAuto = definition.type === 'interval' && variable.selected[0]?.value === AUTO;
+    scope.set(name, isAuto ? { selected: [autoInterval(definition, span)] } : variable);
+    return variable;
+  };
+  const start = (definition: Definition): Promise<Variable> => {
+    const loading = started.get(definition.name) ?? load(definition);
+    started.set(definition.name, loading);
+    return loading;
+  };
+  return { variables: await Promise.all(definitions.map(start)), scope };
+}
