@@ -72,20 +72,22 @@ export interface RequestOptions {
   method?: 'GET' | 'POST' | 'DELETE';
   /** Sent as JSON. */
   body?: unknown;
+  /** JSON that is sent as it is. */
+  text?: string;
   /** Sent as a form. */
   form?: URLSearchParams;
   /** Overrides the tenant of the URL. */
   tenant?: string;
 }
 
-function headers({ body, tenant }: RequestOptions): Headers {
+function headers({ body, text, tenant }: RequestOptions): Headers {
   // Other origins can't send `Quorate-Page`, so the node recognises the web UI by it.
   const found = new Headers({ 'Quorate-Page': '1', Accept: 'application/json' });
   const credential = sessionStorage.getItem(CREDENTIAL);
   if (credential) found.set('Authorization', credential);
   const scope = tenant ?? urlState().params.get('tenant');
   if (scope) found.set('X-Scope-OrgID', scope);
-  if (body !== undefined) found.set('Content-Type', 'application/json');
+  if (body !== undefined || text !== undefined) found.set('Content-Type', 'application/json');
   return found;
 }
 
@@ -132,7 +134,7 @@ export async function request(url: string, options: RequestOptions = {}): Promis
       headers: headers(options),
       signal: signal ?? null,
       redirect: 'manual',
-      body: form ?? (body === undefined ? null : JSON.stringify(body)),
+      body: form ?? options.text ?? (body === undefined ? null : JSON.stringify(body)),
     }).catch((error) => {
       signal?.throwIfAborted();
       throw new ApiError(0, `this node is unreachable (${error.message})`);

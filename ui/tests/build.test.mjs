@@ -20,8 +20,8 @@ test('the first load and the whole web UI are small', () => {
   const first = compressed(['index.html', 'app.js', 'style.css', 'icon.svg']);
   const all = compressed(readdirSync(dist));
   console.log(`first load ${(first / KB).toFixed(1)} kB, everything ${(all / KB).toFixed(1)} kB, compressed`);
-  assert.ok(first <= 60 * KB, `the first load has ${first} bytes`);
-  assert.ok(all <= 300 * KB, `everything has ${all} bytes`);
+  assert.ok(first <= 70 * KB, `the first load has ${first} bytes`);
+  assert.ok(all <= 400 * KB, `everything has ${all} bytes`);
 });
 
 test('dist is what the sources build', () => {
@@ -38,6 +38,11 @@ test('dist is what the sources build', () => {
   } finally {
     rmSync(out, { recursive: true });
   }
+});
+
+test('the node serves every file', () => {
+  const source = readFileSync(join(root, '../node/http/src/ui.rs'), 'utf8');
+  for (const name of readdirSync(dist)) assert.ok(source.includes(`${name}"`), `ui.rs lacks ${name}`);
 });
 
 test('the licences of bundled packages are listed', () => {

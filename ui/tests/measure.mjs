@@ -6,6 +6,7 @@ import { raiseStorm } from './alert_fixture.mjs';
 import { launch, open, settled } from './browser.mjs';
 import { Cluster } from './cluster.mjs';
 import { hosts, manySeries, ownHistory } from './data.mjs';
+import { measureDashboard } from './measure_dashboard.mjs';
 
 const ROUNDS = 5;
 /** One refresh of the overview's charts. */
@@ -29,8 +30,14 @@ function report(what, value, bound, unit = 'ms') {
   const isKept = value <= bound;
   if (!isKept) missed++;
   console.log(
-    `${isKept ? 'ok  ' : 'over'} ${what}: ${value.toFixed(unit === 'ms' ? 0 : 2)} ${unit} (bound ${bound} ${unit})`,
+    `${isKept ? 'ok  ' : 'over'} ${what}: ${value.toFixed(unit.startsWith('%') ? 2 : 0)} ${unit} (bound ${bound} ${unit})`,
   );
+}
+
+// `npm run measure -- FILE` measures that dashboard instead.
+if (process.argv[2]) {
+  await measureDashboard(process.argv[2], report);
+  process.exit(missed > 0 ? 1 : 0);
 }
 
 /**

@@ -9,7 +9,7 @@ use http::uri::PathAndQuery;
 use http::{Extensions, Method, StatusCode, Uri};
 
 use super::proxy::Proxy;
-use super::ui::{MOVED, VIEWS, wants_html};
+use super::ui::{MOVED, VIEWS, dashboard_view, wants_html};
 
 /// The prefix of the admin API. Proxies restrict access to it by its path.
 const GUARDED: &str = "/api/v1/admin/";
@@ -99,6 +99,9 @@ fn settle(mut request: Request) -> Result<Request, Response> {
     }
     if let Some((_, view)) = MOVED.iter().find(|(old, _)| *old == path) {
         return to(StatusCode::FOUND, view);
+    }
+    if let Some(view) = dashboard_view(uri) {
+        return Err((StatusCode::FOUND, [(LOCATION, relative(extensions, uri, &view))]).into_response());
     }
     // Prometheus 3 has its view of queries where Influx's clients ask, with `q`.
     let has = |wanted: &str| {

@@ -14,7 +14,7 @@ use http::header::{
     ACCEPT, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_NONE_MATCH,
     REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
 };
-use http::{HeaderMap, HeaderValue, StatusCode};
+use http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use quorate_runtime::off_worker;
 
 use super::app::App;
@@ -40,6 +40,14 @@ pub(super) const MOVED: [(&str, &str); 3] = [
     ("/tsdb-status", "/cardinality"),
 ];
 
+/// The view for one of Grafana's links to a dashboard, `/d/UID/slug?query`.
+pub(super) fn dashboard_view(uri: &Uri) -> Option<String> {
+    let uid = uri.path().strip_prefix("/d/")?.split('/').next()?;
+    let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    let query = uri.query().map(|query| format!("&{query}")).unwrap_or_default();
+    (!uid.is_empty() && uid.bytes().all(is_valid)).then(|| format!("/dashboards?uid={uid}{query}"))
+}
+
 const HTML: &str = "text/html; charset=utf-8";
 const INDEX: &[u8] = include_bytes!("../../../ui/dist/index.html");
 
@@ -54,9 +62,10 @@ macro_rules! file {
     };
 }
 
-const FILES: [(&str, &str, &[u8]); 8] = [
+const FILES: [(&str, &str, &[u8]); 9] = [
     file!("app.js", "text/javascript; charset=utf-8"),
     file!("more.js", "text/javascript; charset=utf-8"),
+    file!("dashboards.js", "text/javascript; charset=utf-8"),
     file!("editor.js", "text/javascript; charset=utf-8"),
     file!("world.js", "text/javascript; charset=utf-8"),
     file!("worker.js", "text/javascript; charset=utf-8"),

@@ -1,5 +1,5 @@
-// PLACEHOLDER
+import { LazyDashboards } from './dashboards/lazy';
 
 export default function Dashboards() {
-  return <h1>Dashboards</h1>;
+  return <LazyDashboards render={({ Dashboards }) => <Dashboards />} />;
 }

@@ -47,6 +47,19 @@ fn browsers_get_the_web_ui_and_scripts_get_text() {
 }
 
 #[test]
+fn a_link_of_grafana_leads_to_the_dashboard() {
+    let server = server();
+    for (path, location) in [
+        ("/d/a-B_1", "../dashboards?uid=a-B_1"),
+        ("/d/x/hosts?var-job=a%26b", "../../dashboards?uid=x&var-job=a%26b"),
+    ] {
+        let reply = server.get(path);
+        assert_eq!((reply.status, reply.header("location")), (302, location));
+    }
+    assert_eq!(server.get("/d/x&tenant=other").status, 404);
+}
+
+#[test]
 fn files_have_a_content_security_policy_and_an_etag() {
     let server = server();
     for path in [

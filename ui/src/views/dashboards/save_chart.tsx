@@ -1,21 +1,10 @@
-// PLACEHOLDER (dash-view): the dialog that saves a chart of Explore as a panel of a new or an existing dashboard.
+// Loads the dialog that saves a chart of Explore to a dashboard.
 
-import type { Unit } from '../../units';
+import type { ExploredChart } from '../../dashboard/explored';
+import { LazyDashboards } from './lazy';
 
-export interface ExploredChart {
-  queries: string[];
-  shape: 'lines' | 'table' | 'heatmap';
-  unit: Unit;
-  stacked: boolean;
-  logarithmic: boolean;
-  /** The step that the user chose, such as `30s`. */
-  step?: string | undefined;
-}
+export type { ExploredChart };
 
-export function SaveChart({ chart, onClose }: { chart: ExploredChart; onClose: () => void }) {
-  return (
-    <button type="button" onClick={onClose}>
-      {chart.queries.length}
-    </button>
-  );
+export function SaveChart(props: { chart: ExploredChart; onClose: () => void }) {
+  return <LazyDashboards render={({ SaveChartDialog }) => <SaveChartDialog {...props} />} />;
 }

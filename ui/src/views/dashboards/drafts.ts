@@ -1,0 +1,76 @@
+// The dashboards that are being edited. They outlive their view, so the browser's Back button loses no change.
+
+import { type Model, modelOf, partsOf } from '../../dashboard/model';
+import { checkDashboard, type Report, type Stored } from '../../dashboard/requests';
+import { Store } from '../../store';
+import { urlState } from '../../url_state';
+
+const MAX_UNDO = 100;
+
+/** A dashboard, and for the id of each panel that can't be shown, what is missing. */
+export interface Checked {
+  model: Model;
+  missing: ReadonlyMap<number, string[]>;
+  warnings: string[];
+}
+
+export interface Draft {
+  /** The revision that the changes started from. */
+  revision: number;
+  current: Checked;
+  /** The states that Undo returns to. The draft has changes if there are any. */
+  earlier: Checked[];
+}
+
+export function checkedOf(source: string, { problems, warnings }: Report): Checked {
+  const model = modelOf(source);
+  const byPath = new Map(problems.map(({ path, missing }) => [path, missing]));
+  const missing = new Map<number, string[]>();
+  for (const { id, path } of partsOf(model.sections)) {
+    const found = byPath.get(path);
+    if (found) missing.set(id, found);
+  }
+  return { model, missing, warnings };
+}
+
+/** Has the node check a changed file. Throws if it would refuse to store it. */
+export const check = async (source: string) => checkedOf(source, await checkDashboard(source));
+
+export const drafts = new Store<ReadonlyMap<string, Draft>>(new Map());
+
+export const draftKeyOf = (uid: string) => JSON.stringify([urlState().params.get('tenant'), uid]);
+
+export const hasChanges = (draft: Draft | undefined) => !!draft?.earlier.length;
+
+export function setDraft(uid: string, draft: Draft | undefined) {
+  const all = new Map(drafts.get());
+  if (draft) all.set(draftKeyOf(uid), draft);
+  else all.delete(draftKeyOf(uid));
+  drafts.set(all);
+}
+
+export function startDraft({ uid, revision, json, report }: Stored) {
+  setDraft(uid, { revision, current: checkedOf(json, report), earlier: [] });
+}
+
+export function changeDraft(uid: string, current: Checked) {
+  const draft = drafts.get().get(draftKeyOf(uid));
+  if (!draft) return;
+  // The first state stays, so that undoing everything always restores the stored dashboard.
+  const earlier = [...draft.earlier, draft.current].filter(
+    (_, at) => at !== 1 || draft.earlier.length < MAX_UNDO,
+  );
+  setDraft(uid, { ...draft, current, earlier });
+}
+
+export function undo(uid: string, draft: Draft) {
+  setDraft(uid, {
+    ...draft,
+    current: draft.earlier.at(-1) ?? draft.current,
+    earlier: draft.earlier.slice(0, -1),
+  });
+}
+
+addEventListener('beforeunload', (event) => {
+  if ([...drafts.get().values()].some(hasChanges)) event.preventDefault();
+});

@@ -1,0 +1,202 @@
+// The edit mode of a dashboard: its buttons, its dialogs, and saving.
+
+import { useLayoutEffect, useState } from 'preact/hooks';
+import { ApiError } from '../../api';
+import { ErrorMessage } from '../../components';
+import {
+  newUid,
+  withDuplicate,
+  withNewPanel,
+  withoutPanel,
+  withPanelJson,
+  withSettings,
+} from '../../dashboard/edit';
+import type { Json } from '../../dashboard/frame';
+import { type Model, modelOf, type Panel, sourceOf } from '../../dashboard/model';
+import { text } from '../../dashboard/read';
+import { type Stored, saveDashboard } from '../../dashboard/requests';
+import { navigate, urlOf } from '../../url_state';
+import type { Context } from './context';
+import { changeDraft, check, type Draft, hasChanges, setDraft, undo } from './drafts';
+import { PanelEditor } from './panel_editor';
+import { CodeField, download, FormDialog, objectOf, TextField, useAction } from './parts';
+import type { Editing } from './sections';
+
+/** A file without a uid is known by its title, so a new title would make it another dashboard. */
+export const sourceWithUid = (model: Model, uid: string) => sourceOf(withSettings(model, { uid }));
+
+/** Asks before a link leads away from unsaved changes. */
+function useLeaving(uid: string, isUnsaved: boolean) {
+  useLayoutEffect(() => {
+    if (!isUnsaved) return;
+    const ask = (event: MouseEvent) => {
+      const link =
+        event.target instanceof Element && event.target.closest<HTMLAnchorElement>('a[href^="./"]');
+      if (!link || event.metaKey || event.ctrlKey || event.shiftKey) return;
+      if (new URL(link.href).searchParams.get('uid') === uid) return;
+      if (confirm('The dashboard has unsaved changes. Discard them?')) setDraft(uid, undefined);
+      else event.preventDefault();
+    };
+    addEventListener('click', ask, true);
+    return () => removeEventListener('click', ask, true);
+  }, [uid, isUnsaved]);
+}
+
+interface DialogProps {
+  uid: string;
+  model: Model;
+  onClose: () => void;
+}
+
+function SettingsDialog({ uid, model, onClose }: DialogProps) {
+  const [original] = useState(() => ({
+    title: text(model.dashboard['title']),
+    source: sourceWithUid(model, uid),
+  }));
+  const [title, setTitle] = useState(original.title);
+  const [source, setSource] = useState(original.source);
+  const isChanged = title !== original.title || source !== original.source;
+  const apply = async () => {
+    objectOf(source);
+    const typed = modelOf(source);
+    if ((typed.dashboard['uid'] ?? uid) !== uid)
+      throw new Error(`The uid must stay “${uid}”. To make another dashboard, import the JSON in the list.`);
+    const titled = title === original.title ? typed : withSettings(typed, { title: title.trim() });
+    if (isChanged) changeDraft(uid, await check(sourceWithUid(titled, uid)));
+    onClose();
+  };
+  return (
+    <FormDialog
+      title="Settings of the dashboard"
+      action="Apply"
+      isWide
+      hasChanges={isChanged}
+      onSubmit={apply}
+      onClose={onClose}
+    >
+      <TextField label="Title" required value={title} onInput={setTitle} />
+      <CodeField
+        label="JSON, with the variables, rows, tags and time range"
+        rows={20}
+        value={source}
+        onInput={setSource}
+      />
+    </FormDialog>
+  );
+}
+
+function ConflictDialog({ uid, model, onClose }: DialogProps) {
+  const [title, setTitle] = useState(`${text(model.dashboard['title'])} (copy)`);
+  const saveCopy = async () => {
+    const copy = await saveDashboard(
+      sourceOf(withSettings(model, { uid: newUid(), id: undefined, title })),
+      0,
+    );
+    setDraft(uid, undefined);
+    navigate(urlOf('dashboards', { uid: copy.uid }));
+  };
+  return (
+    <FormDialog
+      title="Somebody else changed this dashboard"
+      action="Save as a copy"
+      onSubmit={saveCopy}
+      onClose={onClose}
+    >
+      <p>
+        It was saved or deleted after you began to edit it, so your changes are not saved. Save them as a
+        copy, or{' '}
+        <button type="button" class="link" onClick={() => download(uid, sourceWithUid(model, uid))}>
+          export your version
+        </button>
+        .
+      </p>
+      <TextField label="Title of the copy" required value={title} onInput={setTitle} />
+    </FormDialog>
+  );
+}
+
+/** Returns the buttons and dialogs of the edit mode, and what the grid needs for it. Both are absent without a draft. */
+export function useEditing(
+  uid: string,
+  draft: Draft | undefined,
+  context: Context | undefined,
+  onSaved: (stored: Stored) => void,
+) {
+  const [dialog, setDialog] = useState<'new' | 'settings' | 'conflict' | Panel>();
+  const { run, error, isBusy } = useAction();
+  useLeaving(uid, hasChanges(draft));
+  if (!draft) return {};
+  const { model, missing } = draft.current;
+  const onClose = () => setDialog(undefined);
+  const change = async (changed: Model) => changeDraft(uid, await check(sourceWithUid(changed, uid)));
+  // Moving or removing a panel changes nothing that the check looks at.
+  const onArrange = (changed: Model) => isBusy || changeDraft(uid, { ...draft.current, model: changed });
+  const save = async () => {
+    try {
+      if (hasChanges(draft)) onSaved(await saveDashboard(sourceWithUid(model, uid), draft.revision));
+      setDraft(uid, undefined);
+    } catch (thrown) {
+      if (thrown instanceof ApiError && thrown.status === 409) setDialog('conflict');
+      else throw thrown;
+    }
+  };
+  const discard = () => (!hasChanges(draft) || confirm('Discard your changes?')) && setDraft(uid, undefined);
+  const menuOf: Editing['menuOf'] = (panel, close) =>
+    Object.entries({
+      Edit: () => setDialog(panel),
+      Duplicate: () => run(() => change(withDuplicate(model, panel))),
+      Remove: () => onArrange(withoutPanel(model, panel.id)),
+    }).map(([name, action]) => (
+      <button
+        key={name}
+        type="button"
+        onClick={() => {
+          close();
+          action();
+        }}
+      >
+        {name}
+      </button>
+    ));
+  const edited = typeof dialog === 'object' ? dialog : undefined;
+  const onApply = (json: Json) =>
+    change(edited ? withPanelJson(model, edited.id, json) : withNewPanel(model, json));
+  const toolbar = (
+    <div class="dash-toolbar" role="group" aria-label="Editing">
+      <div class="controls">
+        <button type="button" onClick={() => setDialog('new')}>
+          Add a panel
+        </button>
+        <button type="button" onClick={() => setDialog('settings')}>
+          Settings
+        </button>
+        <button type="button" aria-disabled={!hasChanges(draft)} onClick={() => undo(uid, draft)}>
+          Undo
+        </button>
+        <p id="dash-arrange-help" class="faint wide">
+          Drag a panel by its title or its corner. On the title, arrow keys move it, and with Shift they
+          resize it.
+        </p>
+        <div class="controls dash-actions">
+          <button type="button" onClick={discard}>
+            {hasChanges(draft) ? 'Discard' : 'Cancel'}
+          </button>
+          <button type="button" class="main" onClick={() => run(save)}>
+            Save
+          </button>
+        </div>
+      </div>
+      {error && <ErrorMessage error={error} />}
+      {context && (edited || dialog === 'new') && (
+        <PanelEditor
+          json={edited?.json}
+          missing={edited && missing.get(edited.id)}
+          {...{ context, onApply, onClose }}
+        />
+      )}
+      {dialog === 'settings' && <SettingsDialog {...{ uid, model, onClose }} />}
+      {dialog === 'conflict' && <ConflictDialog {...{ uid, model, onClose }} />}
+    </div>
+  );
+  return { toolbar, editing: { onArrange, menuOf } satisfies Editing };
+}

@@ -1,0 +1,188 @@
+// A panel: its title, its menu, its errors, and the space for its content.
+
+import type { ComponentChildren } from 'preact';
+import { useErrorBoundary, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
+import { StatusIcon } from '../../components';
+import type { Json } from '../../dashboard/frame';
+import { displayed, type Scope, withValues } from '../../dashboard/interpolate';
+import { builtIns, intervalsOf, panelSpan } from '../../dashboard/intervals';
+import { migrate, PanelContent } from '../../dashboard/panels';
+import { type Query, queriesOf } from '../../dashboard/queries';
+import { messageOf, objects, text } from '../../dashboard/read';
+import { transform } from '../../dashboard/transform';
+import { useTimeRange } from '../../time';
+import { urlOf } from '../../url_state';
+import type { Context } from './context';
+import { Links } from './links';
+import { type Loaded, usePanelData, useSight, type Wanted } from './panel_data';
+import { Glyph, Popup } from './parts';
+
+/** Variables can make these texts much longer than the file. */
+const MAX_TITLE_LENGTH = 300;
+const MAX_DESCRIPTION_LENGTH = 5_000;
+
+function ExploreLink({ queries }: { queries: Query[] }) {
+  const { from, to } = useTimeRange();
+  const q = [...new Set(queries.map(({ expr }) => expr))];
+  return q.length > 0 ? <a href={urlOf('explore', { q, from, to })}>Open in Explore</a> : null;
+}
+
+/** Takes the place of the content. */
+function Notice({ state, lines, queries }: { state: 'bad' | 'unknown'; lines: string[]; queries: Query[] }) {
+  return (
+    <div class="dash-notice" tabIndex={0}>
+      {lines.map((line) => (
+        <p key={line}>
+          <StatusIcon state={state} /> <bdi>{line}</bdi>
+        </p>
+      ))}
+      <ExploreLink queries={queries} />
+    </div>
+  );
+}
+
+interface ContentProps {
+  panel: Json;
+  data: Loaded;
+  scope: Scope;
+  utc: boolean;
+  width: number;
+  height: number;
+}
+
+function Transformed({ panel, data, scope, ...rest }: ContentProps) {
+  const interpolate = useMemo(() => (text: string) => displayed(text, scope, 'glob'), [scope]);
+  const frames = useMemo(
+    () => transform(data.frames, objects(panel['transformations']), interpolate),
+    [data, panel, interpolate],
+  );
+  return <PanelContent {...{ panel, frames, interpolate, span: data.span, ...rest }} />;
+}
+
+/** Shows what the content throws, and tries again when it changes. */
+function Content({ queries, ...props }: ContentProps & { queries: Query[] }) {
+  const [error, reset] = useErrorBoundary();
+  useLayoutEffect(() => {
+    if (error) reset();
+  }, [props.panel, props.data]);
+  const content = useMemo(() => <Transformed {...props} />, [error, ...Object.values(props)]);
+  return error ? <Notice state="bad" lines={[messageOf(error)]} queries={queries} /> : content;
+}
+
+/** What a panel asks for, or why it can't. It is empty until the panel has been in sight. */
+interface Plan {
+  panel?: Json;
+  scope?: Scope;
+  wanted?: Wanted;
+  timeNote?: string;
+  error?: string;
+}
+
+function planOf(json: Json, outer: Scope, { time, round }: Context, width: number): Plan {
+  try {
+    const panel = migrate(json);
+    const setting = (key: string) => displayed(text(panel[key]), outer, 'glob').trim();
+    const [{ fromMs, toMs }, timeNote] = panelSpan(time, setting('timeFrom'), setting('timeShift'));
+    const span = { fromMs, toMs };
+    const scope = withValues(outer, builtIns(span, intervalsOf(span, { maxDataPoints: width })));
+    // Grafana leaves a query in a text panel, but doesn't run it.
+    const queries = panel['type'] === 'text' ? [] : queriesOf(panel, outer, span, time.utc, width);
+    const wanted = { queries, span, round, isHeatmap: panel['type'] === 'heatmap' };
+    return { panel, scope, wanted, timeNote: panel['hideTimeOverride'] === true ? '' : timeNote };
+  } catch (error) {
+    return { error: messageOf(error) };
+  }
+}
+
+/** Says why the picture may be incomplete or empty. */
+function Remarks({ data }: { data: Loaded }) {
+  const { errors, warnings, absent } = data;
+  const remarks = [...errors, ...warnings, ...(absent ? [`No metric ${absent} in this time range`] : [])];
+  if (remarks.length === 0) return null;
+  const button = (
+    <>
+      {errors.length + warnings.length > 0 && <StatusIcon state={errors.length > 0 ? 'bad' : 'warn'} />}
+      <bdi>{remarks[0]}</bdi>
+    </>
+  );
+  return (
+    <Popup class="dash-remark" button={button}>
+      {() => <p class="dash-text">{remarks.join('\n\n')}</p>}
+    </Popup>
+  );
+}
+
+export interface PanelViewProps {
+  json: Json;
+  scope: Scope;
+  context: Context;
+  /** What the node's check says that it needs. */
+  missing?: string[] | undefined;
+  /** Precedes the title. */
+  handle?: ComponentChildren;
+  /** The first entries of its menu. */
+  menu?: (close: () => void) => ComponentChildren;
+}
+
+export const titleOf = (json: Json, scope: Scope) =>
+  displayed(text(json['title']), scope).slice(0, MAX_TITLE_LENGTH).trim();
+
+export function PanelView({ json, scope, context, missing, handle, menu }: PanelViewProps) {
+  const [body, { width, height, isInSight }] = useSight<HTMLDivElement>();
+  const planned = useRef<Plan>({});
+  const plan = useMemo(
+    () => (isInSight && width > 0 ? planOf(json, scope, context, width) : planned.current),
+    [json, scope, context, width, isInSight],
+  );
+  planned.current = plan;
+  const intent = useMemo(() => ({}), [json, context.selection, width]);
+  const { data, isCurrent } = usePanelData(missing ? undefined : plan.wanted, intent, isInSight);
+  // The old picture keeps its old names until the new data arrives.
+  const drawn = useRef(plan);
+  if (isCurrent || data?.intent === intent) drawn.current = plan;
+  const queries = plan.wanted?.queries ?? [];
+  const { panel, scope: drawnScope } = drawn.current;
+  const hasFailed = !!data && data.frames.length === 0 && data.errors.length > 0;
+  let [content, hasPicture]: [ComponentChildren, boolean] = [<div class="placeholder" />, false];
+  if (missing) {
+    const lines = [`Not shown: Quorate doesn’t support ${missing.join(', ')}.`];
+    content = <Notice state="unknown" lines={lines} queries={queries} />;
+  } else if (plan.error !== undefined) content = <Notice state="bad" lines={[plan.error]} queries={[]} />;
+  else if (hasFailed) content = <Notice state="bad" lines={data.errors} queries={queries} />;
+  else if (data && panel && drawnScope) {
+    hasPicture = true;
+    content = (
+      <Content {...{ panel, data, scope: drawnScope, utc: context.time.utc, width, height, queries }} />
+    );
+  }
+  const title = titleOf(json, scope);
+  const description = displayed(text(json['description']), scope).slice(0, MAX_DESCRIPTION_LENGTH).trim();
+  const isLoading = isInSight && !isCurrent && !missing && plan.error === undefined;
+  const isOutdated = isLoading && !!data && data.intent !== intent;
+  return (
+    <section
+      class={`dash-panel ${isLoading ? 'loading' : ''} ${isOutdated ? 'is-outdated' : ''}`}
+      aria-label={title || 'Panel without a title'}
+    >
+      <header class={title || handle || plan.timeNote ? '' : 'is-empty'}>
+        {handle}
+        {title && <h3 title={description ? `${title}\n\n${description}` : title}>{title}</h3>}
+        {plan.timeNote && <span class="dash-time-note">{plan.timeNote}</span>}
+        <Popup class="plain" label={`Menu of ${title || 'the panel'}`} button={<Glyph name="menu" />}>
+          {(close) => (
+            <div class="dash-menu">
+              {description && <p class="dash-text">{description}</p>}
+              {menu?.(close)}
+              <ExploreLink queries={queries} />
+              <Links owner={json} scope={scope} variables={context.variables} />
+            </div>
+          )}
+        </Popup>
+      </header>
+      <div class="dash-body" ref={body}>
+        <div>{content}</div>
+      </div>
+      {hasPicture && data && <Remarks data={data} />}
+    </section>
+  );
+}

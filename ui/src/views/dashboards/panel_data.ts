@@ -1,0 +1,85 @@
+// Loads the data of a panel while it is in sight.
+
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Query } from '../../dashboard/queries';
+import { missingMetric, type PanelData, panelData } from '../../dashboard/requests';
+import type { Span } from '../../time';
+
+interface Sight {
+  width: number;
+  height: number;
+  isInSight: boolean;
+}
+
+/** The size of an element, and whether a part of it is in the viewport. */
+export function useSight<E extends HTMLElement>() {
+  const ref = useRef<E>(null);
+  const [sight, setSight] = useState<Sight>({ width: 0, height: 0, isInSight: false });
+  useLayoutEffect(() => {
+    const element = ref.current;
+    if (!element) return;
+    const update = (change: Partial<Sight>) =>
+      setSight((before) => {
+        const after = { ...before, ...change };
+        return JSON.stringify(after) === JSON.stringify(before) ? before : after;
+      });
+    const size = () => ({ width: element.clientWidth, height: element.clientHeight });
+    const observers = [
+      new ResizeObserver(() => update(size())),
+      new IntersectionObserver((entries) => update({ isInSight: entries.at(-1)?.isIntersecting ?? false })),
+    ];
+    for (const observer of observers) observer.observe(element);
+    // The observers report only after the next frame.
+    const { top, bottom } = element.getBoundingClientRect();
+    update({ ...size(), isInSight: top < innerHeight && bottom > 0 });
+    return () => {
+      for (const observer of observers) observer.disconnect();
+    };
+  }, []);
+  return [ref, sight] as const;
+}
+
+export interface Wanted {
+  queries: Query[];
+  span: Span;
+  isHeatmap: boolean;
+  round: number;
+}
+
+export interface Loaded extends PanelData {
+  key: string;
+  intent: object;
+  span: Span;
+  /** A metric without series, if the panel is empty. */
+  absent?: string | undefined;
+}
+
+/**
+ * Returns the last data. Leaving the viewport aborts the requests, and so does a new `intent`, which stands for what
+ * the user has chosen. The clock alone doesn't, or a query that is slower than the auto-refresh would never finish.
+ */
+export function usePanelData(wanted: Wanted | undefined, intent: object, isInSight: boolean) {
+  const key = JSON.stringify(wanted);
+  const [data, setData] = useState<Loaded>();
+  const latest = useRef({ key, wanted, intent });
+  const isRunning = isInSight && !!latest.current.wanted && latest.current.key !== data?.key;
+  if (!isRunning || !wanted || latest.current.intent !== intent) latest.current = { key, wanted, intent };
+  const asked = latest.current;
+  useLayoutEffect(() => {
+    if (!asked.wanted || !isInSight || asked.key === data?.key) return;
+    const { queries, span, isHeatmap } = asked.wanted;
+    const stop = new AbortController();
+    const load = async () => {
+      const found = await panelData(queries, isHeatmap, stop.signal);
+      const isEmpty = found.frames.length === 0 && found.errors.length === 0;
+      // The name of the metric is only a hint, so a failure to find it is not shown.
+      const absent = isEmpty
+        ? await missingMetric(queries, span, stop.signal).catch(() => undefined)
+        : undefined;
+      if (!stop.signal.aborted) setData({ ...found, key: asked.key, intent, span, absent });
+    };
+    load();
+    return () => stop.abort();
+  }, [asked.key, isInSight]);
+  return { data, isCurrent: !!data && data.key === key };
+}

@@ -1,0 +1,244 @@
+// Dialogs, popups and other small parts of the dashboard views.
+
+import type { ComponentChildren } from 'preact';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { ApiError } from '../../api';
+import { ErrorMessage } from '../../components';
+import type { Json } from '../../dashboard/frame';
+import { isObject, messageOf } from '../../dashboard/read';
+
+/** Runs what a button does, one run at a time, and keeps its error. */
+export function useAction() {
+  const [error, setError] = useState<ApiError>();
+  const [isBusy, setBusy] = useState(false);
+  const run = async (action: () => unknown) => {
+    if (isBusy) return;
+    setBusy(true);
+    setError(undefined);
+    try {
+      await action();
+    } catch (thrown) {
+      setError(thrown instanceof ApiError ? thrown : new ApiError(0, messageOf(thrown)));
+    }
+    setBusy(false);
+  };
+  return { run, error, isBusy };
+}
+
+interface DialogProps {
+  title: string;
+  /** The text of the main button. */
+  action: string;
+  /** The text of the button that closes it. */
+  dismiss?: string;
+  /** The dialog shows what this throws. */
+  onSubmit: () => unknown;
+  onClose: () => void;
+  isWide?: boolean;
+  /** Whether closing it loses input. Escape asks first then. */
+  hasChanges?: boolean;
+  children: ComponentChildren;
+}
+
+export function FormDialog(props: DialogProps) {
+  const { title, action, dismiss = 'Cancel', onSubmit, onClose, isWide, hasChanges, children } = props;
+  const dialog = useRef<HTMLDialogElement>(null);
+  const id = useId();
+  const { run, error, isBusy } = useAction();
+  useLayoutEffect(() => {
+    const opener = document.activeElement;
+    dialog.current?.showModal();
+    // The browser returns the focus only if the dialog is closed, not if it is removed.
+    return () => queueMicrotask(() => opener instanceof HTMLElement && opener.focus());
+  }, []);
+  const submit = (event: Event) => {
+    event.preventDefault();
+    run(onSubmit);
+  };
+  return (
+    <dialog
+      ref={dialog}
+      class={`dash-dialog ${isWide ? 'is-wide' : ''}`}
+      aria-labelledby={id}
+      onCancel={(event) => {
+        // Cancelling the choice of a file bubbles up to here.
+        if (event.target === dialog.current && hasChanges && !confirm('Discard what you entered?'))
+          event.preventDefault();
+      }}
+      onClose={onClose}
+    >
+      <form onSubmit={submit} aria-busy={isBusy}>
+        <h2 id={id}>{title}</h2>
+        {children}
+        {error && <ErrorMessage error={error} />}
+        <div class="buttons">
+          <button type="button" onClick={() => dialog.current?.close()}>
+            {dismiss}
+          </button>
+          {/* The second click of a double click must not confirm a question that the first one raised. */}
+          <button type="submit" class="main" onClick={(event) => event.detail > 1 && event.preventDefault()}>
+            {action}
+          </button>
+        </div>
+      </form>
+    </dialog>
+  );
+}
+
+interface PopupProps {
+  /** The content of the button that opens it. */
+  button: ComponentChildren;
+  label?: string;
+  class?: string;
+  /** Called with a function that closes the popup. */
+  children: (close: () => void) => ComponentChildren;
+}
+
+/** Content below a button. Escape, a click elsewhere or moving the focus away closes it. */
+export function Popup({ button, label, class: buttonClass, children }: PopupProps) {
+  const [isOpen, setOpen] = useState(false);
+  const [host, opener, box] = [
+    useRef<HTMLDivElement>(null),
+    useRef<HTMLButtonElement>(null),
+    useRef<HTMLDivElement>(null),
+  ];
+  const close = () => {
+    opener.current?.focus();
+    setOpen(false);
+  };
+  useLayoutEffect(() => {
+    const [content, anchor] = [box.current, host.current];
+    if (!content || !anchor) return;
+    const keepInSight = () => {
+      const room = document.documentElement.clientWidth - 8 - anchor.getBoundingClientRect().left;
+      content.style.left = `${Math.min(0, room - content.offsetWidth)}px`;
+    };
+    keepInSight();
+    const stop = new AbortController();
+    addEventListener('resize', keepInSight, { signal: stop.signal });
+    const leave = ({ target }: Event) => host.current?.contains(target as Node) || setOpen(false);
+    const keys = (event: KeyboardEvent) => {
+      if (event.key !== 'Escape') return;
+      event.preventDefault();
+      close();
+    };
+    for (const type of ['pointerdown', 'focusin']) addEventListener(type, leave, { signal: stop.signal });
+    addEventListener('keydown', keys, { signal: stop.signal });
+    // Content that is still loading grows later.
+    const observer = new ResizeObserver(keepInSight);
+    observer.observe(content);
+    return () => {
+      stop.abort();
+      observer.disconnect();
+    };
+  }, [isOpen]);
+  return (
+    <div class="dash-popup" ref={host}>
+      <button
+        type="button"
+        ref={opener}
+        class={buttonClass}
+        aria-label={label}
+        aria-expanded={isOpen}
+        onClick={() => setOpen(!isOpen)}
+      >
+        {button}
+      </button>
+      {isOpen && (
+        <div ref={box} tabIndex={-1}>
+          {children(close)}
+        </div>
+      )}
+    </div>
+  );
+}
+
+const GLYPHS = {
+  down: 'M4 6l4 4 4-4',
+  menu: 'M8 3v.5M8 7.75v.5M8 12.5v.5',
+  move: 'M8 2v12M2 8h12M6 3.5L8 2l2 1.5M6 12.5L8 14l2-1.5M3.5 6L2 8l1.5 2M12.5 6L14 8l-1.5 2',
+} as const;
+
+export function Glyph({ name }: { name: keyof typeof GLYPHS }) {
+  return (
+    <svg class={`icon dash-${name}-icon`} viewBox="0 0 16 16" width="16" height="16" aria-hidden="true">
+      <path d={GLYPHS[name]} />
+    </svg>
+  );
+}
+
+interface FieldProps {
+  label: string;
+  value: string;
+  onInput: (value: string) => void;
+}
+
+export function TextField({
+  label,
+  onInput,
+  ...input
+}: FieldProps & { required?: boolean; placeholder?: string }) {
+  return (
+    <label>
+      {label}
+      <input {...input} autocomplete="off" onInput={(event) => onInput(event.currentTarget.value)} />
+    </label>
+  );
+}
+
+export function CodeField({ label, value, onInput, rows = 14 }: FieldProps & { rows?: number }) {
+  return (
+    <label>
+      {label}
+      <textarea
+        rows={rows}
+        spellcheck={false}
+        value={value}
+        onInput={(event) => onInput(event.currentTarget.value)}
+      />
+    </label>
+  );
+}
+
+/** `options` has the text of each value. A value that isn't among them is offered too, so that it is kept. */
+export function SelectField({
+  label,
+  value,
+  onInput,
+  options,
+}: FieldProps & { options: [string, string][] }) {
+  const all = options.some(([known]) => known === value) ? options : [...options, [value, value]];
+  return (
+    <label>
+      {label}
+      <select value={value} onChange={(event) => onInput(event.currentTarget.value)}>
+        {all.map(([option, name]) => (
+          <option key={option} value={option}>
+            {name}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+/** Parses what the user typed. Throws an error that says what is wrong with it. */
+export function objectOf(typed: string): Json {
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(typed);
+  } catch (error) {
+    throw new Error(`This is not valid JSON: ${messageOf(error)}`);
+  }
+  if (!isObject(parsed)) throw new Error('The JSON must be an object.');
+  return parsed;
+}
+
+export function download(uid: string, source: string) {
+  const link = document.createElement('a');
+  link.href = URL.createObjectURL(new Blob([source], { type: 'application/json' }));
+  link.download = `${uid}.json`;
+  link.click();
+  // The browser reads the file only after the click.
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+}

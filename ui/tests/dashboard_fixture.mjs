@@ -1,0 +1,66 @@
+// Dashboards for tests, and a real node_exporter for them to show.
+
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { freeAddresses, until } from './cluster.mjs';
+
+export const panel = (id, type, title, [x, y, w, h], targets, more) => ({
+  id,
+  type,
+  title,
+  gridPos: { x, y, w, h },
+  targets: [targets].flat().map((target) => (typeof target === 'string' ? { expr: target } : target)),
+  ...more,
+});
+
+/** Stores a dashboard, given as an object or as text, and returns its address. */
+export async function store(cluster, dashboard) {
+  const body = typeof dashboard === 'string' ? dashboard : JSON.stringify(dashboard);
+  const headers = { 'Content-Type': 'application/json' };
+  const response = await fetch(`${cluster.url()}/api/v1/dashboards`, { method: 'POST', headers, body });
+  const { data, error } = await response.json();
+  assert.ok(response.ok, error);
+  return `${cluster.url()}/dashboards?uid=${data.uid}`;
+}
+
+/** Starts a node_exporter that the cluster scrapes every second. Returns its process once there are rates. */
+export async function scrapeExporter(cluster) {
+  const [address] = await freeAddresses('127.0.0.1', 1);
+  const exporter = spawn('prometheus-node-exporter', [`--web.listen-address=${address}`], {
+    stdio: 'ignore',
+  });
+  process.once('exit', () => exporter.kill());
+  const file = join(cluster.dir, 'prometheus.yml');
+  const job = { job_name: 'exporter', scrape_interval: '1s', static_configs: [{ targets: [address] }] };
+  writeFileSync(file, JSON.stringify({ scrape_configs: [job] }));
+  cluster.run(['scrape', 'apply', file]);
+  await until('three scrapes', async () => {
+    const query = encodeURIComponent('count_over_time(node_load1{job="exporter"}[1m]) >= 3');
+    return (await cluster.json(`/api/v1/query?query=${query}`)).data.result.length > 0;
+  });
+  return exporter;
+}
+
+/** Records the parameters of the queries that a page sends. */
+export function recordQueries(page) {
+  const queries = [];
+  page.on('request', (request) => {
+    const url = new URL(request.url());
+    if (/\/query(_range)?$/.test(url.pathname))
+      queries.push(Object.fromEntries(new URLSearchParams(request.postData() ?? url.search)));
+  });
+  return queries;
+}
+
+/** Runs in the browser. Whether every panel in the viewport shows its result. Unlike `settled`, it doesn't scroll. */
+export function isDrawnInSight() {
+  const inSight = [...document.querySelectorAll('.dash-body')].filter((body) => {
+    const { top, bottom } = body.getBoundingClientRect();
+    return top < innerHeight && bottom > 0;
+  });
+  const isWaiting =
+    document.querySelector('.loading') || inSight.some((body) => body.querySelector('.placeholder'));
+  return inSight.length > 0 && !isWaiting;
+}
