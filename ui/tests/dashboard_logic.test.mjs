@@ -20,6 +20,7 @@ const { addressOf } = await load('links');
 const { modelOf, sourceOf } = await load('model');
 const { patternOf } = await load('patterns');
 const { queriesOf } = await load('queries');
+const { compile, search } = await load('regex');
 const { layoutOf, MAX_COPIES, MAX_REPEATS } = await load('repeats');
 const { framesOf, resultOf } = await load('results');
 const { definitionsOf, MAX_OPTIONS, resolve } = await load('variables');
@@ -51,6 +52,38 @@ test('a pattern matches what the browser’s own matcher does', () => {
     }
   }
   assert.deepEqual(['idle', 'idle time'].map(patternOf('id.e').test), [true, false]);
+});
+
+test('random patterns have the browser’s match and groups', () => {
+  let seed = Number(process.env.QUORATE_SEED ?? 1);
+  const below = (limit) => {
+    seed = (seed * 48_271) % 2_147_483_647;
+    return seed % limit;
+  };
+  const pick = (choices) => choices[below(choices.length)];
+  const some = (most, make) => Array.from({ length: below(most + 1) }, make);
+  const repeat = () =>
+    below(2) ? '' : pick(['*', '+', '?', '{0}', '{2}', '{0,2}', '{1,2}', '{2,}']) + pick(['', '', '?']);
+  let names = 0;
+  const item = (depth) => {
+    if (below(12) === 0) return pick(['^', '$', '\\b', '\\B']);
+    if (depth === 0 || below(2))
+      return pick(['a', 'a', 'b', 'B', '.', '[ab]', '[^a]', '\\w', '\\c-']) + repeat();
+    const opening = pick(['(', '(', '(', '(?:', `(?<n${names++}>`, '(?=', '(?!', '(?<=', '(?<!']);
+    return `${opening}${branches(depth - 1)})${/<[=!]/.test(opening) ? '' : repeat()}`;
+  };
+  const branches = (depth) =>
+    [0, ...some(1, () => 0)].map(() => some(3, () => item(depth)).join('')).join('|');
+  const parts = (match) => match && [match.index, ...match, { ...match.groups }];
+  for (let round = 0; round < 4_000; round++) {
+    const [source, flags] = [branches(1 + below(3)), pick(['', '', 'i', 'ms'])];
+    const [program, native] = [compile(source, flags), new RegExp(source, flags)];
+    for (let count = 0; count < 5; count++) {
+      const text = some(5, () => pick(['a', 'a', 'a', 'b', 'b', '\n', '\\c-'])).join('');
+      const found = search(program, text, 0, { steps: 1e7 });
+      assert.deepEqual(parts(found), parts(native.exec(text)), `${native} on ${JSON.stringify(text)}`);
+    }
+  }
 });
 
 test('no pattern takes long, and a slow one leaves the others working', async () => {

@@ -61,12 +61,13 @@ function substitution(replacement: string, match: RegExpExecArray): string {
     if (what === '&') return match[0];
     if (what === '`') return match.input.slice(0, match.index);
     if (what === "'") return match.input.slice(match.index + match[0].length);
-    if (what.startsWith('<')) return match.groups ? (match.groups[what.slice(1, -1)] ?? '') : token;
+    if (what.startsWith('<')) return match.groups?.[what.slice(1, -1)] ?? '';
     const digits = Number(what) < match.length ? what : what.slice(0, 1);
     const isGroup = Number(digits) > 0 && Number(digits) < match.length;
     return isGroup ? (match[Number(digits)] ?? '') + what.slice(digits.length) : token;
   };
-  return replacement.replace(/\$([$&`']|\d\d?|<\w{1,100}>)/g, (token, what: string) => {
+  const tokens = match.groups ? /\$([$&`']|\d\d?|<[^>]{0,100}>)/g : /\$([$&`']|\d\d?)/g;
+  return replacement.replace(tokens, (token, what: string) => {
     const part = partOf(token, what);
     length += part.length;
     if (length > MAX_REPLACED_LENGTH) throw new Refused('makes too long a text');

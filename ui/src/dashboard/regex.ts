@@ -1,16 +1,14 @@
 // A matcher for JavaScript's regular expressions whose work is counted, so that it can be stopped. The browser's own
 // matcher can't be interrupted, and engines with linear time lack the lookarounds that dashboards use.
 //
-// It backtracks, but tries each choice only once at each position. Without lookarounds, a match therefore takes time
-// proportional to the length of the expression times that of the text.
-//
-// It finds a match whenever the browser would. The two can prefer different matches if a repeated group can be empty, as
-// in `(a*)*`, and a repeated group keeps what its inner groups captured in earlier rounds.
+// It backtracks as ECMAScript specifies, so it finds the same match and groups as the browser. But it tries each choice at
+// most twice at each position. Without lookarounds, a match therefore takes time proportional to the length of the
+// expression times that of the text.
 
 /** Counted repetitions are written out, so `(a{1000}){1000}` would be huge. */
 const MAX_INSTRUCTIONS = 50_000;
 const MAX_DEPTH = 50;
-/** The most choices times positions of one match. */
+/** The most entries of `tried` for one match. */
 const MAX_STATES = 1 << 22;
 
 /** The expression is valid, but it has a backreference or needs too much work. */
@@ -22,13 +20,20 @@ type Node =
   | { kind: 'character' | 'assert'; test: Test }
   | { kind: 'group'; branches: Node[][]; capture?: number }
   | { kind: 'look'; branches: Node[][]; behind: boolean; negated: boolean }
-  | { kind: 'repeat'; node: Node; min: number; max: number; lazy: boolean };
+  | { kind: 'repeat'; node: Node; min: number; max: number; lazy: boolean; inner: Slots };
+
+/** Consecutive slots, without `to`. Group n has its start in slot 2n and its end in the next. */
+type Slots = { from: number; to: number };
 
 type Choice = { op: 'choose'; id: number; first: number; second: number };
 type Jump = { op: 'jump'; to: number };
 type Instruction =
   | { op: 'forward' | 'backward' | 'assert'; test: Test }
   | { op: 'save'; slot: number }
+  | ({ op: 'clear' } & Slots)
+  // These surround an optional round of a repetition, which fails if it is empty.
+  | { op: 'enter' }
+  | { op: 'leave' }
   | { op: 'look'; code: Instruction[]; negated: boolean }
   | Choice
   | Jump;
@@ -44,12 +49,13 @@ export interface Program {
 
 const OPENING = /\((?:\?(?::|<?[=!]|<([^>]+)>))?/y;
 const QUANTIFIER = /(?:([*+?])|\{(\d+)(,?)(\d*)\})(\??)/y;
-const ATOM = /\[(?:[^\]\\]|\\.)*\]|\\(?:x[\da-fA-F]{2}|u[\da-fA-F]{4}|c[a-zA-Z]|0[0-7]{0,2}|k<|.)|./sy;
+const ATOM = /\[(?:[^\]\\]|\\.)*\]|\\(?:x[\da-fA-F]{2}|u[\da-fA-F]{4}|c[a-zA-Z]|0[0-7]{0,2}|k<|[^c])|./sy;
 
 /** The browser decides what a single character, class or anchor matches. That takes constant time. */
 function atomOf(source: string, flags: string): Node {
   if (/^\\([1-9]|k<)/.test(source)) throw new Refused('has a backreference');
-  const native = new RegExp(source, `${flags.replace(/[gy]/g, '')}y`);
+  // Before a `c` that starts no control character, a backslash stands for itself.
+  const native = new RegExp(source === '\\' ? '\\\\' : source, `${flags.replace(/[gy]/g, '')}y`);
   const test: Test = (text, at) => {
     native.lastIndex = at;
     return native.test(text);
@@ -84,19 +90,22 @@ function parse(source: string, flags: string, names: Program['names']): Node[][]
     if (!/[=!]$/.test(opening)) return { kind: 'group', branches, ...capture };
     return { kind: 'look', branches, behind: opening.includes('<'), negated: opening.endsWith('!') };
   };
-  const repeated = (node: Node): Node => {
+  const repeated = (depth: number): Node => {
+    const from = names.length * 2 + 2;
+    const node = item(depth);
     const [found, sign, least, comma, most, lazy] = take(QUANTIFIER) ?? [];
     if (!found) return node;
     const min = sign ? Number(sign === '+') : Number(least);
     const isOpen = sign ? sign !== '?' : comma && !most;
-    return { kind: 'repeat', node, min, max: isOpen ? Infinity : Number(most || least || 1), lazy: !!lazy };
+    const max = isOpen ? Infinity : Number(most || least || 1);
+    return { kind: 'repeat', node, min, max, lazy: !!lazy, inner: { from, to: names.length * 2 + 2 } };
   };
   const alternatives = (depth: number): Node[][] => {
     if (depth > MAX_DEPTH) throw new Refused('is nested too deeply');
     const branches: Node[][] = [[]];
     while (at < source.length && source[at] !== ')') {
       if (take(/\|/y)) branches.push([]);
-      else branches.at(-1)?.push(repeated(item(depth)));
+      else branches.at(-1)?.push(repeated(depth));
     }
     return branches;
   };
@@ -148,15 +157,22 @@ class Compiler {
 
   private repeat(
     code: Instruction[],
-    { node, min, max, lazy }: Node & { kind: 'repeat' },
+    { node, min, max, lazy, inner }: Node & { kind: 'repeat' },
     backward: boolean,
   ) {
-    for (let count = 0; count < min; count++) this.node(code, node, backward);
+    const round = (mustAdvance: boolean) => {
+      if (mustAdvance) code.push({ op: 'enter' });
+      // Each round forgets what the earlier ones captured.
+      if (inner.from < inner.to) code.push({ op: 'clear', ...inner });
+      this.node(code, node, backward);
+      if (mustAdvance) code.push({ op: 'leave' });
+    };
+    for (let count = 0; count < min; count++) round(false);
     const start = code.length;
     const choices: Choice[] = [];
     for (let left = max === Infinity ? 1 : max - min; left > 0; left--) {
       choices.push(this.choice(code));
-      this.node(code, node, backward);
+      round(node.kind !== 'character');
     }
     if (max === Infinity) code.push({ op: 'jump', to: start });
     for (const choice of choices)
@@ -179,7 +195,7 @@ export interface Budget {
   steps: number;
 }
 
-/** For each choice and position, the attempt that last tried it. Numbering attempts saves clearing the table. */
+/** For each choice and state, the attempt that last tried it. Numbering attempts saves clearing the table. */
 let tried = new Float64Array(0);
 let attempts = 0;
 
@@ -192,37 +208,51 @@ function run(
   attempt: number,
   budget: Budget,
 ) {
-  // Pairs of an instruction and a position to go back to, or of a complemented slot and the value to restore.
-  const stack = [0, start];
+  // Pairs of an instruction and a state to go back to, or of a complemented slot and the value to restore. A state is
+  // twice the position, plus `isEmpty`.
+  const stack = [0, start * 2];
+  const save = (slot: number, value: number) => {
+    if (value !== slots[slot]) stack.push(~slot, slots[slot] ?? -1);
+    slots[slot] = value;
+  };
   while (stack.length > 0) {
-    let at = stack.pop() ?? 0;
+    const popped = stack.pop() ?? 0;
     let next = stack.pop() ?? 0;
-    if (next < 0) slots[~next] = at;
+    if (next < 0) slots[~next] = popped;
+    let at = popped >> 1;
+    // Whether the innermost optional round has matched nothing yet. If it has, so have the rounds around it.
+    let isEmpty = popped & 1;
     for (let alive = next >= 0; alive; ) {
       if (--budget.steps < 0) throw new Refused('takes too long');
       const step = code[next++];
       if (!step) return at;
-      if (step.op === 'forward') alive = at < text.length && step.test(text, at++);
-      else if (step.op === 'choose') {
-        const state = step.id * (text.length + 1) + at;
-        alive = tried[state] !== attempt;
-        tried[state] = attempt;
-        if (alive) stack.push(step.second, at);
+      if (step.op === 'forward') {
+        alive = at < text.length && step.test(text, at++);
+        isEmpty = 0;
+      } else if (step.op === 'choose') {
+        const state = at * 2 + isEmpty;
+        const entry = step.id * (text.length + 1) * 2 + state;
+        alive = tried[entry] !== attempt;
+        tried[entry] = attempt;
+        if (alive) stack.push(step.second, state);
         next = step.first;
       } else if (step.op === 'jump') next = step.to;
-      else if (step.op === 'save') {
-        stack.push(~step.slot, slots[step.slot] ?? -1);
-        slots[step.slot] = at;
+      else if (step.op === 'save') save(step.slot, at);
+      else if (step.op === 'enter') isEmpty = 1;
+      else if (step.op === 'leave') alive = !isEmpty;
+      else if (step.op === 'clear') {
+        budget.steps -= step.to - step.from;
+        for (let slot = step.from; slot < step.to; slot++) save(slot, -1);
       } else if (step.op === 'look') {
         const inner = [...slots];
         budget.steps -= slots.length;
         alive = run(step.code, text, at, inner, ++attempts, budget) >= 0 !== step.negated;
-        for (const [slot, value] of alive ? inner.entries() : []) {
-          if (value !== slots[slot]) stack.push(~slot, slots[slot] ?? -1);
-          slots[slot] = value;
-        }
+        for (const [slot, value] of alive ? inner.entries() : []) save(slot, value);
       } else if (step.op === 'assert') alive = step.test(text, at);
-      else alive = at > 0 && step.test(text, --at);
+      else {
+        alive = at > 0 && step.test(text, --at);
+        isEmpty = 0;
+      }
     }
   }
   return -1;
@@ -230,7 +260,7 @@ function run(
 
 /** Finds the first match at or after `from`, in the form that `RegExp.exec` returns. Throws `Refused`. */
 export function search(program: Program, text: string, from: number, budget: Budget): RegExpExecArray | null {
-  const states = program.choices * (text.length + 1);
+  const states = program.choices * (text.length + 1) * 2;
   if (states > MAX_STATES) throw new Refused('takes too long');
   if (tried.length < states) tried = new Float64Array(Math.min(MAX_STATES, states * 2));
   const slots: number[] = new Array(program.names.length * 2 + 2).fill(-1);
@@ -244,8 +274,13 @@ export function search(program: Program, text: string, from: number, budget: Bud
       const [start = -1, stop] = slots.slice(group * 2 + 2, group * 2 + 4);
       return start < 0 ? undefined : text.slice(start, stop);
     });
-    const named = program.names.flatMap((name, group) => (name ? [[name, parts[group]]] : []));
-    const groups = named.length > 0 ? Object.fromEntries(named) : undefined;
+    let groups: Record<string, string | undefined> | undefined;
+    for (const [group, name] of program.names.entries()) {
+      if (!name) continue;
+      groups ??= Object.create(null) as NonNullable<typeof groups>;
+      // Groups in different branches can share a name.
+      groups[name] ??= parts[group];
+    }
     return Object.assign([text.slice(index, end), ...parts], {
       index,
       input: text,
