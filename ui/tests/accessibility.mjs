@@ -26,15 +26,21 @@ async function violations(runOnly) {
   );
 }
 
+/** Scripts learn of a new theme in the next frame, and what they change is drawn in the one after it. */
+const twoFrames = () => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
+
 export async function assertAccessible(page, name) {
   if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(AXE);
   const folder = process.env.QUORATE_SHOTS;
   for (const width of WIDTHS) {
     await page.setViewportSize({ width, height: 900 });
     await settled(page);
+    // That ends by scrolling to the top, where a dashboard's panels then load for the new width.
+    await settled(page);
     const sideways = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
     for (const [colorScheme, rules] of Object.entries(RULES)) {
       await page.emulateMedia({ colorScheme });
+      await page.evaluate(twoFrames);
       if (folder)
         await page.screenshot({ path: join(folder, `${name}-${width}-${colorScheme}.png`), fullPage: true });
       assert.deepEqual(await page.evaluate(violations, rules), [], `${width} pixels, ${colorScheme}`);
