@@ -24,6 +24,16 @@ export function withValue(json: Json, [key = '', ...rest]: string[], value: unkn
   return inner === undefined ? others : { ...json, [key]: inner };
 }
 
+/**
+ * Applies a change that was made to the `converted` form of a panel. A conversion loses some options of an old type, so a
+ * new title or query leaves the type as it is.
+ */
+export function withConvertedChange(panel: Json, converted: Json, changed: Json): Json {
+  const keys = Object.keys({ ...converted, ...changed }).filter((key) => converted[key] !== changed[key]);
+  if (keys.some((key) => key !== 'title' && key !== 'targets')) return changed;
+  return keys.reduce((json, key) => withValue(json, [key], changed[key]), panel);
+}
+
 export const valueAt = (json: Json, path: string[]): unknown =>
   path.reduce<unknown>((value, key) => object(value)[key], json);
 

@@ -57,7 +57,7 @@ function Loaded({ stored, onSaved }: { stored: Stored; onSaved: (stored: Stored)
             Export
           </button>
           {!draft && (
-            <button type="button" onClick={() => startDraft(stored)}>
+            <button type="button" onClick={() => startDraft(draftKeyOf(uid), stored)}>
               Edit
             </button>
           )}

@@ -38,33 +38,40 @@ export const check = async (source: string) => checkedOf(source, await checkDash
 
 export const drafts = new Store<ReadonlyMap<string, Draft>>(new Map());
 
+/** Take the key before waiting for anything: by then, the URL may name another tenant that has the same uid. */
 export const draftKeyOf = (uid: string) => JSON.stringify([urlState().params.get('tenant'), uid]);
 
 export const hasChanges = (draft: Draft | undefined) => !!draft?.earlier.length;
 
-export function setDraft(uid: string, draft: Draft | undefined) {
+export function setDraft(key: string, draft: Draft | undefined) {
   const all = new Map(drafts.get());
-  if (draft) all.set(draftKeyOf(uid), draft);
-  else all.delete(draftKeyOf(uid));
+  if (draft) all.set(key, draft);
+  else all.delete(key);
   drafts.set(all);
 }
 
-export function startDraft({ uid, revision, json, report }: Stored) {
-  setDraft(uid, { revision, current: checkedOf(json, report), earlier: [] });
+export function startDraft(key: string, { revision, json, report }: Stored) {
+  setDraft(key, { revision, current: checkedOf(json, report), earlier: [] });
 }
 
-export function changeDraft(uid: string, current: Checked) {
-  const draft = drafts.get().get(draftKeyOf(uid));
+export function changeDraft(key: string, current: Checked) {
+  const draft = drafts.get().get(key);
   if (!draft) return;
   // The first state stays, so that undoing everything always restores the stored dashboard.
   const earlier = [...draft.earlier, draft.current].filter(
     (_, at) => at !== 1 || draft.earlier.length < MAX_UNDO,
   );
-  setDraft(uid, { ...draft, current, earlier });
+  setDraft(key, { ...draft, current, earlier });
 }
 
-export function undo(uid: string, draft: Draft) {
-  setDraft(uid, {
+/** Ends a draft whose state `saved` is stored now. What was changed while the request ran stays a draft. */
+export function finishDraft(key: string, saved: Checked, revision: number) {
+  const current = drafts.get().get(key)?.current ?? saved;
+  setDraft(key, current === saved ? undefined : { revision, current, earlier: [saved] });
+}
+
+export function undo(key: string, draft: Draft) {
+  setDraft(key, {
     ...draft,
     current: draft.earlier.at(-1) ?? draft.current,
     earlier: draft.earlier.slice(0, -1),

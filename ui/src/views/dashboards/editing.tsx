@@ -17,7 +17,16 @@ import { text } from '../../dashboard/read';
 import { type Stored, saveDashboard } from '../../dashboard/requests';
 import { navigate, urlOf } from '../../url_state';
 import type { Context } from './context';
-import { changeDraft, check, type Draft, hasChanges, setDraft, undo } from './drafts';
+import {
+  changeDraft,
+  check,
+  type Draft,
+  draftKeyOf,
+  finishDraft,
+  hasChanges,
+  setDraft,
+  undo,
+} from './drafts';
 import { PanelEditor } from './panel_editor';
 import { CodeField, download, FormDialog, objectOf, TextField, useAction } from './parts';
 import type { Editing } from './sections';
@@ -34,7 +43,7 @@ function useLeaving(uid: string, isUnsaved: boolean) {
         event.target instanceof Element && event.target.closest<HTMLAnchorElement>('a[href^="./"]');
       if (!link || event.metaKey || event.ctrlKey || event.shiftKey) return;
       if (new URL(link.href).searchParams.get('uid') === uid) return;
-      if (confirm('The dashboard has unsaved changes. Discard them?')) setDraft(uid, undefined);
+      if (confirm('The dashboard has unsaved changes. Discard them?')) setDraft(draftKeyOf(uid), undefined);
       else event.preventDefault();
     };
     addEventListener('click', ask, true);
@@ -62,7 +71,7 @@ function SettingsDialog({ uid, model, onClose }: DialogProps) {
     if ((typed.dashboard['uid'] ?? uid) !== uid)
       throw new Error(`The uid must stay “${uid}”. To make another dashboard, import the JSON in the list.`);
     const titled = title === original.title ? typed : withSettings(typed, { title: title.trim() });
-    if (isChanged) changeDraft(uid, await check(sourceWithUid(titled, uid)));
+    if (isChanged) changeDraft(draftKeyOf(uid), await check(sourceWithUid(titled, uid)));
     onClose();
   };
   return (
@@ -88,11 +97,12 @@ function SettingsDialog({ uid, model, onClose }: DialogProps) {
 function ConflictDialog({ uid, model, onClose }: DialogProps) {
   const [title, setTitle] = useState(`${text(model.dashboard['title'])} (copy)`);
   const saveCopy = async () => {
+    const key = draftKeyOf(uid);
     const copy = await saveDashboard(
       sourceOf(withSettings(model, { uid: newUid(), id: undefined, title })),
       0,
     );
-    setDraft(uid, undefined);
+    setDraft(key, undefined);
     navigate(urlOf('dashboards', { uid: copy.uid }));
   };
   return (
@@ -127,23 +137,28 @@ export function useEditing(
   useLeaving(uid, hasChanges(draft));
   if (!draft) return {};
   const { model, missing } = draft.current;
+  const key = draftKeyOf(uid);
   const onClose = () => setDialog(undefined);
-  const change = async (changed: Model) => changeDraft(uid, await check(sourceWithUid(changed, uid)));
+  // The end of a save would close the dialog, with what was typed into it.
+  const open = (wanted: typeof dialog) => isBusy || setDialog(wanted);
+  const change = async (changed: Model) => changeDraft(key, await check(sourceWithUid(changed, uid)));
   // Moving or removing a panel changes nothing that the check looks at.
-  const onArrange = (changed: Model) => isBusy || changeDraft(uid, { ...draft.current, model: changed });
+  const onArrange = (changed: Model) => isBusy || changeDraft(key, { ...draft.current, model: changed });
   const save = async () => {
     try {
-      if (hasChanges(draft)) onSaved(await saveDashboard(sourceWithUid(model, uid), draft.revision));
-      setDraft(uid, undefined);
+      if (!hasChanges(draft)) return setDraft(key, undefined);
+      const saved = await saveDashboard(sourceWithUid(model, uid), draft.revision);
+      onSaved(saved);
+      finishDraft(key, draft.current, saved.revision);
     } catch (thrown) {
       if (thrown instanceof ApiError && thrown.status === 409) setDialog('conflict');
       else throw thrown;
     }
   };
-  const discard = () => (!hasChanges(draft) || confirm('Discard your changes?')) && setDraft(uid, undefined);
+  const discard = () => (!hasChanges(draft) || confirm('Discard your changes?')) && setDraft(key, undefined);
   const menuOf: Editing['menuOf'] = (panel, close) =>
     Object.entries({
-      Edit: () => setDialog(panel),
+      Edit: () => open(panel),
       Duplicate: () => run(() => change(withDuplicate(model, panel))),
       Remove: () => onArrange(withoutPanel(model, panel.id)),
     }).map(([name, action]) => (
@@ -164,13 +179,13 @@ export function useEditing(
   const toolbar = (
     <div class="dash-toolbar" role="group" aria-label="Editing">
       <div class="controls">
-        <button type="button" onClick={() => setDialog('new')}>
+        <button type="button" onClick={() => open('new')}>
           Add a panel
         </button>
-        <button type="button" onClick={() => setDialog('settings')}>
+        <button type="button" onClick={() => open('settings')}>
           Settings
         </button>
-        <button type="button" aria-disabled={!hasChanges(draft)} onClick={() => undo(uid, draft)}>
+        <button type="button" aria-disabled={!hasChanges(draft)} onClick={() => undo(key, draft)}>
           Undo
         </button>
         <p id="dash-arrange-help" class="faint wide">

@@ -4,6 +4,7 @@ import { useLayoutEffect, useState } from 'preact/hooks';
 import { Empty, ErrorMessage, Placeholder, Search } from '../../components';
 import { newDashboard } from '../../dashboard/edit';
 import { sourceOf } from '../../dashboard/model';
+import { text } from '../../dashboard/read';
 import { deleteDashboard, listDashboards, type Summary, saveDashboard } from '../../dashboard/requests';
 import { useRequest } from '../../query';
 import { timeControls, timeText } from '../../time';
@@ -15,8 +16,10 @@ import { FormDialog, TextField } from './parts';
 function NewDialog({ onClose }: { onClose: () => void }) {
   const [title, setTitle] = useState('');
   const create = async () => {
-    const stored = await saveDashboard(sourceOf(newDashboard(title.trim())), 0);
-    startDraft(stored);
+    const model = newDashboard(title.trim());
+    const key = draftKeyOf(text(model.dashboard['uid']));
+    const stored = await saveDashboard(sourceOf(model), 0);
+    startDraft(key, stored);
     navigate(urlOf('dashboards', { uid: stored.uid }));
   };
   return (
@@ -28,8 +31,9 @@ function NewDialog({ onClose }: { onClose: () => void }) {
 
 function DeleteDialog({ summary, onClose }: { summary: Summary; onClose: () => void }) {
   const remove = async () => {
+    const key = draftKeyOf(summary.uid);
     await deleteDashboard(summary.uid);
-    setDraft(summary.uid, undefined);
+    setDraft(key, undefined);
     onClose();
   };
   return (

@@ -2,6 +2,7 @@
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { ErrorMessage } from '../../components';
+import { withConvertedChange } from '../../dashboard/edit';
 import type { Json } from '../../dashboard/frame';
 import { migrate } from '../../dashboard/panels';
 import type { Context } from './context';
@@ -56,8 +57,12 @@ export function PanelEditor({ json, missing, context, onApply, onClose }: Editor
     if (changed !== original || !json) await onApply(withSortedThresholds(changed));
     onClose();
   };
-  // The fields are those of today's panels, so changing one converts a panel of an old type.
-  const form = { panel: useMemo(() => migrate(panel), [panel]), onChange: setPanel };
+  // The fields are those of today's panels.
+  const converted = useMemo(() => migrate(panel), [panel]);
+  const form = {
+    panel: converted,
+    onChange: (changed: Json) => setPanel(withConvertedChange(panel, converted, changed)),
+  };
   const hasChanges = panel !== original || (typed !== undefined && typed !== asText());
   return (
     <FormDialog

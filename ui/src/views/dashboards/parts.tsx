@@ -35,7 +35,7 @@ interface DialogProps {
   onSubmit: () => unknown;
   onClose: () => void;
   isWide?: boolean;
-  /** Whether closing it loses input. Escape asks first then. */
+  /** Whether closing it loses input. Escape and reloading the page ask first then. */
   hasChanges?: boolean;
   children: ComponentChildren;
 }
@@ -51,6 +51,12 @@ export function FormDialog(props: DialogProps) {
     // The browser returns the focus only if the dialog is closed, not if it is removed.
     return () => queueMicrotask(() => opener instanceof HTMLElement && opener.focus());
   }, []);
+  useLayoutEffect(() => {
+    if (!hasChanges) return;
+    const ask = (event: Event) => event.preventDefault();
+    addEventListener('beforeunload', ask);
+    return () => removeEventListener('beforeunload', ask);
+  }, [hasChanges]);
   const submit = (event: Event) => {
     event.preventDefault();
     run(onSubmit);
