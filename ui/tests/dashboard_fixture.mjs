@@ -16,9 +16,9 @@ export const panel = (id, type, title, [x, y, w, h], targets, more) => ({
 });
 
 /** Stores a dashboard, given as an object or as text, and returns its address. */
-export async function store(cluster, dashboard) {
+export async function store(cluster, dashboard, tenant) {
   const body = typeof dashboard === 'string' ? dashboard : JSON.stringify(dashboard);
-  const headers = { 'Content-Type': 'application/json' };
+  const headers = { 'Content-Type': 'application/json', ...(tenant && { 'X-Scope-OrgID': tenant }) };
   const response = await fetch(`${cluster.url()}/api/v1/dashboards`, { method: 'POST', headers, body });
   const { data, error } = await response.json();
   assert.ok(response.ok, error);
@@ -43,12 +43,12 @@ export async function scrapeExporter(cluster) {
   return exporter;
 }
 
-/** Records the parameters of the queries that a page sends. */
+/** Records the parameters of the queries that a page sends, but for the one that measures the scrape interval. */
 export function recordQueries(page) {
   const queries = [];
   page.on('request', (request) => {
     const url = new URL(request.url());
-    if (/\/query(_range)?$/.test(url.pathname))
+    if (/\/query(_range)?$/.test(url.pathname) && !url.search.includes('irate%28scrape_duration_seconds'))
       queries.push(Object.fromEntries(new URLSearchParams(request.postData() ?? url.search)));
   });
   return queries;

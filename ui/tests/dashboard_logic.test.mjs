@@ -15,14 +15,14 @@ const edit = await load('edit');
 const { panelOfChart } = await load('explored');
 const { nameOf } = await load('frame');
 const { interpolate, interpolateQuery } = await load('interpolate');
-const { fileTimeMs, panelSpan } = await load('intervals');
+const { panelSpan } = await load('intervals');
 const { addressOf } = await load('links');
 const { modelOf, sourceOf } = await load('model');
 const { patternOf } = await load('patterns');
 const { queriesOf } = await load('queries');
 const { compile, search } = await load('regex');
 const { layoutOf, MAX_COPIES, MAX_REPEATS } = await load('repeats');
-const { framesOf, resultOf } = await load('results');
+const { framesOf, resultOf, seriesLine } = await load('results');
 const { definitionsOf, MAX_OPTIONS, resolve } = await load('variables');
 
 const HOUR = 3_600e3;
@@ -152,15 +152,36 @@ test('a query gets values escaped for a string, or for a regular expression in o
   );
 });
 
+test('a value is escaped for the string that it is in, and not as a pattern where it must be equal', () => {
+  const scope = scopeOf({
+    v: binding(['it\'s "\\\n']),
+    host: binding(['10.0.0.1'], { isMulti: true }),
+    matcher: binding(['job="a"']),
+  });
+  for (const [query, expected] of [
+    [`m{a='$v'}`, String.raw`m{a='it\'s "\\\n'}`],
+    [`m{a='"',b="$v"}`, String.raw`m{a='"',b="it's \"\\\n"}`],
+    ['m{a=~`$host`}', 'm{a=~`10\\.0\\.0\\.1`}'],
+    ['# 5" of $v\nm{$matcher,a="#$host"}', '# 5" of $v\nm{job="a",a="#10.0.0.1"}'],
+    ['m{a != "$host:80",b!~"$host"}', String.raw`m{a != "10.0.0.1:80",b!~"10\\.0\\.0\\.1"}`],
+  ])
+    assert.equal(interpolateQuery(query, scope), expected);
+  assert.equal(seriesLine({ __name__: 'm', path: 'C:\\', a: 'b' }), 'm{a="b",path="C:\\"}');
+});
+
 /** Resolves variables against fixed results. Returns each by name, and the queries that were run. */
-async function resolved(list, { results = {}, url = {}, checked = [] } = {}) {
+async function resolved(list, { results = {}, url = {}, checked = [], defaults = {} } = {}) {
   const asked = [];
   const lookUp = async (query) => {
     asked.push(query);
     if (!results[query]) throw new Error('no such query');
     return results[query];
   };
-  const choices = { valuesOf: (name) => url[name] ?? [], checked: new Set(checked) };
+  const choices = {
+    valuesOf: (name) => url[name] ?? [],
+    checked: new Set(checked),
+    defaults: new Map(Object.entries(defaults)),
+  };
   const { variables, scope } = await resolve(
     definitionsOf({ templating: { list } }),
     choices,
@@ -168,7 +189,7 @@ async function resolved(list, { results = {}, url = {}, checked = [] } = {}) {
     lookUp,
   );
   const byName = Object.fromEntries(variables.map((variable) => [variable.definition.name, variable]));
-  return { ...byName, asked, fill: (query) => interpolateQuery(query, scope) };
+  return { ...byName, asked, scope, fill: (query) => interpolateQuery(query, scope) };
 }
 
 test('variables wait for those that they use, in any order, and a cycle is named', async () => {
@@ -220,6 +241,44 @@ test('the URL selects before the file, and only a change upstream drops its valu
   );
 });
 
+test('a default stays while it is an option, and a link’s allValue is All', async () => {
+  const filled = async (options, more) =>
+    (await resolved([{ name: 'v', type: 'custom', query: 'a,b', ...more }], options)).fill('$v');
+  assert.equal(await filled({ defaults: { v: ['b'] } }), 'b');
+  assert.equal(await filled({ defaults: { v: ['gone'] } }), 'a');
+  assert.equal(await filled({ defaults: { v: ['b'] }, url: { v: ['a'] } }), 'a');
+  assert.equal(await filled({ url: { v: ['.+'] } }, { includeAll: true, allValue: '.+' }), '.+');
+  assert.equal(await filled({ url: { v: ['$__all'] } }), 'a');
+});
+
+test('no query runs with a variable whose values are missing', async () => {
+  const filled = async (more, options) =>
+    (await resolved([{ name: 'v', query: 'q', ...more }], options)).fill('m{a!~"$v"}');
+  await assert.rejects(filled({}), /values of \$v couldn’t all be found/);
+  await assert.rejects(filled({ includeAll: true }), /couldn’t all be found/);
+  assert.equal(await filled({ includeAll: true, allValue: '.+' }), 'm{a!~".+"}');
+  assert.equal(await filled({}, { url: { v: ['x'] }, checked: ['v'] }), 'm{a!~"x"}');
+  assert.equal(await filled({}, { results: { q: [] } }), 'm{a!~""}');
+  const values = (length) => ({ results: { q: Array.from({ length }, (_, at) => `p${at}`) } });
+  const few = { includeAll: true, regex: 'p[12]' };
+  assert.equal(await filled(few, values(MAX_OPTIONS)), 'm{a!~"(p1|p2)"}');
+  await assert.rejects(filled(few, values(MAX_OPTIONS + 1)), /couldn’t all be found/);
+});
+
+test('a variable can stand for the rate interval of each query', async () => {
+  const { scope } = await resolved([
+    { name: 'window', type: 'custom', query: '5m,$__rate_interval', current: { value: '$__rate_interval' } },
+  ]);
+  const targets = [
+    { expr: '$window', interval: '2m' },
+    { expr: '$window', interval: '$window' },
+  ];
+  assert.deepEqual(
+    queriesOf({ targets }, scope, last(HOUR), true, 1_000).map(({ expr, at }) => `${at.stepMs} ${expr}`),
+    ['120000 8m', '60000 1m'],
+  );
+});
+
 test('a variable’s options are extracted, sorted and bounded', async () => {
   const options = async (values, more) =>
     (await resolved([{ name: 'v', query: 'q', ...more }], { results: { q: values } })).v;
@@ -257,27 +316,31 @@ test('a variable’s options are extracted, sorted and bounded', async () => {
 });
 
 test('the step and the rate interval are Grafana’s', () => {
-  const plan = (hours, panel, target) => {
+  const plan = (hours, panel, target, scrapeMs) => {
     const targets = [{ expr: '$__interval $__rate_interval', ...target }];
     const [{ expr, at }] = queriesOf(
       { ...panel, targets },
       scopeOf({ step: binding(['2m']) }),
-      last(hours * HOUR),
+      { ...last(hours * HOUR), scrapeMs },
       true,
       1_000,
     );
     assert.ok(at.startMs % at.stepMs === 0 && at.count <= 11_000);
     return `${at.stepMs / 1e3} ${expr}`;
   };
-  assert.equal(plan(1), '15 15s 60s');
+  assert.equal(plan(1), '15 15s 1m');
   assert.equal(plan(24), '60 1m 75s');
   assert.equal(plan(24, { maxDataPoints: 100 }), '900 15m 915s');
   assert.equal(plan(1, { interval: '>1m' }), '60 1m 75s');
-  assert.equal(plan(1, {}, { interval: '$step' }), '120 2m 480s');
+  assert.equal(plan(1, {}, { interval: '$step' }), '120 2m 8m');
   assert.equal(plan(1, {}, { interval: '1s' }), '5 5s 16s');
-  assert.equal(plan(1, {}, { intervalFactor: 2 }), '30 30s 60s');
-  assert.equal(plan(1, {}, { interval: '$__rate_interval' }), '60 1m 60s');
+  assert.equal(plan(1, {}, { intervalFactor: 2 }), '30 30s 1m');
+  assert.equal(plan(1, {}, { interval: '$__rate_interval' }), '60 1m 1m');
   assert.equal(plan(24, { maxDataPoints: 1e9 }, { interval: '1ms' }), '8 8s 15001ms');
+  assert.equal(plan(1, {}, { interval: '70s' }), '70 70s 280s');
+  assert.equal(plan(1, {}, {}, 60e3), '60 1m 4m');
+  assert.equal(plan(1, {}, { interval: '15s' }, 60e3), '15 15s 4m');
+  assert.equal(plan(1, {}, {}, 1e3), '15 15s 1m');
   assert.throws(() => plan(1, { interval: 'soon' }), /“soon” is invalid/);
   const crowded = (count, value) =>
     queriesOf(
@@ -306,20 +369,19 @@ test('the step and the rate interval are Grafana’s', () => {
   );
 });
 
-test('relative times follow the calendar', () => {
-  const iso = (ms) => new Date(ms).toISOString().slice(0, 16);
-  const time = (text, isEnd) => iso(fileTimeMs(text, NOW, true, isEnd));
-  assert.deepEqual(
-    [time('now-1M'), time('now/w'), time('now-1d/d', true), time('now/y')],
-    ['2027-02-28T12:00', '2027-03-29T00:00', '2027-03-30T23:59', '2027-01-01T00:00'],
-  );
-  const span = (isRelative, ...rest) => {
-    const [{ fromMs, toMs }, note] = panelSpan({ ...last(HOUR), utc: true, isRelative }, ...rest);
+test('a panel can have its own range', () => {
+  const span = (nowMs, ...rest) => {
+    const [{ fromMs, toMs }, note] = panelSpan({ ...last(HOUR), utc: true, nowMs }, ...rest);
     return [(NOW - fromMs) / HOUR, (NOW - toMs) / HOUR, note];
   };
-  assert.deepEqual(span(true, '6h', '1d'), [30, 24, 'last 6h, 1d earlier']);
-  assert.deepEqual(span(false, '6h', ''), [1, 0, '']);
-  assert.throws(() => span(true, '', 'x'), /timeShift “x” is invalid/);
+  assert.deepEqual(span(NOW, '6h', '1d'), [30, 24, 'last 6h, 1d earlier']);
+  assert.deepEqual(span(undefined, '6h', ''), [1, 0, '']);
+  // It ends now, wherever the dashboard's range ends.
+  assert.deepEqual(span(NOW, 'now/d', ''), [12, 0, 'now/d']);
+  assert.deepEqual(span(NOW, 'now-5d/d', ''), [132, 0, 'now-5d/d']);
+  assert.deepEqual(span(NOW - 3 * HOUR, '1h', ''), [4, 3, 'last 1h']);
+  assert.deepEqual(span(NOW, 'now/d', '1d/d').slice(0, 2).map(Math.round), [36, 12]);
+  assert.throws(() => span(NOW, '', 'x'), /timeShift “x” is invalid/);
 });
 
 const STEPS = { startMs: 0, stepMs: 10e3, count: 3 };
@@ -540,6 +602,19 @@ test('panels are moved, resized, added and removed, and unknown keys survive', (
     ],
     [5, ['A', 'B'], '30s', 'percentunit', 'normal'],
   );
+});
+
+test('a new title or query doesn’t convert a panel of an old type', () => {
+  const old = { type: 'graph', title: 'a', yaxes: [] };
+  const converted = { type: 'timeseries', title: 'a', options: {} };
+  const changed = (change) => edit.withConvertedChange(old, converted, { ...converted, ...change });
+  assert.deepEqual(changed({ title: 'b', targets: [] }), { ...old, title: 'b', targets: [] });
+  assert.equal(changed({ options: { a: 1 } }).type, 'timeseries');
+});
+
+test('a saved chart’s query can end with a comment', () => {
+  const { targets } = panelOfChart({ queries: ['boot # when'], shape: 'lines', unit: 'time' }, '');
+  assert.equal(targets[0].expr, '(boot # when\n) * 1000');
 });
 
 test('only http, https and relative links have an address', () => {

@@ -403,6 +403,68 @@ test('neither leaving nor a conflict loses anybody’s work', async () => {
   assert.equal((await places('shared')).length, 3);
 });
 
+test('a change during a save stays a draft', async () => {
+  const panels = ['A', 'B', 'C'].map((name, at) => panel(at + 1, 'stat', name, [at * 6, 0, 6, 4], 'heat'));
+  await show({ uid: 'busy', title: 'Busy', panels });
+  await button('Edit').click();
+  await fromMenu('B', 'Remove');
+  await fromMenu('C', 'Remove');
+  const undoFirst = async (route) => {
+    await button('Undo').click();
+    await route.continue();
+  };
+  await page.route((url) => url.searchParams.has('revision'), undoFirst, { times: 1 });
+  await Promise.all([page.waitForResponse(/revision=/), button('Save').click()]);
+  await until('the second save', async () => {
+    await page.evaluate(() => document.querySelector('.dash-toolbar .main')?.click());
+    return (await places('busy')).length === 2;
+  });
+  await button('Edit').waitFor();
+});
+
+test('a save in one tenant leaves another tenant’s draft of the same uid alone', async () => {
+  const panels = ['A', 'B'].map((name, at) => panel(at + 1, 'text', name, [at * 6, 0, 6, 4], []));
+  await store(cluster, { uid: 'twin', title: 'Theirs', panels }, 'other');
+  await show({ uid: 'twin', title: 'Ours', panels });
+  await button('Edit').click();
+  await fromMenu('A', 'Remove');
+  await page.evaluate(() => {
+    history.pushState(null, '', './dashboards?uid=twin&tenant=other');
+    dispatchEvent(new PopStateEvent('popstate'));
+  });
+  await page.getByRole('heading', { name: 'Theirs' }).waitFor();
+  await button('Edit').click();
+  await fromMenu('B', 'Remove');
+  const leaveFirst = async (route) => {
+    await page.goBack();
+    await page.getByRole('heading', { name: 'Ours' }).waitFor();
+    await route.continue();
+  };
+  await page.route((url) => url.searchParams.has('revision'), leaveFirst, { times: 1 });
+  const [response] = await Promise.all([page.waitForResponse(/revision=/), button('Save').click()]);
+  await response.finished();
+  await save();
+  assert.deepEqual(await places('twin'), ['B 6,0 6x4']);
+});
+
+test('the file’s time zone applies, and a range that ends later today is refreshed', async () => {
+  const zoned = await open(browser, { timezoneId: 'Asia/Tokyo' });
+  const sent = recordQueries(zoned.page);
+  const panels = [panel(1, 'stat', 'A', [0, 0, 6, 4], instant('vector($__from)'))];
+  const time = { from: 'now/d', to: 'now/d' };
+  const address = await store(cluster, { uid: 'zone', title: 'Zone', timezone: 'UTC', time, panels });
+  for (const [params, hour] of [
+    ['', 0],
+    ['&tz=local', 15],
+  ]) {
+    await zoned.page.goto(`${address}&refresh=1s${params}`);
+    sent.length = 0;
+    await until('a refresh', () => sent.length >= 2);
+    assert.equal(new Date(Number(/\d+/.exec(sent.at(-1).query)[0])).getUTCHours(), hour);
+  }
+  await zoned.context.close();
+});
+
 test('a new dashboard opens for editing, and Back keeps its changes', async () => {
   await page.goto(`${cluster.url()}/dashboards`);
   await button('New dashboard').click();
@@ -476,6 +538,31 @@ test('the drawn values of a real node_exporter are those of the API', async () =
   } finally {
     exporter.kill();
   }
+});
+
+test('the rate interval follows the scrape interval in the samples', async () => {
+  const panels = [
+    panel(1, 'stat', 'Rate', [0, 0, 6, 4], instant('round(rate(sent_total[$__rate_interval]))')),
+  ];
+  const nowMs = Date.now();
+  const write = (series, seconds, count, value) => {
+    const line = (_, at) => `${series} ${value(at * seconds)} ${nowMs - (count - 1 - at) * seconds * 1e3}\n`;
+    cluster.write(Array.from({ length: count }, line).join(''));
+  };
+  const expect = async (window) => {
+    await show({ uid: 'rates', title: 'Rates', panels });
+    assert.equal(queries[0].query, `round(rate(sent_total[${window}]))`);
+  };
+  write('sent_total', 60, 10, (seconds) => seconds * 2);
+  write('scrape_duration_seconds{job="falling"}', 20, 2, (seconds) => 100 - seconds);
+  await expect('80s');
+  write('scrape_duration_seconds{job="rising"}', 30, 2, (seconds) => 1 + seconds);
+  write('scrape_duration_seconds{job="rare"}', 240, 2, (seconds) => 1 + seconds);
+  write('up{job="new"}', 15, 6, () => 1);
+  await expect('2m');
+  write('up{job="sent"}', 60, 13, () => 1);
+  await expect('4m');
+  await shows('Rate', 2);
 });
 
 test('the page had no error, and asked no other origin', () => {

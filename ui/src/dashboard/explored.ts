@@ -33,7 +33,7 @@ export function panelOfChart(chart: ExploredChart, title: string): Json {
     targets: targetsOf({
       // Grafana's dates are in milliseconds.
       targets: queries.map((query) => ({
-        expr: chart.unit === 'time' ? `(${query}) * 1000` : query,
+        expr: chart.unit === 'time' ? `(${query}${query.includes('#') ? '\n' : ''}) * 1000` : query,
         ...target,
       })),
     }),

@@ -20,6 +20,8 @@ export interface Binding {
   allValue?: string;
   /** Whether it can have several values. A query then gets a regular expression, even for one value. */
   isMulti?: boolean;
+  /** Whether `selected` lacks values, because they couldn't all be found. A query would select the wrong series. */
+  isIncomplete?: boolean;
 }
 
 export type Scope = ReadonlyMap<string, Binding>;
@@ -31,6 +33,10 @@ export function withValues(scope: Scope, values: Record<string, string | number>
     wider.set(name, { selected: [{ text: String(value), value: String(value) }] });
   return wider;
 }
+
+/** A scope without the variables that have such a name. References to them stay as they are. */
+export const without = (scope: Scope, names: RegExp): Scope =>
+  new Map([...scope].filter(([name]) => !names.test(name)));
 
 const REFERENCE = /\$(\w+)|\[\[(\w+)(?::(\w+))?\]\]|\$\{(\w+)(?::([^}]{1,100}))?\}/g;
 
@@ -105,14 +111,16 @@ function formatted(name: string, binding: Binding, format: string): string {
   }
 }
 
-/** `plain` formats the references that name no format. A reference to an unknown variable stays as it is. */
-function filled(text: string, scope: Scope, plain: (name: string, binding: Binding, at: number) => string) {
+type Formatter = (name: string, binding: Binding, format: string | undefined, at: number) => string;
+
+/** A reference to an unknown variable stays as it is. */
+function filled(text: string, scope: Scope, formatter: Formatter) {
   let length = text.length;
   return text.replace(REFERENCE, (reference, bare, old, oldFormat, braced, newFormat, at: number) => {
     const [name, format] = [bare ?? old ?? braced, oldFormat ?? newFormat];
     const binding = scope.get(name);
     if (!binding) return reference;
-    const value = format ? formatted(name, binding, format) : plain(name, binding, at);
+    const value = formatter(name, binding, format, at);
     length += value.length + binding.selected.length;
     if (length > MAX_LENGTH)
       throw new Error(`With the values of $${name}, the text is too long. Select fewer values.`);
@@ -122,7 +130,7 @@ function filled(text: string, scope: Scope, plain: (name: string, binding: Bindi
 
 /** Fills variables into a text that isn't PromQL. Throws if the result is too long. */
 export function interpolate(text: string, scope: Scope, format = 'glob'): string {
-  return filled(text, scope, (name, binding) => formatted(name, binding, format));
+  return filled(text, scope, (name, binding, own) => formatted(name, binding, own ?? format));
 }
 
 /** Fills variables into a title or a link. If that fails, the text stays as it is. */
@@ -134,22 +142,36 @@ export function displayed(text: string, scope: Scope, format = 'text'): string {
   }
 }
 
+/** A comment, or a string with the operator before it if that compares exactly. A string may lack its end. */
+const LEXEME = /#.*|(=\s{0,100})?("(?:[^"\\]|\\[\s\S])*"?|'(?:[^'\\]|\\[\s\S])*'?|`[^`]*`?)/g;
+
+/** Writes a value so that a string with this quote contains it. Outside of strings, it can be PromQL itself. */
+function escaped(value: string, quote: string | undefined): string {
+  if (quote === '`') return value;
+  const doubled = value.replaceAll('\\', '\\\\');
+  return quote ? doubled.replaceAll(quote, `\\${quote}`).replaceAll('\n', '\\n') : doubled;
+}
+
 /**
- * Fills variables into PromQL. Several values become a regular expression. A double quote is escaped only inside a
- * string, so that a variable can also hold whole matchers. Throws if the result is too long.
+ * Fills variables into PromQL. A variable that can have several values becomes a regular expression, unless it has one
+ * and follows `=` or `!=`, where that would match nothing. Throws if values are missing or the result is too long.
  */
 export function interpolateQuery(query: string, scope: Scope): string {
-  let [read, inString] = [0, false];
-  return filled(query, scope, (_name, { selected, isAll, allValue, isMulti }, at) => {
-    for (; read < at; read++) {
-      if (query[read] === '\\') read++;
-      else if (query[read] === '"') inString = !inString;
-    }
+  const lexemes = query.matchAll(LEXEME);
+  let lexeme = lexemes.next().value;
+  return filled(query, scope, (name, binding, format, at) => {
+    while (lexeme && lexeme.index + lexeme[0].length <= at) lexeme = lexemes.next().value;
+    const [around, equals, string] = lexeme && lexeme.index < at ? lexeme : [];
+    if (around?.startsWith('#')) return `$${name}`;
+    const { selected, isAll, allValue, isMulti, isIncomplete } = binding;
+    if (isIncomplete && !(isAll && allValue))
+      throw new Error(`The values of $${name} couldn’t all be found. The note above the panels says why.`);
+    if (format) return formatted(name, binding, format);
     if (isAll && allValue) return allValue;
-    const escaped = selected.map(({ value }) => {
-      const pattern = isMulti ? value.replace(/[\\$^*{}[\]+?.()|]/g, '\\$&') : value;
-      return pattern.replace(inString ? /[\\"]/g : /\\/g, '\\$&');
-    });
-    return isMulti ? grouped(escaped) : escaped.join();
+    const isPattern = isMulti && !(equals && selected.length === 1);
+    const values = selected.map(({ value }) =>
+      escaped(isPattern ? value.replace(/[\\$^*{}[\]+?.()|]/g, '\\$&') : value, string?.[0]),
+    );
+    return isPattern ? grouped(values) : values.join();
   });
 }

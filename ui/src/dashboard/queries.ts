@@ -2,8 +2,16 @@
 
 import type { Span } from '../time';
 import type { Json } from './frame';
-import { interpolate, interpolateQuery, type Scope, withValues } from './interpolate';
-import { builtIns, intervalMs, intervalsOf, type Resolution, zoneOffsetMs } from './intervals';
+import { interpolate, interpolateQuery, type Scope, without, withValues } from './interpolate';
+import {
+  builtIns,
+  intervalMs,
+  intervalsOf,
+  type Resolution,
+  type Sampled,
+  STEP_VARIABLE,
+  zoneOffsetMs,
+} from './intervals';
 import { number, objects, text } from './read';
 
 const MAX_QUERIES = 100;
@@ -49,9 +57,9 @@ export function targetsOf(panel: Json): Json[] {
 
 /** A built-in variable as the least interval sets no limit, except for `$__rate_interval`. */
 function leastInterval(given: unknown, scope: Scope): Resolution['queryMs'] {
-  if (/^\$\{?__rate_interval\}?$/.test(text(given))) return 'rate';
-  if (/^\$\{?__/.test(text(given))) return undefined;
-  const filled = interpolate(text(given), scope).trim();
+  const filled = interpolate(text(given), without(scope, STEP_VARIABLE)).trim();
+  if (/^\$\{?__rate_interval\}?$/.test(filled)) return 'rate';
+  if (/^\$\{?__/.test(filled)) return undefined;
   const ms = intervalMs(filled);
   if (filled && ms === undefined)
     throw new Error(`The interval “${filled}” is invalid. Use one like 30s or 5m.`);
@@ -66,30 +74,33 @@ function stepsOf({ fromMs, toMs }: Span, stepMs: number, utc: boolean): Steps {
 }
 
 /** The queries of a panel that is `width` pixels wide. Throws if the panel has an invalid setting. */
-export function queriesOf(panel: Json, scope: Scope, span: Span, utc: boolean, width: number): Query[] {
+export function queriesOf(panel: Json, scope: Scope, span: Sampled, utc: boolean, width: number): Query[] {
   const targets = targetsOf(panel).filter((target) => target['hide'] !== true && text(target['expr']).trim());
   if (targets.length > MAX_QUERIES)
     throw new Error(`The panel has ${targets.length} queries, and the limit is ${MAX_QUERIES}. Split it.`);
   const panelMs = leastInterval(panel['interval'], scope);
   let length = 0;
   return targets.flatMap((target) => {
-    const intervals = intervalsOf(span, {
+    const resolution = {
       maxDataPoints: Math.max(1, number(panel['maxDataPoints']) || width),
       panelMs: panelMs === 'rate' ? undefined : panelMs,
       queryMs: leastInterval(target['interval'], scope),
       factor: Math.max(1, number(target['intervalFactor']) ?? 1),
-    });
-    const own = withValues(scope, builtIns(span, intervals));
+    };
+    const values = builtIns(span, resolution);
+    const own = withValues(scope, values);
+    // The value of a variable can be `$__rate_interval`.
+    const expr = interpolate(interpolateQuery(text(target['expr']), own), withValues(new Map(), values));
     const { format, instant, range } = target;
     const common = {
       refId: text(target['refId']),
-      expr: interpolateQuery(text(target['expr']), own),
+      expr,
       legend: interpolate(text(target['legendFormat']), own),
       format: format === 'table' || format === 'heatmap' ? format : 'time_series',
     } as const;
     length += common.expr.length + common.legend.length;
     if (length > MAX_LENGTH) throw new Error('The panel’s queries are too long. Select fewer values.');
-    const steps = stepsOf(span, intervals.stepMs, utc);
+    const steps = stepsOf(span, intervalsOf(span, resolution).stepMs, utc);
     const maxSeries = Math.min(MAX_RANGE_SERIES, Math.floor(MAX_POINTS / steps.count));
     return [
       ...(range === true || instant !== true ? [{ ...common, at: steps, maxSeries }] : []),

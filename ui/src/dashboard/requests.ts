@@ -5,15 +5,17 @@ import { type Ast, childrenOf } from '../ast';
 import { requestQuery } from '../query';
 import type { Span } from '../time';
 import { count } from '../units';
+import { urlState } from '../url_state';
 import type { Frame } from './frame';
 import { patternOf } from './patterns';
 import type { Query } from './queries';
 import { messageOf } from './read';
-import { type ApiResult, type ApiSeries, framesOf, type Result, resultOf, selectorOf } from './results';
+import { type ApiResult, type ApiSeries, framesOf, type Result, resultOf, seriesLine } from './results';
 import { MAX_OPTIONS } from './variables';
 
 /** The route for label values takes no POST, so a longer selector asks for series instead. */
 const MAX_GET_LENGTH = 2_000;
+const MAX_SERIES = 100_000;
 
 export interface Summary {
   uid: string;
@@ -41,6 +43,9 @@ export interface Stored extends Summary {
 
 const pathOf = (uid: string) => `dashboards/${encodeURIComponent(uid)}`;
 
+/** A request can wait for its turn while the user goes to another tenant. A change must not follow them there. */
+const currentTenant = () => urlState().params.get('tenant') ?? '';
+
 export const listDashboards = (signal?: AbortSignal) => get<Summary[]>('dashboards', {}, { signal });
 
 export const getDashboard = (uid: string, signal?: AbortSignal) => get<Stored>(pathOf(uid), {}, { signal });
@@ -49,11 +54,16 @@ export const checkDashboard = (text: string) => get<Report>('dashboard_check', {
 
 /** Fails with status 409 unless the stored dashboard has this revision. With 0, there must be none. */
 export async function saveDashboard(text: string, revision: number): Promise<Stored> {
-  const saved = await get<Omit<Stored, 'json'>>('dashboards', { revision }, { method: 'POST', text });
+  const saved = await get<Omit<Stored, 'json'>>(
+    'dashboards',
+    { revision },
+    { method: 'POST', text, tenant: currentTenant() },
+  );
   return { ...saved, json: text };
 }
 
-export const deleteDashboard = (uid: string) => request(withParams(pathOf(uid), {}), { method: 'DELETE' });
+export const deleteDashboard = (uid: string) =>
+  request(withParams(pathOf(uid), {}), { method: 'DELETE', tenant: currentTenant() });
 
 async function read<T>(path: string, params: Params, signal: AbortSignal): Promise<ApiResponse<T>> {
   return (await requestQuery(path, params, { signal })).json();
@@ -64,10 +74,9 @@ const rangeOf = ({ fromMs, toMs }: Span) => ({ start: Math.floor(fromMs / 1e3), 
 /** Each series as `name{labels} value milliseconds`, from which a variable's regular expression takes its part. */
 function resultLines({ resultType, result }: ApiResult): string[] {
   if (resultType === 'scalar' || resultType === 'string') return [result[1]];
-  return (result as ApiSeries[]).map(({ metric, value = [0, ''] }) => {
-    const series = selectorOf(metric, ',');
-    return `${series.endsWith('}') ? series : `${series}{}`} ${value[1]} ${Math.round(value[0] * 1e3)}`;
-  });
+  return (result as ApiSeries[]).map(
+    ({ metric, value = [0, ''] }) => `${seriesLine(metric)} ${value[1]} ${Math.round(value[0] * 1e3)}`,
+  );
 }
 
 /** Runs the query of a variable: one of Grafana's four functions, or a series selector. */
@@ -92,7 +101,13 @@ export async function variableValues(query: string, span: Span, signal: AbortSig
       const selector = argument.slice(0, Math.max(0, comma)).trim();
       if (encodeURIComponent(selector).length < MAX_GET_LENGTH)
         return names(`label/${encodeURIComponent(label)}/values`, selector);
-      const { data } = await read<Labels[]>('series', { 'match[]': selector, ...rangeOf(span) }, signal);
+      const { data } = await read<Labels[]>(
+        'series',
+        { 'match[]': selector, ...rangeOf(span), limit: MAX_SERIES + 1 },
+        signal,
+      );
+      if (data.length > MAX_SERIES)
+        throw new Error(`Its selector matches more than ${count(MAX_SERIES)} series. Select fewer values.`);
       return [...new Set(data.flatMap((labels) => labels[label] ?? []))].sort();
     }
     case 'label_names':
@@ -107,7 +122,7 @@ export async function variableValues(query: string, span: Span, signal: AbortSig
         (await read<ApiResult>('query', { query: argument, time: span.toMs / 1e3, limit }, signal)).data,
       );
     default:
-      return query ? (await names<Labels>('series', query)).map((labels) => selectorOf(labels, ',')) : [];
+      return query ? (await names<Labels>('series', query)).map(seriesLine) : [];
   }
 }
 

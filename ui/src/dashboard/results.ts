@@ -118,9 +118,17 @@ export function resultOf(query: Query, data: ApiResult, isHeatmap: boolean): Res
 }
 
 /** Writes a series as PromQL selects it. */
-export function selectorOf({ __name__: name = '', ...labels }: Labels, separator = ', '): string {
+function selectorOf({ __name__: name = '', ...labels }: Labels): string {
   const pairs = Object.entries(labels).map(([label, value]) => `${label}=${JSON.stringify(value)}`);
-  return name && pairs.length === 0 ? name : `${name}{${pairs.sort().join(separator)}}`;
+  return name && pairs.length === 0 ? name : `${name}{${pairs.sort().join(', ')}}`;
+}
+
+/** Writes a series for a variable. Nothing is escaped, so that a regular expression extracts the labels' real values. */
+export function seriesLine({ __name__: name = '', ...labels }: Labels): string {
+  const pairs = Object.keys(labels)
+    .sort()
+    .map((label) => `${label}="${labels[label]}"`);
+  return `${name}{${pairs.join()}}`;
 }
 
 const labelOf = (labels: Labels, name: string) => (Object.hasOwn(labels, name) ? (labels[name] ?? '') : '');

@@ -10,9 +10,10 @@ import {
   type Option,
   referencesOf,
   type Scope,
+  without,
   withValues,
 } from './interpolate';
-import { builtIns, intervalMs, intervalsOf, intervalText, roundInterval } from './intervals';
+import { builtIns, intervalMs, intervalText, roundInterval, type Sampled, STEP_VARIABLE } from './intervals';
 import { patternOf } from './patterns';
 import { isObject, list, messageOf, number, object, objects, text, Unsupported } from './read';
 
@@ -138,17 +139,22 @@ function sorted(options: Option[], sort: number): Option[] {
   return sort % 2 === 0 ? options.reverse() : options;
 }
 
-async function optionsOf({ type, query, json }: Definition, scope: Scope, lookUp: Lookup): Promise<Option[]> {
-  if (type === 'query') {
-    const source = text(object(json['datasource'])['type']);
-    if (source && source !== 'datasource' && !source.includes('prometheus'))
-      throw new Unsupported(`the data source ${JSON.stringify(source)}`);
-    const values = await lookUp(interpolateQuery(query, scope).trim(), number(json['refresh']) === 2);
-    const found = await extracted(values, interpolate(text(json['regex']), scope, 'regex'));
-    const distinct = new Map<string, Option>();
-    for (const option of found) if (!distinct.has(option.value)) distinct.set(option.value, option);
-    return sorted([...distinct.values()], number(json['sort']) ?? 0);
-  }
+/** `isCut` says that the query has more values than were looked at, however few of them the regular expression keeps. */
+async function queriedOptions({ query, json }: Definition, scope: Scope, lookUp: Lookup) {
+  const source = text(object(json['datasource'])['type']);
+  if (source && source !== 'datasource' && !source.includes('prometheus'))
+    throw new Unsupported(`the data source ${JSON.stringify(source)}`);
+  const values = await lookUp(interpolateQuery(query, scope).trim(), number(json['refresh']) === 2);
+  const regex = interpolate(text(json['regex']), scope, 'regex');
+  const distinct = new Map<string, Option>();
+  for (const option of await extracted(values.slice(0, MAX_OPTIONS), regex))
+    if (!distinct.has(option.value)) distinct.set(option.value, option);
+  const options = sorted([...distinct.values()], number(json['sort']) ?? 0);
+  return { options, isCut: values.length > MAX_OPTIONS };
+}
+
+function givenOptions({ type, query, json }: Definition, outer: Scope): Option[] {
+  const scope = without(outer, STEP_VARIABLE);
   if (type === 'custom' || type === 'interval') {
     const saved = objects(json['options']).map((option) => ({
       text: scalar(option['text']),
@@ -180,9 +186,14 @@ export interface Choices {
    * a link to a host that is gone shows that host without data, instead of another host.
    */
   checked: ReadonlySet<string>;
+  /**
+   * What each variable had when the URL last selected nothing for it. It stays while it is among the options, so that
+   * a zoom or a new host doesn't change the host that is shown.
+   */
+  defaults?: ReadonlyMap<string, string[]>;
 }
 
-function selectionOf(definition: Definition, options: Option[], choices: Choices): Binding {
+function selectionOf({ definition, options, problem, allValue }: Variable, choices: Choices): Binding {
   const { name, type, multi, includeAll } = definition;
   const given = PICKED.includes(type) ? choices.valuesOf(name) : [];
   if (type === 'textbox') {
@@ -192,16 +203,21 @@ function selectionOf(definition: Definition, options: Option[], choices: Choices
   const byValue = new Map(options.map((option) => [option.value, option]));
   const byText = new Map(options.map((option) => [option.text, option]));
   const known = (value: string) => byValue.get(value.startsWith(AUTO) ? AUTO : value) ?? byText.get(value);
-  const all = { selected: options, isAll: true };
-  const isFree = !choices.checked.has(name);
-  for (const values of [given, savedValues(definition)]) {
-    if (includeAll && values.some((value) => value === ALL || (value === 'All' && !known(value)))) return all;
+  const isIncomplete = problem !== undefined;
+  const all = { selected: options, isAll: true, isIncomplete };
+  // A link that fills in a variable has its `allValue` in place of All.
+  const meansAll = (value: string) =>
+    value === ALL || ((value === 'All' || (!!allValue && value === allValue)) && !known(value));
+  const isFree = !choices.checked.has(name) || isIncomplete;
+  for (const values of [given, choices.defaults?.get(name) ?? [], savedValues(definition)]) {
+    if (includeAll && values.some(meansAll)) return all;
     const selected = values.flatMap(
-      (value) => known(value) ?? (values === given && isFree ? optionOf(value) : []),
+      (value) => known(value) ?? (values === given && isFree && value !== ALL ? optionOf(value) : []),
     );
     if (selected.length > 0) return { selected: multi ? selected : selected.slice(0, 1) };
   }
-  return includeAll ? all : { selected: [options[0] ?? { text: 'None', value: '' }] };
+  if (includeAll) return all;
+  return options[0] ? { selected: [options[0]] } : { selected: [{ text: 'None', value: '' }], isIncomplete };
 }
 
 function autoInterval({ json }: Definition, { fromMs, toMs }: Span): Option {
@@ -224,13 +240,13 @@ export interface Resolved {
 export async function resolve(
   definitions: Definition[],
   choices: Choices,
-  span: Span,
+  span: Sampled,
   lookUp: Lookup,
   given: Record<string, string> = {},
 ): Promise<Resolved> {
   if (definitions.length > MAX_VARIABLES)
     throw new Error(`The dashboard has ${definitions.length} variables, and the limit is ${MAX_VARIABLES}.`);
-  const builtIn = { ...builtIns(span, intervalsOf(span, { maxDataPoints: 1_000 })), ...given };
+  const builtIn = { ...builtIns(span, { maxDataPoints: 1_000 }), ...given };
   const scope = new Map(withValues(new Map(), builtIn));
   const started = new Map<string, Promise<Variable>>();
   const load = async (definition: Definition): Promise<Variable> => {
@@ -241,13 +257,17 @@ export async function resolve(
         throw new Error(`It depends on itself through ${needs.map((other) => `$${other}`).join(', ')}.`);
       await Promise.all(definitions.filter((other) => needs.includes(other.name)).map(start));
       variable.allValue = interpolate(text(json['allValue']), scope);
-      const options = await optionsOf(definition, scope, lookUp);
+      const { options, isCut } =
+        definition.type === 'query'
+          ? await queriedOptions(definition, scope, lookUp)
+          : { options: givenOptions(definition, scope), isCut: false };
       variable.options = options.slice(0, MAX_OPTIONS);
-      if (options.length > MAX_OPTIONS) variable.problem = `Only its first ${MAX_OPTIONS} values are used.`;
+      if (isCut || options.length > MAX_OPTIONS)
+        variable.problem = `Only its first ${MAX_OPTIONS} values are used.`;
     } catch (error) {
       variable.problem = messageOf(error);
     }
-    Object.assign(variable, selectionOf(definition, variable.options, choices));
+    Object.assign(variable, selectionOf(variable, choices));
     const isAuto = definition.type === 'interval' && variable.selected[0]?.value === AUTO;
     scope.set(name, isAuto ? { selected: [autoInterval(definition, span)] } : variable);
     return variable;

@@ -3,14 +3,15 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { refreshCount } from '../../api';
 import type { Json } from '../../dashboard/frame';
-import { type DashboardTime, fileTimeMs, intervalMs } from '../../dashboard/intervals';
+import { type DashboardTime, intervalMs } from '../../dashboard/intervals';
 import { object, text } from '../../dashboard/read';
 import { variableValues } from '../../dashboard/requests';
 import { definitionsOf, dependentsOf, type Resolved, resolve, urlValuesOf } from '../../dashboard/variables';
 import { useRequest } from '../../query';
+import { scrapeIntervalMs } from '../../scrape_interval';
 import { useStore } from '../../store';
-import { durationText, type Span, timeMs, useTimeRange, viewDefaults } from '../../time';
-import { setParams, useUrlState } from '../../url_state';
+import { durationText, type Span, spanOf, useTimeRange, viewDefaults } from '../../time';
+import { now, setParams, useUrlState } from '../../url_state';
 
 /** A file can't make its viewers query more often than this. */
 const MIN_REFRESH_MS = 5_000;
@@ -21,30 +22,25 @@ export interface Context extends Resolved {
   time: DashboardTime;
   /** Changes when the user asks for a refresh. */
   round: number;
+  /** The time of the last refresh. */
+  clockMs: number;
   /** Changes with what the user chooses, but not with the clock. */
   selection: string;
 }
 
-/** A time of a file as the time field understands it. The field knows no months and doesn't round to days. */
-function fieldTime(given: string, utc: boolean, isEnd: boolean): string | undefined {
-  if (given.length > 50) return undefined;
-  if (timeMs(given, Date.now(), utc) !== undefined) return given;
-  const ms = fileTimeMs(given, Date.now(), utc, isEnd);
-  return ms === undefined ? undefined : new Date(ms).toISOString();
-}
-
-/** Makes the dashboard's range and refresh interval the defaults. Returns whether they apply already. */
-function useDefaults(dashboard: Json, utc: boolean): boolean {
+/** Makes the dashboard's range, refresh interval and time zone the defaults. Returns whether they apply already. */
+function useDefaults(dashboard: Json): boolean {
   const range = object(dashboard['time']);
-  const given = [text(range['from']), text(range['to']), text(dashboard['refresh'])] as const;
+  const [from, to, refresh] = [text(range['from']), text(range['to']), text(dashboard['refresh'])];
+  const utc = text(dashboard['timezone']).toLowerCase() === 'utc';
   const defaults = useMemo(() => {
-    const [from, to] = [fieldTime(given[0], utc, false), fieldTime(given[1], utc, true)];
-    const everyMs = Math.min(MAX_REFRESH_MS, intervalMs(given[2]) ?? 0);
+    const everyMs = Math.min(MAX_REFRESH_MS, intervalMs(refresh) ?? 0);
     return {
-      ...(from && to ? { from, to } : {}),
+      ...(spanOf(from, to, now.get(), utc) ? { from, to } : {}),
       ...(everyMs ? { refresh: durationText(Math.max(MIN_REFRESH_MS, everyMs)) } : {}),
+      utc,
     };
-  }, [...given, utc]);
+  }, [from, to, refresh, utc]);
   useLayoutEffect(() => {
     viewDefaults.set(defaults);
     return () => viewDefaults.set(undefined);
@@ -57,7 +53,7 @@ export function useDashboardContext(uid: string, dashboard: Json) {
   const range = useTimeRange();
   const { from, to, utc } = range;
   const round = useStore(refreshCount);
-  const isReady = useDefaults(dashboard, utc);
+  const isReady = useDefaults(dashboard);
   const definitions = useMemo(
     () => definitionsOf(dashboard),
     [dashboard['templating'], dashboard['__inputs']],
@@ -67,22 +63,33 @@ export function useDashboardContext(uid: string, dashboard: Json) {
   /** The values of the queries that the variables used last. */
   const known = useRef(new Map<string, string[]>());
   const checked = useRef<ReadonlySet<string>>(new Set());
+  const defaults = useMemo(() => new Map<string, string[]>(), [source]);
   const selection = JSON.stringify([chosen, from, to, utc, round]) + source;
   // The clock doesn't interrupt a search for values, which might otherwise never finish.
-  const running = useRef<{ selection: string; span: Span }>(undefined);
-  const { fromMs, toMs } = running.current?.selection === selection ? running.current.span : range;
-  const key = `${fromMs} ${toMs} ${selection}`;
+  const running = useRef<{ selection: string; span: Span & { clockMs: number } }>(undefined);
+  const latest = { ...range, clockMs: useStore(now) };
+  const { fromMs, toMs, clockMs } = running.current?.selection === selection ? running.current.span : latest;
+  const key = `${fromMs} ${toMs} ${clockMs} ${selection}`;
   const loaded = useRequest(isReady ? key : undefined, async (signal): Promise<Context> => {
-    const time = { fromMs, toMs, utc, isRelative: from.startsWith('now') };
-    running.current = { selection, span: time };
+    running.current = { selection, span: { fromMs, toMs, clockMs } };
+    const nowMs = from.startsWith('now') ? clockMs : undefined;
+    const time = { fromMs, toMs, utc, nowMs, scrapeMs: await scrapeIntervalMs() };
     const used = new Map<string, string[]>();
     const lookUp = async (query: string, followsTime: boolean) => {
-      const request = JSON.stringify([query, round, followsTime ? [fromMs, toMs] : [from, to]]);
+      const request = JSON.stringify([
+        query,
+        round,
+        followsTime ? [fromMs, Math.min(toMs, clockMs)] : [from, to],
+      ]);
       const values = known.current.get(request) ?? (await variableValues(query, time, signal));
       used.set(request, values);
       return values;
     };
-    const choices = { valuesOf: (name: string) => params.getAll(`var-${name}`), checked: checked.current };
+    const choices = {
+      valuesOf: (name: string) => params.getAll(`var-${name}`),
+      checked: checked.current,
+      defaults,
+    };
     const resolved = await resolve(definitions, choices, time, lookUp, {
       __dashboard: text(dashboard['title'], uid),
     });
@@ -90,6 +97,10 @@ export function useDashboardContext(uid: string, dashboard: Json) {
     running.current = undefined;
     known.current = used;
     checked.current = new Set();
+    for (const variable of resolved.variables) {
+      const { name } = variable.definition;
+      if (!params.has(`var-${name}`) && !variable.isIncomplete) defaults.set(name, urlValuesOf(variable));
+    }
     // The URL must not keep values that the change of another variable has dropped.
     const dropped = resolved.variables.flatMap((variable) => {
       const { name } = variable.definition;
@@ -98,10 +109,11 @@ export function useDashboardContext(uid: string, dashboard: Json) {
         : [];
     });
     if (dropped.length > 0) setParams(Object.fromEntries(dropped), { replace: true });
-    return { ...resolved, time, round, selection };
+    return { ...resolved, time, round, clockMs, selection };
   });
   const choose = (name: string, values: string[]) => {
-    checked.current = dependentsOf(name, definitions);
+    // An earlier choice may still be loading.
+    checked.current = new Set([...checked.current, ...dependentsOf(name, definitions)]);
     setParams({ [`var-${name}`]: values });
   };
   return { context: loaded.data, isLoading: loaded.loading || !isReady, error: loaded.error, choose };

@@ -5,7 +5,7 @@ import { useErrorBoundary, useLayoutEffect, useMemo, useRef } from 'preact/hooks
 import { StatusIcon } from '../../components';
 import type { Json } from '../../dashboard/frame';
 import { displayed, type Scope, withValues } from '../../dashboard/interpolate';
-import { builtIns, intervalsOf, panelSpan } from '../../dashboard/intervals';
+import { builtIns, panelSpan } from '../../dashboard/intervals';
 import { migrate, PanelContent } from '../../dashboard/panels';
 import { type Query, queriesOf } from '../../dashboard/queries';
 import { messageOf, objects, text } from '../../dashboard/read';
@@ -78,16 +78,17 @@ interface Plan {
   error?: string;
 }
 
-function planOf(json: Json, outer: Scope, { time, round }: Context, width: number): Plan {
+function planOf(json: Json, outer: Scope, { time, round, clockMs }: Context, width: number): Plan {
   try {
     const panel = migrate(json);
     const setting = (key: string) => displayed(text(panel[key]), outer, 'glob').trim();
-    const [{ fromMs, toMs }, timeNote] = panelSpan(time, setting('timeFrom'), setting('timeShift'));
-    const span = { fromMs, toMs };
-    const scope = withValues(outer, builtIns(span, intervalsOf(span, { maxDataPoints: width })));
+    const [span, timeNote] = panelSpan(time, setting('timeFrom'), setting('timeShift'));
+    const scope = withValues(outer, builtIns(span, { maxDataPoints: width }));
     // Grafana leaves a query in a text panel, but doesn't run it.
     const queries = panel['type'] === 'text' ? [] : queriesOf(panel, outer, span, time.utc, width);
-    const wanted = { queries, span, round, isHeatmap: panel['type'] === 'heatmap' };
+    // A range such as today stays the same while its data grows.
+    const untilMs = Math.min(span.toMs, clockMs);
+    const wanted = { queries, span, round, untilMs, isHeatmap: panel['type'] === 'heatmap' };
     return { panel, scope, wanted, timeNote: panel['hideTimeOverride'] === true ? '' : timeNote };
   } catch (error) {
     return { error: messageOf(error) };
@@ -135,7 +136,9 @@ export function PanelView({ json, scope, context, missing, handle, menu }: Panel
     [json, scope, context, width, isInSight],
   );
   planned.current = plan;
-  const intent = useMemo(() => ({}), [json, context.selection, width]);
+  // A copy stands for another value if the options of its variable change.
+  const copy = JSON.stringify([...scope].filter(([name, binding]) => binding !== context.scope.get(name)));
+  const intent = useMemo(() => ({}), [json, context.selection, copy, width]);
   const { data, isCurrent } = usePanelData(missing ? undefined : plan.wanted, intent, isInSight);
   // The old picture keeps its old names until the new data arrives.
   const drawn = useRef(plan);

@@ -44,6 +44,8 @@ export interface Wanted {
   span: Span;
   isHeatmap: boolean;
   round: number;
+  /** The end of the part of `span` that has passed. */
+  untilMs: number;
 }
 
 export interface Loaded extends PanelData {
