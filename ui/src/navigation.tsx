@@ -9,6 +9,7 @@ import { chooseTheme, THEMES, theme } from './colours';
 import { Icon } from './components';
 import { ROUTES, VIEWS, type View } from './routes';
 import { Store, useStore } from './store';
+import { useTimeRange } from './time';
 import { setParams, urlOf, useUrlState } from './url_state';
 
 const narrow = matchMedia('(max-width: 900px)');
@@ -175,6 +176,7 @@ function Identity() {
 
 export function Account() {
   const { view, params } = useUrlState();
+  const { utc } = useTimeRange();
   const who = useStore(caller);
   const tenant = params.get('tenant') || who?.tenant;
   const tenants = [...new Set([...(who?.tenants ?? []), ...(tenant ? [tenant] : [])])];
@@ -213,8 +215,8 @@ export function Account() {
       <Choice
         title="Time zone"
         options={['local', 'UTC']}
-        chosen={params.get('tz') === 'utc' ? 'UTC' : 'local'}
-        onChoice={(zone) => setParams({ tz: zone === 'UTC' ? 'utc' : undefined }, { replace: true })}
+        chosen={utc ? 'UTC' : 'local'}
+        onChoice={(zone) => setParams({ tz: zone.toLowerCase() }, { replace: true })}
       />
     </Menu>
   );

@@ -16,10 +16,10 @@ export interface TimeRange extends Span {
   isInvalid?: boolean;
 }
 
-/** Overrides the route's time range and refresh interval while it is set. The URL overrides both. */
-export const viewDefaults = new Store<{ from?: string; to?: string; refresh?: string } | undefined>(
-  undefined,
-);
+/** Overrides the route's time range, refresh interval and time zone while it is set. The URL overrides both. */
+export const viewDefaults = new Store<
+  { from?: string; to?: string; refresh?: string; utc?: boolean } | undefined
+>(undefined);
 
 /** A view that has a time range sets this to false while it shows nothing that depends on it. */
 export const timeControls = new Store(true);
@@ -28,8 +28,8 @@ export const timeControls = new Store(true);
 export function useTimeRange(): TimeRange {
   const { view, params } = useUrlState();
   const nowMs = useStore(now);
-  const utc = params.get('tz') === 'utc';
   const defaults = useStore(viewDefaults);
+  const utc = params.has('tz') ? params.get('tz') === 'utc' : !!defaults?.utc;
   const from = params.get('from') ?? defaults?.from ?? ROUTES[view].from ?? 'now-1h';
   // The default end belongs to the default start: `from=now-1h` alone always means the last hour.
   const to = params.get('to') ?? (params.has('from') ? undefined : defaults?.to) ?? 'now';
