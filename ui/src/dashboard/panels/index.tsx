@@ -1,12 +1,48 @@
-// PLACEHOLDER (dash-panels): the content of a panel. Its title, description, errors and menu are not part of it.
+// The content of a panel. Its title, description, errors and menu are not part of it.
 
+import type { FunctionComponent } from 'preact';
+import { useMemo } from 'preact/hooks';
+import { colourOf, isDark, variable } from '../../colours';
+import { useStore } from '../../store';
+import styles from '../../styles/dashboard-panels.css?inline';
 import type { Span } from '../../time';
 import type { Frame, Json } from '../frame';
+import { object, text } from '../read';
+import { BarChart, Histogram } from './bars';
+import { BarGauge, Gauge } from './gauges';
+import { Heatmap } from './heatmap';
+import { refuse } from './options';
+import { GREY, parsed, type Theme } from './palette';
+import type { ViewProps } from './parts';
+import { Pie } from './pie';
+import { Stat } from './stat';
+import { check } from './support';
+import { Table } from './table';
+import { Text } from './text';
+import { Timeline } from './timeline';
+import { TimeSeries } from './timeseries';
 
-/** Rewrites a panel of an old type or schema (`graph`, `singlestat`, `table-old`) as today's Grafana would. */
-export function migrate(panel: Json): Json {
-  return panel;
-}
+export { migrate } from './migrate';
+
+// The content security policy forbids a <style> element.
+const sheet = new CSSStyleSheet();
+sheet.replaceSync(styles);
+document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
+
+const VIEWS = new Map<string, FunctionComponent<ViewProps>>([
+  ['timeseries', TimeSeries],
+  ['stat', Stat],
+  ['gauge', Gauge],
+  ['bargauge', BarGauge],
+  ['table', Table],
+  ['heatmap', Heatmap],
+  ['text', Text],
+  ['piechart', Pie],
+  ['state-timeline', Timeline],
+  ['status-history', Timeline],
+  ['barchart', BarChart],
+  ['histogram', Histogram],
+]);
 
 export interface PanelProps {
   /** After `migrate`. */
@@ -22,7 +58,26 @@ export interface PanelProps {
   interpolate: (text: string) => string;
 }
 
+function themeOf(dark: boolean): Theme {
+  const named = (name: string) => parsed(variable(name)) ?? GREY;
+  return {
+    dark,
+    surface: named('--surface'),
+    text: named('--text'),
+    series: (index) => parsed(colourOf(index)) ?? GREY,
+  };
+}
+
 /** Throws `Unsupported` while it renders if the panel needs something unknown. */
-export function PanelContent({ frames }: PanelProps) {
-  return <pre>{JSON.stringify(frames.map((frame) => frame.fields.at(-1)?.values.at(-1)))}</pre>;
+export function PanelContent({ panel, frames, span, utc, width, height, interpolate }: PanelProps) {
+  const dark = useStore(isDark);
+  const context = useMemo(() => ({ theme: themeOf(dark), utc, interpolate }), [dark, utc, interpolate]);
+  const type = text(panel['type']);
+  const View = VIEWS.get(type) ?? refuse('panel type', type);
+  useMemo(() => check(panel), [panel]);
+  return (
+    <div class="dp" style={{ width: `${width}px`, height: `${height}px` }}>
+      <View {...{ panel, frames, span, width, height, context }} options={object(panel['options'])} />
+    </div>
+  );
 }

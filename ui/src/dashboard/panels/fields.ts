@@ -1,0 +1,218 @@
+// Applies a panel's defaults and overrides to its fields, and turns their values into text and colour.
+
+import { type Field, type Frame, type Json, nameOf, type Value } from '../frame';
+import { patternOf } from '../patterns';
+import { isObject, number, object, objects, text } from '../read';
+import { keepsUnit, reduce } from '../reducers';
+import { mappingOf } from './mappings';
+import { clamp, defaultsOf, extent } from './options';
+import { matcherOf } from './overrides';
+import { type Colour, colourNamed, GREY, schemeColour, shaded, type Theme } from './palette';
+import { expand } from './templates';
+import { type Formatted, format, isBoolean, isDate } from './units';
+
+export interface Context {
+  theme: Theme;
+  utc: boolean;
+  interpolate: (text: string) => string;
+}
+
+export interface Shown extends Formatted {
+  value: Value;
+  colour: Colour;
+}
+
+/** A threshold. The first one starts at minus infinity. */
+export interface Step {
+  from: number;
+  colour: Colour;
+}
+
+/** A field with its configuration. */
+export interface Column {
+  field: Field;
+  frame: Frame;
+  name: string;
+  config: Json;
+  custom: Json;
+  unit: string;
+  /** The configured limits, or else those of the data. */
+  min: number;
+  max: number;
+  steps: Step[];
+  /** Whether the colour depends on the value. */
+  isColouredByValue: boolean;
+  /** `index` replaces the field's place in the palette. */
+  show(value: Value, index?: number): Shown;
+}
+
+type Configured = Pick<Column, 'field' | 'frame' | 'name' | 'config' | 'custom'>;
+
+const PALETTE_TYPES = ['timeseries', 'piechart', 'barchart', 'histogram'];
+const DEFAULT_THRESHOLDS = { steps: [{ color: 'green' }, { color: 'red', value: 80 }] };
+
+/** Returns a function that configures a field. */
+function configurer(panel: Json, frames: Frame[], { interpolate }: Context) {
+  const defaults = defaultsOf(panel);
+  const rules = objects(object(panel['fieldConfig'])['overrides']).map((rule) => ({
+    matches: matcherOf(object(rule['matcher']), interpolate),
+    properties: objects(rule['properties']),
+    isFinal: rule['final'] === true,
+  }));
+  return (field: Field, frame: Frame): Configured => {
+    const config = new Map(Object.entries(defaults));
+    const custom = new Map(Object.entries(object(defaults['custom'])));
+    if (field.type === 'time') for (const key of ['displayName', 'noValue']) config.delete(key);
+    if (field.type !== 'number' && !isDate(text(config.get('unit')))) config.delete('unit');
+    const derived = nameOf(field, frame, frames);
+    const named = () => expand(text(config.get('displayName')), { field, frame, name: derived }, interpolate);
+    let name = named() || derived;
+    for (const rule of rules) {
+      if (!rule.matches(field, frame, name)) continue;
+      for (const { id, value, pattern } of rule.properties) {
+        const [first = '', second = '', third] = text(id).split('.');
+        if (first !== 'custom') config.set(first, value);
+        else custom.set(second, third ? { ...object(custom.get(second)), [third]: value } : value);
+        if (id !== 'displayName') continue;
+        // The alias of an old table's column replaces what its pattern matches.
+        name = (text(pattern) ? patternOf(text(pattern)).replace(name, named()) : named()) || derived;
+      }
+      if (rule.isFinal) break;
+    }
+    return { field, frame, name, config: Object.fromEntries(config), custom: Object.fromEntries(custom) };
+  };
+}
+
+function stepsOf(config: Json, min: number, max: number, theme: Theme): Step[] {
+  const thresholds: Json = isObject(config['thresholds']) ? config['thresholds'] : DEFAULT_THRESHOLDS;
+  const absolute = (value: number) =>
+    thresholds['mode'] === 'percentage' ? min + ((max - min) * value) / 100 : value;
+  return objects(thresholds['steps'])
+    .map((step, at) => {
+      const value = at === 0 ? undefined : number(step['value']);
+      return {
+        from: value === undefined ? -Infinity : absolute(value),
+        colour: colourNamed(step['color'], theme) ?? GREY,
+      };
+    })
+    .sort((a, b) => a.from - b.from || 0);
+}
+
+export const stepAt = (steps: Step[], value: number): Step | undefined =>
+  steps.reduce((found, step) => (value >= step.from ? step : found), steps[0]);
+
+/** How far a value is from the column's minimum to its maximum, from 0 to 1. */
+export const shareOf = ({ min, max }: Pick<Column, 'min' | 'max'>, value: Value) =>
+  value === null ? 0 : clamp((Number(value) - min) / (max - min) || 0, 0, 1);
+
+function limitsOf({ config, field }: Configured, ofPanel: [number, number]): [number, number] {
+  const [low, high] = config['fieldMinMax'] === true ? extent([field.values]) : ofPanel;
+  const [min, max] = [number(config['min']), number(config['max'])];
+  if (min !== undefined && max !== undefined) return min <= max ? [min, max] : [max, min];
+  if (low > high) return [min ?? 0, max ?? 1];
+  // A single value spans no range, so it is measured from zero.
+  if (low === high) return [min ?? Math.min(0, low), max ?? Math.max(0, high)];
+  return [min ?? low, max ?? high];
+}
+
+const hash = (name: string) => [...name].reduce((sum, char) => (sum * 31 + char.charCodeAt(0)) % 9_973, 0);
+
+function columnOf(
+  base: Configured,
+  place: number,
+  limits: [number, number],
+  mode: string,
+  context: Context,
+): Column {
+  const { theme, utc } = context;
+  const { config, field, name } = base;
+  const [min, max] = limits;
+  const steps = stepsOf(config, min, max, theme);
+  const own = text(config['unit']);
+  const unit = field.type === 'time' && !isDate(own) ? 'dateTimeAsIso' : own;
+  const decimals = number(config['decimals']);
+  const fixed = colourNamed(object(config['color'])['fixedColor'], theme) ?? GREY;
+  const mapping = mappingOf(config['mappings']);
+  const colourOf = (size: number, index: number): Colour => {
+    if (mode === 'fixed') return fixed;
+    if (mode === 'shades') return shaded(fixed, [0, 0.3, -0.3, 0.15, -0.15, 0.45, -0.45][index % 7] ?? 0);
+    if (mode.startsWith('palette')) return theme.series(mode.endsWith('by-name') ? hash(name) % 30 : index);
+    if (mode.startsWith('continuous'))
+      return schemeColour(mode.slice(11), shareOf({ min, max }, size), theme);
+    return stepAt(steps, size)?.colour ?? GREY;
+  };
+  const written = (value: Value, size: number): Formatted => {
+    if (value === null || value === '') return { text: text(config['noValue']) };
+    if (typeof value === 'boolean' && !isBoolean(unit)) return { text: String(value) };
+    // A label's value is only read as a number if it has been given a unit.
+    if (typeof value === 'string' && (!unit || unit === 'string' || Number.isNaN(size)))
+      return { text: value };
+    return format(size, unit, decimals, utc);
+  };
+  const show = (value: Value, index = place): Shown => {
+    const size = value === null || value === '' ? Number.NaN : Number(value);
+    const mapped = mapping(value);
+    const words = text(mapped?.['text']);
+    const colour = colourNamed(mapped?.['color'], theme) ?? colourOf(size, index);
+    return { ...(words ? { text: words } : written(value, size)), value, colour };
+  };
+  return { ...base, unit, min, max, steps, isColouredByValue: !/^(fixed|shades|palette)/.test(mode), show };
+}
+
+/** All fields of the frames, in order. Throws `Unsupported`. */
+export function columnsOf(panel: Json, frames: Frame[], context: Context): Column[] {
+  const configure = configurer(panel, frames, context);
+  const numeric = frames.flatMap(({ fields }) => fields.filter(({ type }) => type === 'number'));
+  const limits = extent(numeric.map(({ values }) => values));
+  const usual = PALETTE_TYPES.includes(text(panel['type'])) ? 'palette-classic' : 'thresholds';
+  let place = 0;
+  return frames.flatMap((frame) =>
+    frame.fields.map((field) => {
+      const base = configure(field, frame);
+      const mode = text(object(base.config['color'])['mode']) || usual;
+      return columnOf(base, field.type === 'number' ? place++ : place, limitsOf(base, limits), mode, context);
+    }),
+  );
+}
+
+/** A column without values, which says how the panel shows that there is no data. */
+export function emptyColumn(panel: Json, context: Context): Column | undefined {
+  const frame: Frame = { refId: '', fields: [{ name: '', type: 'number', values: [] }] };
+  return columnsOf({ ...panel, fieldConfig: { defaults: defaultsOf(panel) } }, [frame], context)[0];
+}
+
+export function calculated(column: Column, reducer: string, values = column.field.values): Shown {
+  const isZero = column.config['nullValueMode'] === 'null as zero';
+  const result = reduce(reducer, isZero ? values.map((value) => value ?? 0) : values);
+  const shown = column.show(result);
+  if (keepsUnit(reducer) || typeof result !== 'number') return shown;
+  const plain = format(result, reducer === 'diffperc' ? 'percent' : '', undefined, false);
+  return { ...plain, value: result, colour: shown.colour };
+}
+
+/** The one colour of a whole series. */
+export const seriesColour = (column: Column): Colour =>
+  column.isColouredByValue
+    ? calculated(
+        column,
+        text(object(column.config['color'])['seriesBy']).match(/^m(in|ax)$/)?.[0] ?? 'lastNotNull',
+      ).colour
+    : column.show(Number.MIN_VALUE).colour;
+
+export const isHidden = ({ custom }: Column, from: 'viz' | 'legend' | 'tooltip') => {
+  const hidden = object(custom['hideFrom']);
+  return hidden[from] === true || (from === 'viz' && hidden['graph'] === true);
+};
+
+export const timesOf = (frame: Frame) => frame.fields.find(({ type }) => type === 'time')?.values;
+
+/**
+ * A series has null at each step without a sample. Grafana adds these nulls only to charts over time, so `last` is the
+ * last sample elsewhere, and a table has a row for each sample.
+ */
+export function samplesOnly(frame: Frame): Frame {
+  const [time, value] = frame.fields;
+  if (frame.fields.length !== 2 || time?.type !== 'time' || !value?.values.includes(null)) return frame;
+  const kept = (field: Field) => field.values.filter((_, row) => value.values[row] !== null);
+  return { ...frame, fields: frame.fields.map((field) => ({ ...field, values: kept(field) })) };
+}

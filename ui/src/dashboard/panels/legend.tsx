@@ -1,0 +1,199 @@
+// A chart with its legend, as a list or a table, below it or on its right.
+
+import type { ComponentChildren } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+import type { Json, Value } from '../frame';
+import { number, object, text } from '../read';
+import type { Link } from './links';
+import { clamp } from './options';
+import type { Colour } from './palette';
+import { exact, LinkMarks, NOTE_HEIGHT, Note, Swatch, type ViewProps, widthOf } from './parts';
+import { compare, SortHeader, type Sorting } from './sorting';
+
+export interface Entry {
+  /** Stays the same when the data is refreshed. */
+  key: string;
+  name: string;
+  colour: Colour;
+  figures: { text: string; value: Value }[];
+  links?: Link[];
+  isOff?: boolean;
+}
+
+export interface Legend {
+  entries: Entry[];
+  /** The titles of the figures. */
+  titles: string[];
+  /** `adds` is true if a modifier key is held. */
+  onPick?: (key: string, adds: boolean) => void;
+}
+
+const ROW = 20;
+const FONT_SIZE = 12;
+/** A narrower panel has its legend below. */
+const LEAST_WIDTH_BESIDE = 440;
+
+/** Keys for names that may repeat. */
+export function keysOf(names: string[]): string[] {
+  const counts = new Map<string, number>();
+  return names.map((name) => `${counts.set(name, (counts.get(name) ?? 0) + 1).get(name)} ${name}`);
+}
+
+/** A click shows one series alone, and a second click all again. With a modifier key, it switches one on or off. */
+export function useIsolation(keys: string[], usual: string[]) {
+  const [picked, setPicked] = useState<string[]>();
+  const shown = useMemo(() => {
+    const present = picked?.filter((key) => keys.includes(key));
+    return new Set(present?.length ? present : usual);
+  }, [picked, keys, usual]);
+  const onPick = (key: string, adds: boolean) => {
+    if (adds) setPicked(shown.has(key) ? [...shown].filter((other) => other !== key) : [...shown, key]);
+    else setPicked(shown.size === 1 && shown.has(key) ? keys : [key]);
+  };
+  return [shown, onPick] as const;
+}
+
+function Name({ entry, onPick }: { entry: Entry; onPick: Legend['onPick'] }) {
+  const content = (
+    <>
+      <Swatch colour={entry.colour} />
+      <bdi>{entry.name}</bdi>
+    </>
+  );
+  return (
+    <span class="dp-name" title={entry.name}>
+      {onPick ? (
+        <button
+          type="button"
+          aria-pressed={!entry.isOff}
+          onClick={(event) => onPick(entry.key, event.ctrlKey || event.metaKey || event.shiftKey)}
+        >
+          {content}
+        </button>
+      ) : (
+        content
+      )}
+      <LinkMarks links={entry.links ?? []} />
+    </span>
+  );
+}
+
+function Entries({ legend, options, isTable }: { legend: Legend; options: Json; isTable: boolean }) {
+  const { titles, onPick } = legend;
+  const headers = ['Name', ...titles];
+  const wanted = text(options['sortBy'])
+    .toLowerCase()
+    .replace('lastnotnull', 'last *')
+    .replace('sum', 'total');
+  const [picked, sort] = useState<Sorting>();
+  const sorting = picked ?? {
+    by: headers.findIndex((title) => title.toLowerCase() === wanted),
+    isDescending: options['sortDesc'] === true,
+  };
+  const sortedBy = (entry: Entry) =>
+    sorting.by === 0 ? entry.name : (entry.figures[sorting.by - 1]?.value ?? null);
+  const entries = [...legend.entries].sort((a, b) => compare(sortedBy(a), sortedBy(b), sorting.isDescending));
+  if (!isTable) {
+    return (
+      <ul>
+        {entries.map((entry) => (
+          <li key={entry.key}>
+            <Name entry={entry} onPick={onPick} />
+            {entry.figures.map((figure, at) => (
+              <span key={at} {...exact(figure.value)}>
+                <span class="faint">{titles[at]}</span> {figure.text}
+              </span>
+            ))}
+          </li>
+        ))}
+      </ul>
+    );
+  }
+  return (
+    <table>
+      {titles.length > 0 && (
+        <thead>
+          <tr>
+            {headers.map((title, at) => (
+              <SortHeader key={at} {...{ title, at, sorting, sort }} align={at > 0 ? 'right' : 'left'} />
+            ))}
+          </tr>
+        </thead>
+      )}
+      <tbody>
+        {entries.map((entry) => (
+          <tr key={entry.key}>
+            <td class="dp-wide">
+              <Name entry={entry} onPick={onPick} />
+            </td>
+            {entry.figures.map((figure, at) => (
+              <td key={at} class="figures" {...exact(figure.value)}>
+                {figure.text}
+              </td>
+            ))}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+/** The size is estimated from the texts, so that the chart is drawn only once. */
+function sizeOf({ entries, titles }: Legend, options: Json, isTable: boolean, width: number, height: number) {
+  const widths = entries.slice(0, 60).map(({ name, figures }) => {
+    const texts = figures.map((figure, at) =>
+      isTable ? figure.text.padEnd(titles[at]?.length ?? 0, '0') : `${titles[at]} ${figure.text}`,
+    );
+    return texts.reduce((sum, each) => sum + widthOf(each, FONT_SIZE) + 14, widthOf(name, FONT_SIZE) + 30);
+  });
+  if (options['placement'] === 'right' && width >= LEAST_WIDTH_BESIDE) {
+    const wanted = number(options['width']) || Math.max(...widths) + 24;
+    return { isBeside: true, size: Math.round(clamp(wanted, 60, width * 0.5)) };
+  }
+  let [rows, used] = [isTable && titles.length > 0 ? 1 : 0, Infinity];
+  for (const each of widths) {
+    if (isTable || used + each > width + 14) [rows, used] = [rows + 1, 0];
+    used += each;
+  }
+  // Half a row shows that there is more to scroll to.
+  const most = Math.max(isTable ? 2 : 1, Math.floor((height * 0.36) / ROW));
+  return { isBeside: false, size: rows > most + 1 ? (most + 0.5) * ROW : rows * ROW };
+}
+
+export function WithLegend(props: {
+  view: ViewProps;
+  legend: Legend;
+  note: string;
+  children: (view: ViewProps) => ComponentChildren;
+}) {
+  const { view, legend, note } = props;
+  const options = object(view.options['legend']);
+  const height = view.height - (note ? NOTE_HEIGHT : 0);
+  const isTable = options['displayMode'] === 'table';
+  const isWanted =
+    options['showLegend'] !== false && options['displayMode'] !== 'hidden' && legend.entries.length > 0;
+  const { isBeside, size } = sizeOf(legend, options, isTable, view.width, height);
+  const isShown = isWanted && (isBeside || height - size >= 60);
+  const room = !isShown
+    ? { height }
+    : isBeside
+      ? { height, width: view.width - size - 8 }
+      : { height: height - size - 4 };
+  return (
+    <>
+      <div class={isBeside ? 'dp-chart dp-beside' : 'dp-chart'}>
+        {props.children({ ...view, ...room })}
+        {isShown && (
+          <div
+            class="dp-legend dp-scroll"
+            style={isBeside ? { width: `${size}px`, maxHeight: `${height}px` } : { height: `${size}px` }}
+            tabIndex={legend.onPick ? undefined : 0}
+          >
+            <Entries {...{ legend, options, isTable }} />
+          </div>
+        )}
+      </div>
+      <Note text={note} />
+    </>
+  );
+}

@@ -1,0 +1,43 @@
+// The links of a dashboard. Only http, https and relative ones are followed.
+
+import { objects, text } from '../read';
+import type { Column, Context, Shown } from './fields';
+import { expand } from './templates';
+import { joined } from './units';
+
+export interface Link {
+  url: string;
+  title: string;
+}
+
+const MAX_LINKS = 5;
+
+/** Returns the URL if it is safe. The browser's own parser decides, so that no spelling of a scheme slips through. */
+export function safeUrl(url: string): string | undefined {
+  try {
+    const { protocol } = new URL(url, 'http://base.invalid/');
+    return url.trim() !== '' && /^https?:$/.test(protocol) ? url.trim() : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function linksOf(
+  column: Column,
+  shown: Shown,
+  row: number | undefined,
+  { interpolate }: Context,
+): Link[] {
+  const scope = { ...column, row, value: shown.value, text: joined(shown) };
+  // A lone surrogate makes encodeURIComponent throw.
+  const encode = (part: string) => encodeURIComponent(part.replace(/\p{Surrogate}/gu, '\ufffd'));
+  return objects(column.config['links'])
+    .slice(0, MAX_LINKS)
+    .flatMap((link) => {
+      const template = text(link['url']);
+      // A value that is the whole link is a URL already.
+      const isWhole = /^\$\{?[^${}/?]*\}?$/.test(template);
+      const url = safeUrl(expand(template, scope, interpolate, isWhole ? undefined : encode));
+      return url ? [{ url, title: expand(text(link['title']), scope, interpolate) || url }] : [];
+    });
+}

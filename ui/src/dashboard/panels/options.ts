@@ -1,0 +1,43 @@
+// Small helpers for the options of panels.
+
+import type { Json } from '../frame';
+import { list, object, Unsupported } from '../read';
+
+export const strings = (value: unknown): string[] =>
+  list(value).filter((item): item is string => typeof item === 'string' && item !== '');
+
+export const hasOptions = (panel: Json) => Object.keys(object(panel['options'])).length > 0;
+
+export const defaultsOf = (panel: Json) => object(object(panel['fieldConfig'])['defaults']);
+
+export const clamp = (value: number, min: number, max: number) => Math.min(max, Math.max(min, value));
+
+export function refuse(what: string, value: unknown): never {
+  throw new Unsupported(`the ${what} ${JSON.stringify(value)}`);
+}
+
+/** Refuses a text that is none of the known words. */
+export function expectOneOf(known: string, what: string, value: unknown) {
+  if (typeof value === 'string' && value !== '' && !known.split(' ').includes(value)) refuse(what, value);
+}
+
+/** The least and the greatest finite number. Without any, the least is the greater one. */
+export function extent(lists: Iterable<Iterable<unknown>>): [number, number] {
+  let [min, max] = [Infinity, -Infinity];
+  for (const values of lists) {
+    for (const value of values) {
+      if (!isFiniteNumber(value)) continue;
+      if (value < min) min = value;
+      if (value > max) max = value;
+    }
+  }
+  return [min, max];
+}
+
+export const isFiniteNumber = (value: unknown): value is number => Number.isFinite(value);
+
+/** The note of a panel that leaves something out. */
+export const cutNote = (shown: number, all: number, things: string) =>
+  all > shown
+    ? `Only the first ${shown.toLocaleString('en')} of ${all.toLocaleString('en')} ${things} are shown.`
+    : '';

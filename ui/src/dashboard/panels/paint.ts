@@ -1,0 +1,176 @@
+// Paints the lines, bars, points and thresholds of a time series.
+
+import { number, object, text } from '../read';
+import type { Column } from './fields';
+import { clamp } from './options';
+import { type Colour, css, type Theme, visible } from './palette';
+import type { Canvas } from './plot';
+import type { Scale } from './scales';
+import { type Line, stepOf } from './series';
+
+export interface Drawn {
+  line: Line;
+  scale: Scale;
+  colour: Colour;
+}
+
+/** Above this, lines are one device pixel wide and only stacks are filled, which browsers draw much faster. */
+const MANY_POINTS = 30_000;
+
+type Point = [x: number, top: number, base: number];
+
+/** The parts of a line between its gaps. */
+function runsOf({ line, scale }: Drawn, times: number[], { x, y, box }: Canvas): Point[][] {
+  const longestMs = number(line.column.custom['insertNulls']) || Infinity;
+  const floor = clamp(y(scale.position(0), scale), box.top, box.top + box.height);
+  const runs: Point[][] = [];
+  let lastMs: number | undefined;
+  line.top.forEach((value, at) => {
+    if (value === null) lastMs = undefined;
+    if (typeof value !== 'number') return;
+    const [ms, base] = [times[at] ?? 0, line.base?.[at]];
+    const top = y(scale.position(value), scale);
+    if (lastMs === undefined || ms - lastMs > longestMs) runs.push([]);
+    const bottom = typeof base === 'number' ? y(scale.position(base), scale) : line.base ? top : floor;
+    runs.at(-1)?.push([x(ms), top, bottom]);
+    lastMs = ms;
+  });
+  return runs;
+}
+
+function stepped(run: Point[], interpolation: unknown): Point[] {
+  if (interpolation !== 'stepAfter' && interpolation !== 'stepBefore') return run;
+  return run.flatMap((point, at): Point[] => {
+    const before = run[at - 1];
+    if (!before) return [point];
+    return [
+      interpolation === 'stepAfter' ? [point[0], before[1], before[2]] : [before[0], point[1], point[2]],
+      point,
+    ];
+  });
+}
+
+/** With the gradient mode `scheme`, each height has the colour of its value. */
+function inkOf({ line: { column }, scale, colour }: Drawn, { ctx, box }: Canvas, theme: Theme) {
+  if (column.custom['gradientMode'] !== 'scheme' || !column.isColouredByValue) return css(colour);
+  const gradient = ctx.createLinearGradient(0, box.top + box.height, 0, box.top);
+  for (let stop = 0; stop <= 200; stop++) {
+    const value = scale.value(scale.min + ((scale.max - scale.min) * stop) / 200);
+    gradient.addColorStop(stop / 200, css(visible(column.show(value).colour, theme)));
+  }
+  return gradient;
+}
+
+function paintDots({ ctx }: Canvas, points: Point[], size: number) {
+  ctx.beginPath();
+  for (const [x, y] of points) {
+    ctx.moveTo(x, y);
+    ctx.arc(x, y, (size * devicePixelRatio) / 2, 0, 2 * Math.PI);
+  }
+  ctx.fill();
+}
+
+function paintBars({ ctx }: Canvas, { custom }: Column, points: Point[]) {
+  const room = stepOf(
+    points.map(([x]) => x),
+    20,
+  );
+  const width = Math.max(1, room * clamp(number(custom['barWidthFactor']) ?? 0.7, 0.1, 1));
+  const shift = ((clamp(number(custom['barAlignment']) ?? 0, -1, 1) - 1) * width) / 2;
+  ctx.globalAlpha = clamp((number(custom['fillOpacity']) ?? 0) / 100, 0.6, 0.9);
+  for (const [x, top, base] of points) ctx.fillRect(x + shift, top, width, base - top);
+  ctx.globalAlpha = 1;
+}
+
+function paintArea({ ctx }: Canvas, runs: Point[][], opacity: number) {
+  ctx.globalAlpha = opacity;
+  ctx.beginPath();
+  for (const run of runs) {
+    ctx.moveTo(run[0]?.[0] ?? 0, run[0]?.[2] ?? 0);
+    for (const [x, top] of run) ctx.lineTo(x, top);
+    for (const [x, , base] of [...run].reverse()) ctx.lineTo(x, base);
+  }
+  ctx.fill();
+  ctx.globalAlpha = 1;
+}
+
+function paintStroke({ ctx }: Canvas, { custom }: Column, runs: Point[][], width: number) {
+  const style = object(custom['lineStyle'])['fill'];
+  ctx.lineWidth = width;
+  ctx.lineJoin = 'round';
+  ctx.setLineDash(
+    (style === 'dash' ? [6, 5] : style === 'dot' ? [2, 4] : []).map((px) => px * devicePixelRatio),
+  );
+  ctx.beginPath();
+  for (const run of runs) {
+    ctx.moveTo(run[0]?.[0] ?? 0, run[0]?.[1] ?? 0);
+    for (const [x, top] of run) ctx.lineTo(x, top);
+  }
+  ctx.stroke();
+  ctx.setLineDash([]);
+}
+
+function paintThresholds({ line: { column }, scale }: Drawn, { ctx, box, y }: Canvas) {
+  const mode = text(object(column.custom['thresholdsStyle'])['mode']);
+  const height = (value: number) =>
+    clamp(y(scale.position(value), scale), box.top - 9, box.top + box.height + 9);
+  column.steps.forEach(({ from, colour }, at) => {
+    const [bottom, top] = [height(from), height(column.steps[at + 1]?.from ?? Infinity)];
+    if (mode.includes('area')) {
+      ctx.fillStyle = css(colour, 0.12);
+      ctx.fillRect(box.left, top, box.width, bottom - top);
+    }
+    if (at > 0 && /line|dashed/.test(mode)) {
+      // The upper end of a coloured range is a threshold too.
+      ctx.fillStyle = css(colour[3] > 0 ? colour : (column.steps[at - 1]?.colour ?? colour), 0.8);
+      const [dash, every] = mode.includes('dashed')
+        ? [6 * devicePixelRatio, 11 * devicePixelRatio]
+        : [box.width, box.width];
+      for (let left = 0; left < box.width; left += every)
+        ctx.fillRect(box.left + left, bottom, dash, devicePixelRatio);
+    }
+  });
+}
+
+export function paintLines(all: Drawn[], times: number[], canvas: Canvas, theme: Theme) {
+  const isCrowded = all.length * times.length > MANY_POINTS;
+  const hasThresholds = ({ line }: Drawn) =>
+    /line|area|dashed/.test(text(object(line.column.custom['thresholdsStyle'])['mode']));
+  for (const drawn of new Map(all.filter(hasThresholds).map((each) => [each.scale, each])).values()) {
+    paintThresholds(drawn, canvas);
+  }
+  // The first series is painted last. In a stack, series of zeros would otherwise hide the edge of the one below.
+  for (const drawn of [
+    ...all.filter(({ line }) => line.base).reverse(),
+    ...all.filter(({ line }) => !line.base),
+  ]) {
+    const { column, base } = drawn.line;
+    const { custom } = column;
+    const runs = runsOf(drawn, times, canvas);
+    canvas.ctx.fillStyle = canvas.ctx.strokeStyle = inkOf(drawn, canvas, theme);
+    if (custom['drawStyle'] === 'bars') {
+      paintBars(canvas, column, runs.flat());
+      continue;
+    }
+    if (custom['drawStyle'] !== 'points') {
+      const shapes = runs.map((run) => stepped(run, custom['lineInterpolation']));
+      const opacity = clamp((number(custom['fillOpacity']) || (custom['fillBelowTo'] ? 25 : 0)) / 100, 0, 1);
+      // Areas that overlap are fainter than the file says, so that each line can still be followed.
+      if (opacity > 0 && (base || !isCrowded)) {
+        paintArea(
+          canvas,
+          shapes,
+          base ? Math.max(opacity * 0.85, 0.25) : opacity * clamp(1.2 / all.length, 0.2, 0.6),
+        );
+      }
+      const width = clamp(number(custom['lineWidth']) ?? 1, 0, 4);
+      if (width > 0 || (opacity === 0 && custom['showPoints'] !== 'always')) {
+        paintStroke(canvas, column, shapes, isCrowded ? 1 : (0.75 + width / 2) * devicePixelRatio);
+      }
+    }
+    const hasPoints = custom['drawStyle'] === 'points' || custom['showPoints'] === 'always';
+    // A sample without a neighbour would be invisible in a line.
+    const dots = (hasPoints ? runs : runs.filter((run) => run.length === 1)).flat();
+    paintDots(canvas, dots, hasPoints ? clamp((number(custom['pointSize']) ?? 5) * 0.8, 2, 12) : 4);
+  }
+}

@@ -1,0 +1,148 @@
+// What the panels share.
+
+import type { ComponentChildren } from 'preact';
+import { useMemo } from 'preact/hooks';
+import type { Span } from '../../time';
+import type { Frame, Json, Value } from '../frame';
+import { type Context, emptyColumn } from './fields';
+import type { Link } from './links';
+import { type Colour, css } from './palette';
+import { readingsOf } from './readings';
+import { joined } from './units';
+
+export interface ViewProps {
+  panel: Json;
+  options: Json;
+  frames: Frame[];
+  span: Span;
+  width: number;
+  height: number;
+  context: Context;
+}
+
+export const NOTE_HEIGHT = 18;
+
+/** Says what a panel leaves out. */
+export const Note = ({ text }: { text: string }) =>
+  text ? (
+    <p class="dp-note" title={text}>
+      {text}
+    </p>
+  ) : null;
+
+export const Swatch = ({ colour }: { colour: Colour }) => (
+  <i class="swatch" style={{ background: css(colour) }} />
+);
+
+export function NoData({ panel, context, text }: Pick<ViewProps, 'panel' | 'context'> & { text?: string }) {
+  const shown = emptyColumn(panel, context)?.show(null);
+  return <p class="dp-empty">{text || (shown && joined(shown)) || 'No data'}</p>;
+}
+
+/** The attributes that give a rounded figure's exact value. */
+export function exact(value: Value | undefined, name = '') {
+  if (value === null || value === undefined) return { title: name || undefined };
+  return { title: name ? `${name}: ${value}` : String(value), 'data-value': String(value) };
+}
+
+export function Anchor({ url, title, children }: Partial<Link> & { children: ComponentChildren }) {
+  if (!url) return <>{children}</>;
+  const isForeign = new URL(url, location.href).origin !== location.origin;
+  return (
+    <a href={url} title={title} rel="noopener noreferrer" target={isForeign ? '_blank' : undefined}>
+      {children}
+    </a>
+  );
+}
+
+/** Links that have no text to stand on. */
+export const LinkMarks = ({ links }: { links: Link[] }) => (
+  <>
+    {links.map((link) => (
+      <Anchor key={link.url} {...link}>
+        <span class="dp-link" role="img" aria-label={link.title}>
+          ↗
+        </span>
+      </Anchor>
+    ))}
+  </>
+);
+
+/** The children lead to the first link. */
+export const Linked = ({
+  links: [first, ...rest],
+  children,
+}: {
+  links: Link[];
+  children: ComponentChildren;
+}) => (
+  <>
+    <Anchor {...first}>{children}</Anchor>
+    <LinkMarks links={rest} />
+  </>
+);
+
+/** Without data, there is one reading of null, so that a mapping or `noValue` can name it. */
+export function useReadings({ panel, frames, context }: ViewProps) {
+  return useMemo(() => {
+    const found = readingsOf(panel, frames, context);
+    const column = found.readings.length === 0 ? emptyColumn(panel, context) : undefined;
+    const shown = column?.show(null);
+    if (!column || !shown || shown.text === '') return found;
+    return { readings: [{ name: '', shown, column, links: [], isReduced: true }], note: '' };
+  }, [panel, frames, context]);
+}
+
+let ruler: CanvasRenderingContext2D | null | undefined;
+
+/** The width of a text in pixels. Digits have equal widths on the page, so each is measured as a zero. */
+export function widthOf(text: string, size: number, weight = 400): number {
+  ruler ??= document.createElement('canvas').getContext('2d');
+  if (!ruler) return text.length * size * 0.6;
+  const font = `${weight} 100px system-ui, sans-serif`;
+  if (ruler.font !== font) ruler.font = font;
+  return (ruler.measureText(text.replace(/\d/g, '0')).width * size) / 100;
+}
+
+/** The grid in which `count` tiles are largest. `aspect` is the ideal width of a tile for a height of 1. */
+export function gridOf(count: number, width: number, height: number, aspect: number, orientation: unknown) {
+  const sizeWith = (columns: number) =>
+    Math.min(width / columns / aspect, height / Math.ceil(count / columns));
+  let columns = 1;
+  for (let tried = 2; tried <= count; tried++) if (sizeWith(tried) > sizeWith(columns)) columns = tried;
+  if (orientation === 'horizontal' && height / count >= 22) columns = 1;
+  if (orientation === 'vertical' && width / count >= 64) columns = count;
+  return { columns, rows: Math.ceil(count / columns) };
+}
+
+/** Lays out tiles of at least the given size, and scrolls if they don't fit. */
+export function Tiles(props: {
+  view: ViewProps;
+  count: number;
+  note: string;
+  aspect: number;
+  least: [width: number, height: number];
+  children: (width: number, height: number) => ComponentChildren;
+}) {
+  const { view, count, note, aspect, least } = props;
+  const gap = count > 1 ? 4 : 0;
+  const [width, height] = [view.width + gap, view.height + gap - (note ? NOTE_HEIGHT : 0)];
+  const best = gridOf(count, width, height, aspect, view.options['orientation']);
+  const columns = Math.max(1, Math.min(best.columns, Math.floor(width / least[0])));
+  const fitting = Math.floor(height / Math.ceil(count / columns)) - gap;
+  const scrolls = count > 1 && fitting < least[1];
+  const rowHeight = scrolls ? least[1] : fitting;
+  const style = {
+    gridTemplateColumns: `repeat(${columns}, minmax(0, 1fr))`,
+    gridAutoRows: `${rowHeight}px`,
+    gap: `${gap}px`,
+  };
+  return (
+    <>
+      <div class={`dp-tiles ${scrolls ? 'dp-scroll' : ''}`} style={style} tabIndex={scrolls ? 0 : undefined}>
+        {props.children((width - (scrolls ? 12 : 0)) / columns - gap, rowHeight)}
+      </div>
+      <Note text={note} />
+    </>
+  );
+}

@@ -1,0 +1,156 @@
+// The range and the labels of an axis of values.
+
+import { number, object, text } from '../read';
+import { extent } from './options';
+import { type Line, stackingOf } from './series';
+import { format, isBinary, isBoolean, joined } from './units';
+
+export interface Tick {
+  at: number;
+  label: string;
+}
+
+/** `min`, `max` and ticks are positions, which are linear on the screen. */
+export interface Axis {
+  min: number;
+  max: number;
+  /** Returns about `count` ticks. */
+  ticks: (count: number) => Tick[];
+  side?: 'left' | 'right' | 'hidden';
+  title?: string;
+}
+
+export interface Scale extends Axis {
+  position: (value: number) => number;
+  value: (position: number) => number;
+}
+
+const ROUND_SECONDS = [15, 30, 60, 120, 300, 600, 1_200, 1_800, 3_600, 7_200, 14_400, 21_600, 43_200, 86_400];
+
+/** The least round step that is at least `rough`. */
+export function roundStep(rough: number, unit = ''): number {
+  if (isBinary(unit) && rough > 1) return 2 ** Math.ceil(Math.log2(rough));
+  const perSecond = unit === 'ms' ? 1e3 : unit === 's' || unit === 'dtdurations' ? 1 : 0;
+  if (perSecond && rough > 10 * perSecond) {
+    const seconds = rough / perSecond;
+    return (
+      perSecond * (ROUND_SECONDS.find((step) => step >= seconds) ?? 86_400 * roundStep(seconds / 86_400))
+    );
+  }
+  const power = 10 ** Math.floor(Math.log10(rough));
+  return power * ([1, 2, 2.5, 5].find((factor) => factor * power >= rough) ?? 10);
+}
+
+/** Labels have as few decimals as are needed to be exact, or else to differ. */
+export function labelled(values: number[], unit: string, utc: boolean): string[] {
+  const withDecimals = (decimals: number) =>
+    values.map((value) => {
+      const { text: digits, ...rest } = format(value, unit, decimals, utc);
+      return joined({ ...rest, text: digits.replace(/(\.\d*[1-9])0+$|\.0+$/, '$1') });
+    });
+  const tries = Array.from({ length: 13 }, (_, decimals) => withDecimals(decimals));
+  const differ = (labels: string[]) => new Set(labels).size === labels.length;
+  const exact = tries.slice(0, unit.startsWith('dt') ? 0 : 4).find((labels) => `${labels}` === `${tries[8]}`);
+  return exact ?? tries.slice(unit.startsWith('dt') ? 0 : 2).find(differ) ?? withDecimals(2);
+}
+
+export function linearAxis(min: number, max: number, unit: string, utc: boolean): Axis {
+  const ticks = (count: number) => {
+    const step = isBoolean(unit)
+      ? Math.ceil((max - min) / 4)
+      : roundStep((max - min) / Math.max(2, count), unit);
+    const first = Math.ceil(min / step - 1e-9);
+    const length = Math.min(50, Math.floor(max / step + 1e-9) - first + 1);
+    const values = Array.from({ length }, (_, at) => Number(((first + at) * step).toPrecision(14)));
+    return labelled(values, unit, utc).map((label, at) => ({ at: values[at] ?? 0, label }));
+  };
+  return { min, max, ticks };
+}
+
+function linearRange(lines: Line[], unit: string): [number, number] {
+  const { config = {}, custom = {} } = lines[0]?.column ?? {};
+  let [low, high] = extent(lines.map(({ top }) => top));
+  if (low > high) [low, high] = [0, 0];
+  if (isBoolean(unit)) return [Math.min(0, low) - 0.05, Math.max(1, high) + 0.05];
+  if (stackingOf(custom) === 'percent') return [low < 0 ? -1 : 0, high > 0 || low >= 0 ? 1 : 0];
+  // The height of a stack or a bar means something only from zero.
+  const isAmount = lines.some(
+    ({ column }) => stackingOf(column.custom) !== 'none' || column.custom['drawStyle'] === 'bars',
+  );
+  const isFlat = high - low <= Math.abs(high) * 1e-10;
+  if (isAmount || isFlat) [low, high] = [Math.min(0, low), Math.max(0, high)];
+  const [hardMin, hardMax] = [number(config['min']), number(config['max'])];
+  const room = ((hardMax ?? high) - (hardMin ?? low)) * 0.08;
+  const [softMin = Infinity, softMax = -Infinity] = [
+    number(custom['axisSoftMin']),
+    number(custom['axisSoftMax']),
+  ];
+  let min = softMin <= low ? softMin : low >= 0 ? Math.max(0, low - room) : low - room;
+  let max = softMax >= high ? softMax : high <= 0 ? Math.min(0, high + room) : high + room;
+  if (custom['axisCenteredZero'] === true) [min, max] = [Math.min(min, -max), Math.max(max, -min)];
+  [min, max] = [hardMin ?? min, hardMax ?? max];
+  if (min < max) return [min, max];
+  if (hardMin !== undefined && hardMax !== undefined && min > max) return [max, min];
+  return hardMax === undefined ? [min, min + (Math.abs(min) || 1)] : [max - (Math.abs(max) || 1), max];
+}
+
+function logScale(lines: Line[], unit: string, utc: boolean): Scale {
+  const { config = {}, custom = {} } = lines[0]?.column ?? {};
+  const { type, log, linearThreshold } = object(custom['scaleDistribution']);
+  const base = Math.max(2, number(log) ?? 2);
+  const linear = Math.abs(number(linearThreshold) ?? 1) || 1;
+  const logOf = (value: number) => Math.log(value) / Math.log(base);
+  // A symmetric scale is linear near zero. On a plain one, zero and negative values lie below the chart.
+  const position = (value: number) => {
+    if (type !== 'symlog') return value > 0 ? logOf(value) : -Infinity;
+    return Math.abs(value) <= linear
+      ? value / linear
+      : Math.sign(value) * (1 + logOf(Math.abs(value) / linear));
+  };
+  const value = (at: number) => {
+    if (type !== 'symlog') return base ** at;
+    return Math.abs(at) <= 1 ? at * linear : Math.sign(at) * linear * base ** (Math.abs(at) - 1);
+  };
+  const placed = (values: unknown[]) => values.map((each) => position(number(each) ?? Number.NaN));
+  const [low, high] = extent([
+    ...lines.map(({ top }) => placed(top)),
+    placed([custom['axisSoftMin'], custom['axisSoftMax']]),
+  ]);
+  const [hardMin, hardMax] = placed([config['min'], config['max']]).map(number);
+  const min = hardMin ?? (low > high ? 0 : Math.floor(low + 1e-9));
+  const wanted = hardMax ?? Math.ceil(high - 1e-9);
+  const max = wanted > min ? wanted : min + 1;
+  const ticks = (count: number) => {
+    const every = Math.ceil((max - min) / Math.max(2, count));
+    const first = Math.ceil(min / every - 1e-9);
+    return Array.from({ length: Math.floor(max / every + 1e-9) - first + 1 }, (_, index) => {
+      const at = (first + index) * every;
+      return {
+        at,
+        label: joined(format(value(at), unit, undefined, utc)).replace(/(\.\d*[1-9])0+\b|\.0+\b/, '$1'),
+      };
+    });
+  };
+  return { min, max, ticks, position, value };
+}
+
+/** The scales by their keys. The first one is on the left and the others on the right, unless they say otherwise. */
+export function scalesOf(lines: Line[], utc: boolean): Map<string, Scale> {
+  const scales = new Map<string, Scale>();
+  for (const { scale: key, column } of lines) {
+    if (scales.has(key)) continue;
+    const own = lines.filter(({ scale }) => scale === key);
+    const unit = stackingOf(column.custom) === 'percent' ? 'percentunit' : column.unit;
+    const place = own.map((line) => line.column.custom['axisPlacement']).find((each) => each !== 'hidden');
+    const isHidden = own.every((line) => line.column.custom['axisPlacement'] === 'hidden');
+    const isLeft =
+      place === 'left' || (place !== 'right' && ![...scales.values()].some(({ side }) => side === 'left'));
+    const same = (value: number) => value;
+    const scale = /log$/.test(text(object(column.custom['scaleDistribution'])['type']))
+      ? logScale(own, unit, utc)
+      : { ...linearAxis(...linearRange(own, unit), unit, utc), position: same, value: same };
+    const side = isHidden ? 'hidden' : isLeft ? 'left' : 'right';
+    scales.set(key, { ...scale, side, title: text(column.custom['axisLabel']) });
+  }
+  return scales;
+}

@@ -1,0 +1,59 @@
+// Refuses a panel whose picture would be wrong. `quorate dashboards check` applies the same rules.
+
+import type { Json } from '../frame';
+import { object, objects, text, Unsupported } from '../read';
+import { isReducer } from '../reducers';
+import { defaultsOf, expectOneOf, refuse, strings } from './options';
+import { matcherOf } from './overrides';
+
+function expectReducers(ids: unknown) {
+  for (const id of strings(ids)) if (!isReducer(id)) refuse('calculation', id);
+}
+
+function checkProperty(type: string, id: string, value: unknown) {
+  const inner = object(value);
+  if (id === 'mappings') {
+    for (const each of objects(value))
+      expectOneOf('value range regex special', 'value mapping', each['type']);
+  } else if (type === 'timeseries') {
+    if (id === 'custom.scaleDistribution') expectOneOf('linear log symlog', 'scale', inner['type']);
+    if (id === 'custom.transform') expectOneOf('negative-Y constant none', 'series transform', value);
+    if (id === 'custom.stacking') expectOneOf('none normal percent', 'stacking mode', inner['mode']);
+  } else if (type === 'table') {
+    const cell = id === 'custom.cellOptions' ? inner['type'] : id === 'custom.displayMode' ? value : '';
+    if (cell === 'sparkline' || cell === 'image') refuse('cell type', cell);
+    if (id === 'custom.footer') expectReducers(inner['reducers']);
+    if (id === 'custom.footer.reducers') expectReducers(value);
+  }
+}
+
+function checkOptions(type: string, options: Json) {
+  if (type === 'timeseries') {
+    expectOneOf('time', 'x-axis mode', options['xAxisMode']);
+    expectReducers(object(options['legend'])['calcs']);
+  } else if (type === 'table') {
+    const transforms = 'timeseries_to_rows timeseries_to_columns timeseries_aggregations table';
+    expectOneOf(transforms, 'table transform', options['transform']);
+    const footer = object(options['footer']);
+    if (footer['show'] === true) expectReducers(footer['reducer']);
+  } else if (type === 'barchart') {
+    if (text(options['colorByField'])) throw new Unsupported('bars coloured by another field');
+  } else if (['stat', 'gauge', 'bargauge', 'piechart'].includes(type)) {
+    expectReducers(object(options['reduceOptions'])['calcs']);
+  }
+}
+
+/** Takes a panel after `migrate`, and throws `Unsupported`. */
+export function check(panel: Json) {
+  const type = text(panel['type']);
+  if (type === 'text') return;
+  checkOptions(type, object(panel['options']));
+  const defaults = defaultsOf(panel);
+  checkProperty(type, 'mappings', defaults['mappings']);
+  for (const [key, value] of Object.entries(object(defaults['custom'])))
+    checkProperty(type, `custom.${key}`, value);
+  for (const rule of objects(object(panel['fieldConfig'])['overrides'])) {
+    matcherOf(object(rule['matcher']), (same) => same);
+    for (const { id, value } of objects(rule['properties'])) checkProperty(type, text(id), value);
+  }
+}

@@ -1,0 +1,142 @@
+// The state timeline and the status history: a row of coloured states for each series.
+
+import { useMemo } from 'preact/hooks';
+import { dateText, ISO } from './dates';
+import { type Column, columnsOf, isHidden, type Shown, stepAt, timesOf } from './fields';
+import { rowAxis } from './heatmap';
+import { type Entry, WithLegend } from './legend';
+import { clamp, cutNote } from './options';
+import { css, filled, type Theme } from './palette';
+import { NoData, type ViewProps } from './parts';
+import { type Canvas, type Picture, Plot, Readout } from './plot';
+import { aligned, type Series, stepOf } from './series';
+import { joined } from './units';
+
+const MAX_ROWS = 100;
+const MAX_LEGEND_STATES = 20;
+
+interface State {
+  fromMs: number;
+  toMs: number;
+  shown: Shown;
+  label: string;
+}
+
+/** A state lasts until the next sample, or until a gap. */
+function statesOf({ column, values }: Series, times: number[], stepMs: number, merges: boolean): State[] {
+  const states: State[] = [];
+  let open: State | undefined;
+  values.forEach((value, at) => {
+    const fromMs = times[at] ?? 0;
+    const toMs = times[at + 1] ?? fromMs + stepMs;
+    const shown =
+      value === undefined || (value === null && column.custom['spanNulls'] === true)
+        ? undefined
+        : column.show(value);
+    const label = shown && joined(shown);
+    if (open && (!shown || (merges && open.label === label && css(open.shown.colour) === css(shown.colour))))
+      open.toMs = toMs;
+    else {
+      open = shown && label ? { fromMs, toMs, shown, label } : undefined;
+      if (open) states.push(open);
+    }
+  });
+  return states;
+}
+
+function paintRow(
+  { ctx, x, box }: Canvas,
+  states: State[],
+  top: number,
+  height: number,
+  hasText: boolean,
+  theme: Theme,
+) {
+  ctx.font = `${11 * devicePixelRatio}px system-ui, sans-serif`;
+  ctx.textAlign = 'left';
+  ctx.textBaseline = 'middle';
+  for (const { fromMs, toMs, shown, label } of states) {
+    const left = Math.round(Math.max(box.left, x(fromMs)));
+    const width = Math.round(Math.min(box.left + box.width, x(toMs))) - left;
+    const { background, color } = filled(shown.colour, theme);
+    ctx.fillStyle = background;
+    ctx.fillRect(left, top, width > 8 ? width - 1 : Math.max(1, width), height);
+    if (!hasText || height < 13 * devicePixelRatio || width < 16 || ctx.measureText(label).width + 12 > width)
+      continue;
+    ctx.fillStyle = color;
+    ctx.fillText(label, left + 6, top + height / 2);
+  }
+}
+
+/** Few states are named one by one. Many are named by the thresholds that colour them. */
+function entriesOf(states: State[], column: Column | undefined): Entry[] {
+  const distinct = [...new Map(states.map(({ label, shown }) => [label, shown]))];
+  if (distinct.length <= MAX_LEGEND_STATES)
+    return distinct.map(([name, { colour }]) => ({ key: name, name, colour, figures: [] }));
+  const steps = column?.steps ?? [];
+  if (
+    !column ||
+    states.some(({ shown }) => stepAt(steps, Number(shown.value))?.colour.join() !== shown.colour.join())
+  )
+    return [];
+  return steps.map(({ from, colour }, at) => {
+    const name =
+      at > 0 ? `≥ ${joined(column.show(from))}` : `< ${joined(column.show(steps[1]?.from ?? Infinity))}`;
+    return { key: name, name, colour, figures: [] };
+  });
+}
+
+function prepared({ panel, options, frames, context }: ViewProps) {
+  const columns = columnsOf(panel, frames, context).filter(
+    (column) => column.field.type !== 'time' && timesOf(column.frame)?.length && !isHidden(column, 'viz'),
+  );
+  const { times, series } = aligned(columns.slice(0, MAX_ROWS));
+  const merges = panel['type'] === 'state-timeline' && options['mergeValues'] !== false;
+  const stepMs = stepOf(times, 60e3);
+  const rows = series.map((each) => statesOf(each, times, stepMs, merges));
+  const labels = series.map(({ column }, at) => ({ at: series.length - at - 0.5, label: column.name }));
+  const axis = rowAxis(rows.length, labels.reverse());
+  const picture: Picture = {
+    stops: times.map((time) => time + stepMs / 2),
+    axes: [axis],
+    hasGrid: false,
+    paint(canvas) {
+      const room = canvas.box.height / rows.length;
+      const height = Math.min(room * 0.86, 48 * devicePixelRatio);
+      rows.forEach((states, at) => {
+        const top = Math.round(canvas.y(rows.length - at - 0.5, axis) - height / 2);
+        paintRow(
+          canvas,
+          states,
+          top,
+          Math.max(1, Math.round(height)),
+          options['showValue'] !== 'never',
+          context.theme,
+        );
+      });
+    },
+    tooltip(stop, share) {
+      const ms = times[stop] ?? 0;
+      const pointed =
+        share === undefined ? -1 : clamp(Math.floor((1 - share) * rows.length), 0, rows.length - 1);
+      const found = series.flatMap(({ column, values }, at) => {
+        const state = rows[at]?.find(({ fromMs, toMs }) => fromMs <= ms && ms < toMs);
+        if (!state || (pointed >= 0 && pointed !== at)) return [];
+        const shown = { ...state.shown, value: values[stop] ?? state.shown.value };
+        return [{ name: column.name, shown, colour: shown.colour }];
+      });
+      return <Readout heading={dateText(ms, ISO, context.utc)} rows={found} />;
+    },
+    series: series.map(({ column, values }) => ({ name: column.name, times, values })),
+  };
+  const legend = { entries: entriesOf(rows.flat(), columns[0]), titles: [] };
+  return { picture, legend, note: cutNote(series.length, columns.length, 'series') };
+}
+
+export function Timeline(view: ViewProps) {
+  const { picture, legend, note } = useMemo(() => prepared(view), [view.panel, view.frames, view.context]);
+  if (picture.series.length === 0) return <NoData {...view} />;
+  return (
+    <WithLegend {...{ view, legend, note }}>{(room) => <Plot picture={picture} view={room} />}</WithLegend>
+  );
+}

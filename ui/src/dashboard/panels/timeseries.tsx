@@ -1,0 +1,125 @@
+// The time series panel.
+
+import { useMemo } from 'preact/hooks';
+import type { Json } from '../frame';
+import { object, text } from '../read';
+import { reducerName } from '../reducers';
+import { dateText, ISO } from './dates';
+import { type Context, calculated, columnsOf, isHidden, seriesColour, timesOf } from './fields';
+import { keysOf, useIsolation, WithLegend } from './legend';
+import { linksOf } from './links';
+import { cutNote, strings } from './options';
+import { type Drawn, paintLines } from './paint';
+import { visible } from './palette';
+import { NoData, type ViewProps } from './parts';
+import { type Picture, Plot, Readout } from './plot';
+import { scalesOf } from './scales';
+import { aligned, linesOf, MAX_SERIES, type Series } from './series';
+import { compare } from './sorting';
+import { joined } from './units';
+
+function rowsAt(all: Drawn[], stop: number, share: number | undefined, tooltip: Json) {
+  const rows = all.flatMap(({ line, scale, colour }) => {
+    const value = line.values[stop] ?? null;
+    if (value === null || isHidden(line.column, 'tooltip') || (value === 0 && tooltip['hideZeros'] === true))
+      return [];
+    const height = (scale.position(line.top[stop] ?? Number.NaN) - scale.min) / (scale.max - scale.min);
+    const distance = Math.abs(height - (share ?? Number.NaN));
+    return [{ name: line.column.name, shown: line.column.show(value), colour, distance, isNearest: false }];
+  });
+  const nearest = [...rows].sort((a, b) => compare(a.distance, b.distance, false))[0];
+  if (nearest && share !== undefined) nearest.isNearest = true;
+  if (nearest?.isNearest && tooltip['mode'] === 'single') return [nearest];
+  // A long list is cut, so it starts with the largest values.
+  const order =
+    tooltip['sort'] === 'asc' || tooltip['sort'] === 'desc' ? tooltip['sort'] : rows.length > 16 && 'desc';
+  return order ? rows.sort((a, b) => compare(a.shown.value, b.shown.value, order === 'desc')) : rows;
+}
+
+function pictureOf(
+  series: Series[],
+  times: number[],
+  tooltip: Json,
+  { theme, utc, interpolate }: Context,
+): Picture {
+  const lines = linesOf(series, times);
+  const scales = scalesOf(lines, utc);
+  for (const scale of scales.values()) scale.title = interpolate(scale.title ?? '');
+  const drawn = lines.flatMap((line) => {
+    const scale = scales.get(line.scale);
+    return scale ? [{ line, scale, colour: visible(seriesColour(line.column), theme) }] : [];
+  });
+  return {
+    stops: times,
+    axes: [...scales.values()],
+    hasGrid: true,
+    paint: (canvas) => paintLines(drawn, times, canvas, theme),
+    tooltip: (stop, share) => (
+      <Readout heading={dateText(times[stop] ?? 0, ISO, utc)} rows={rowsAt(drawn, stop, share, tooltip)} />
+    ),
+    series: series.map(({ column, values }) => ({ name: column.name, times, values })),
+  };
+}
+
+function prepared({ panel, options, frames, context }: ViewProps) {
+  const columns = columnsOf(panel, frames, context).filter(
+    ({ field, frame }) => (field.type === 'number' || field.type === 'boolean') && timesOf(frame)?.length,
+  );
+  const { times, series } = aligned(columns.slice(0, MAX_SERIES));
+  const keys = keysOf(series.map(({ column }) => column.name));
+  const calcs = [...new Set(strings(object(options['legend'])['calcs']))];
+  const entries = series.flatMap(({ column }, at) => {
+    if (isHidden(column, 'legend')) return [];
+    const figures = calcs
+      .map((id) => calculated(column, id))
+      .map((shown) => ({ ...shown, text: joined(shown) || '–' }));
+    const links = column.config['links']
+      ? linksOf(column, calculated(column, 'lastNotNull'), undefined, context)
+      : [];
+    return [
+      {
+        key: keys[at] ?? '',
+        name: column.name,
+        colour: visible(seriesColour(column), context.theme),
+        figures,
+        links,
+      },
+    ];
+  });
+  const usual = keys.filter((_, at) => series[at] && !isHidden(series[at].column, 'viz'));
+  const infinite = series.some(({ values }) => values.includes(Infinity) || values.includes(-Infinity));
+  const note =
+    cutNote(series.length, columns.length, 'series') || (infinite ? 'Infinite values are not drawn.' : '');
+  return { times, series, keys, usual, entries, titles: calcs.map(reducerName), note };
+}
+
+export function TimeSeries(view: ViewProps) {
+  const { panel, options, frames, context } = view;
+  const { times, series, keys, usual, entries, titles, note } = useMemo(
+    () => prepared(view),
+    [panel, frames, context],
+  );
+  const [shown, onPick] = useIsolation(keys, usual);
+  const picture = useMemo(
+    () =>
+      pictureOf(
+        series.filter((_, at) => shown.has(keys[at] ?? '')),
+        times,
+        object(options['tooltip']),
+        context,
+      ),
+    [series, shown],
+  );
+  if (series.length === 0) {
+    const hasRows = frames.some(({ fields }) => fields[0]?.values.length);
+    return <NoData {...view} text={text(hasRows && 'The data has no numbers over time')} />;
+  }
+  const legend = {
+    entries: entries.map((entry) => ({ ...entry, isOff: !shown.has(entry.key) })),
+    titles,
+    onPick,
+  };
+  return (
+    <WithLegend {...{ view, legend, note }}>{(room) => <Plot picture={picture} view={room} />}</WithLegend>
+  );
+}
