@@ -82,7 +82,7 @@ export function Gauge(view: ViewProps) {
     ));
   };
   return (
-    <Tiles {...{ view, note }} count={readings.length} aspect={1.2} least={[84, 56]}>
+    <Tiles {...{ view, note }} count={readings.length} aspect={1.2} orientation="auto" least={[84, 56]}>
       {dials}
     </Tiles>
   );
@@ -116,7 +116,7 @@ export function BarGauge(view: ViewProps) {
   const isUpright = options['orientation'] === 'vertical' && width / count >= widest * 12 + 8 && height >= 80;
   const isAbove = isNamed && !isUpright && height / count >= 40;
   const rowHeight = clamp(Math.floor(height / count), Math.min(15, height), isAbove ? 56 : 40);
-  const fontSize = clamp(rowHeight * (isAbove ? 0.3 : 0.5), 11, isUpright ? 12 : 16);
+  const fontSize = clamp(Math.min(rowHeight * (isAbove ? 0.3 : 0.5), width / 13), 11, isUpright ? 12 : 16);
   return (
     <>
       <div

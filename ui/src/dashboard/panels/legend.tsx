@@ -30,8 +30,6 @@ export interface Legend {
 
 const ROW = 20;
 const FONT_SIZE = 12;
-/** A narrower panel has its legend below. */
-const LEAST_WIDTH_BESIDE = 440;
 
 /** Keys for names that may repeat. */
 export function keysOf(names: string[]): string[] {
@@ -53,7 +51,19 @@ export function useIsolation(keys: string[], usual: string[]) {
   return [shown, onPick] as const;
 }
 
-function Name({ entry, onPick }: { entry: Entry; onPick: Legend['onPick'] }) {
+/** A legend may have hundreds of names, so Tab stops at the first, and arrow keys reach the others. */
+function moveFocus(event: KeyboardEvent) {
+  const by = { ArrowLeft: -1, ArrowUp: -1, ArrowRight: 1, ArrowDown: 1 }[event.key];
+  if (!by || event.altKey || event.metaKey || !(event.target instanceof HTMLElement)) return;
+  const names = [
+    ...(event.target.closest('.dp-legend')?.querySelectorAll<HTMLElement>('.dp-name button') ?? []),
+  ];
+  names[names.indexOf(event.target) + by]?.focus();
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+function Name({ entry, onPick, isFirst }: { entry: Entry; onPick: Legend['onPick']; isFirst: boolean }) {
   const content = (
     <>
       <Swatch colour={entry.colour} />
@@ -66,6 +76,8 @@ function Name({ entry, onPick }: { entry: Entry; onPick: Legend['onPick'] }) {
         <button
           type="button"
           aria-pressed={!entry.isOff}
+          tabIndex={isFirst ? 0 : -1}
+          onKeyDown={moveFocus}
           onClick={(event) => onPick(entry.key, event.ctrlKey || event.metaKey || event.shiftKey)}
         >
           {content}
@@ -98,7 +110,7 @@ function Entries({ legend, options, isTable }: { legend: Legend; options: Json; 
       <ul>
         {entries.map((entry) => (
           <li key={entry.key}>
-            <Name entry={entry} onPick={onPick} />
+            <Name {...{ entry, onPick }} isFirst={entry === entries[0]} />
             {entry.figures.map((figure, at) => (
               <span key={at} {...exact(figure.value)}>
                 <span class="faint">{titles[at]}</span> {figure.text}
@@ -124,7 +136,7 @@ function Entries({ legend, options, isTable }: { legend: Legend; options: Json; 
         {entries.map((entry) => (
           <tr key={entry.key}>
             <td class="dp-wide">
-              <Name entry={entry} onPick={onPick} />
+              <Name {...{ entry, onPick }} isFirst={entry === entries[0]} />
             </td>
             {entry.figures.map((figure, at) => (
               <td key={at} class="figures" {...exact(figure.value)}>
@@ -146,9 +158,10 @@ function sizeOf({ entries, titles }: Legend, options: Json, isTable: boolean, wi
     );
     return texts.reduce((sum, each) => sum + widthOf(each, FONT_SIZE) + 14, widthOf(name, FONT_SIZE) + 30);
   });
-  if (options['placement'] === 'right' && width >= LEAST_WIDTH_BESIDE) {
+  // Beside the chart, names may be shortened, but figures must fit.
+  if (options['placement'] === 'right' && titles.length * 60 + 80 <= width * 0.55) {
     const wanted = number(options['width']) || Math.max(...widths) + 24;
-    return { isBeside: true, size: Math.round(clamp(wanted, 60, width * 0.5)) };
+    return { isBeside: true, size: Math.round(clamp(wanted, titles.length * 60 + 60, width * 0.55)) };
   }
   let [rows, used] = [isTable && titles.length > 0 ? 1 : 0, Infinity];
   for (const each of widths) {
@@ -164,10 +177,15 @@ export function WithLegend(props: {
   view: ViewProps;
   legend: Legend;
   note: string;
+  /** A narrower panel has its legend below. */
+  leastWidthBeside?: number;
   children: (view: ViewProps) => ComponentChildren;
 }) {
-  const { view, legend, note } = props;
-  const options = object(view.options['legend']);
+  const { view, legend, note, leastWidthBeside = 440 } = props;
+  const options: Json = {
+    ...object(view.options['legend']),
+    ...(view.width < leastWidthBeside && { placement: 'bottom' }),
+  };
   const height = view.height - (note ? NOTE_HEIGHT : 0);
   const isTable = options['displayMode'] === 'table';
   const isWanted =

@@ -70,11 +70,13 @@ function paintDots({ ctx }: Canvas, points: Point[], size: number) {
   ctx.fill();
 }
 
-function paintBars({ ctx }: Canvas, { custom }: Column, points: Point[]) {
-  const room = stepOf(
-    points.map(([x]) => x),
-    20,
-  );
+function paintBars(
+  { ctx, x: place }: Canvas,
+  { column: { custom }, values }: Line,
+  times: number[],
+  points: Point[],
+) {
+  const room = stepOf(times.filter((_, at) => values[at] !== undefined).map(place), 20);
   const width = Math.max(1, room * clamp(number(custom['barWidthFactor']) ?? 0.7, 0.1, 1));
   const shift = ((clamp(number(custom['barAlignment']) ?? 0, -1, 1) - 1) * width) / 2;
   ctx.globalAlpha = clamp((number(custom['fillOpacity']) ?? 0) / 100, 0.6, 0.9);
@@ -139,7 +141,7 @@ export function paintLines(all: Drawn[], times: number[], canvas: Canvas, theme:
   for (const drawn of new Map(all.filter(hasThresholds).map((each) => [each.scale, each])).values()) {
     paintThresholds(drawn, canvas);
   }
-  // The first series is painted last. In a stack, series of zeros would otherwise hide the edge of the one below.
+  // A stack is painted from the top down. Otherwise a series of zeros would hide the edge of the one below it.
   for (const drawn of [
     ...all.filter(({ line }) => line.base).reverse(),
     ...all.filter(({ line }) => !line.base),
@@ -149,7 +151,7 @@ export function paintLines(all: Drawn[], times: number[], canvas: Canvas, theme:
     const runs = runsOf(drawn, times, canvas);
     canvas.ctx.fillStyle = canvas.ctx.strokeStyle = inkOf(drawn, canvas, theme);
     if (custom['drawStyle'] === 'bars') {
-      paintBars(canvas, column, runs.flat());
+      paintBars(canvas, drawn.line, times, runs.flat());
       continue;
     }
     if (custom['drawStyle'] !== 'points') {
@@ -160,7 +162,7 @@ export function paintLines(all: Drawn[], times: number[], canvas: Canvas, theme:
         paintArea(
           canvas,
           shapes,
-          base ? Math.max(opacity * 0.85, 0.25) : opacity * clamp(1.2 / all.length, 0.2, 0.6),
+          base ? Math.max(opacity * 0.85, 0.25) : opacity * Math.min(1.2 / all.length, 0.6),
         );
       }
       const width = clamp(number(custom['lineWidth']) ?? 1, 0, 4);

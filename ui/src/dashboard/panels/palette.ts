@@ -139,7 +139,7 @@ function contrasting(colour: Colour, ratio: number, theme: Theme): Colour {
 
 /** A colour for lines and bars. */
 export function visible(colour: Colour, theme: Theme): Colour {
-  const [r, g, b] = contrasting(colour, 2.1, theme);
+  const [r, g, b] = contrasting(colour, theme.dark ? 2.8 : 2.1, theme);
   return [r, g, b, colour[3]];
 }
 
@@ -147,8 +147,12 @@ export function visible(colour: Colour, theme: Theme): Colour {
 export const readable = (colour: Colour, theme: Theme): string =>
   css(colour[3] === 0 ? theme.text : contrasting(colour, 4.6, theme));
 
-/** The style of an element with this background. Black or white has a contrast of 4.58 with any colour. */
+/** The style of an element with this background. A medium colour is darkened, because white reads better on it. */
 export function filled(colour: Colour, theme: Theme): { background: string; color: string } {
   const back = mixed(theme.surface, [colour[0], colour[1], colour[2], 1], colour[3]);
-  return { background: css(back), color: css(contrast(back, WHITE) >= 4.55 ? WHITE : BLACK) };
+  if (contrast(back, WHITE) < 3.4) return { background: css(back), color: css(BLACK) };
+  return {
+    background: css(contrasting(back, 4.6, { ...theme, dark: false, surface: WHITE })),
+    color: css(WHITE),
+  };
 }

@@ -104,15 +104,15 @@ export function widthOf(text: string, size: number, weight = 400): number {
   return (ruler.measureText(text.replace(/\d/g, '0')).width * size) / 100;
 }
 
-/** The grid in which `count` tiles are largest. `aspect` is the ideal width of a tile for a height of 1. */
-export function gridOf(count: number, width: number, height: number, aspect: number, orientation: unknown) {
+/** The number of columns with which `count` tiles are largest. `aspect` is the ideal width of a tile for a height of 1. */
+function columnsFor(count: number, width: number, height: number, aspect: number, orientation: unknown) {
   const sizeWith = (columns: number) =>
     Math.min(width / columns / aspect, height / Math.ceil(count / columns));
   let columns = 1;
   for (let tried = 2; tried <= count; tried++) if (sizeWith(tried) > sizeWith(columns)) columns = tried;
   if (orientation === 'horizontal' && height / count >= 22) columns = 1;
   if (orientation === 'vertical' && width / count >= 64) columns = count;
-  return { columns, rows: Math.ceil(count / columns) };
+  return columns;
 }
 
 /** Lays out tiles of at least the given size, and scrolls if they don't fit. */
@@ -121,14 +121,15 @@ export function Tiles(props: {
   count: number;
   note: string;
   aspect: number;
+  orientation: unknown;
   least: [width: number, height: number];
   children: (width: number, height: number) => ComponentChildren;
 }) {
   const { view, count, note, aspect, least } = props;
   const gap = count > 1 ? 4 : 0;
   const [width, height] = [view.width + gap, view.height + gap - (note ? NOTE_HEIGHT : 0)];
-  const best = gridOf(count, width, height, aspect, view.options['orientation']);
-  const columns = Math.max(1, Math.min(best.columns, Math.floor(width / least[0])));
+  const best = columnsFor(count, width, height, aspect, props.orientation);
+  const columns = Math.max(1, Math.min(best, Math.floor(width / least[0])));
   const fitting = Math.floor(height / Math.ceil(count / columns)) - gap;
   const scrolls = count > 1 && fitting < least[1];
   const rowHeight = scrolls ? least[1] : fitting;

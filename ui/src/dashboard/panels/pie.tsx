@@ -5,7 +5,7 @@ import { object } from '../read';
 import { isHidden } from './fields';
 import { keysOf, WithLegend } from './legend';
 import { isFiniteNumber, strings } from './options';
-import { css, filled, visible } from './palette';
+import { filled, visible } from './palette';
 import { exact, NoData, type ViewProps, widthOf } from './parts';
 import { readingsOf } from './readings';
 import { compare } from './sorting';
@@ -97,7 +97,7 @@ export function Pie(view: ViewProps) {
               {to > from && (
                 <path
                   d={sector(from, to, inner, outer)}
-                  fill={css(colour)}
+                  fill={filled(colour, context.theme).background}
                   stroke-width={to - from < 1 ? 1.5 : 0}
                 />
               )}
@@ -117,5 +117,9 @@ export function Pie(view: ViewProps) {
       </svg>
     );
   };
-  return <WithLegend {...{ view, legend, note }}>{pie}</WithLegend>;
+  return (
+    <WithLegend {...{ view, legend, note }} leastWidthBeside={300}>
+      {pie}
+    </WithLegend>
+  );
 }

@@ -168,7 +168,7 @@ function create(
     height,
     ms: 1,
     legend: { show: false },
-    padding: [8, axes.some(({ side }) => side === 'right') ? 0 : 16, height >= 70 ? 0 : 6, 0],
+    padding: [8, axes.some(({ side }) => side === 'right') ? 0 : xAxis ? 28 : 16, height >= 70 ? 0 : 6, 0],
     tzDate: (ms) => (context.utc ? uPlot.tzDate(new Date(ms), 'Etc/UTC') : new Date(ms)),
     series: [{}, ...axes.map((_, at) => ({ scale: `y${at}`, paths: () => null, points: { show: false } }))],
     scales: {

@@ -55,12 +55,14 @@ export function labelled(values: number[], unit: string, utc: boolean): string[]
 }
 
 export function linearAxis(min: number, max: number, unit: string, utc: boolean): Axis {
-  const ticks = (count: number) => {
+  const ticks = (count: number): Tick[] => {
     const step = isBoolean(unit)
       ? Math.ceil((max - min) / 4)
       : roundStep((max - min) / Math.max(2, count), unit);
     const first = Math.ceil(min / step - 1e-9);
     const length = Math.min(50, Math.floor(max / step + 1e-9) - first + 1);
+    // One label alone would not tell the scale.
+    if (length < 2 && count < 6) return ticks(count + 1);
     const values = Array.from({ length }, (_, at) => Number(((first + at) * step).toPrecision(14)));
     return labelled(values, unit, utc).map((label, at) => ({ at: values[at] ?? 0, label }));
   };

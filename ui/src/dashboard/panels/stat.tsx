@@ -1,4 +1,4 @@
-// The stat panel: large figures, with a sparkline behind them.
+// The stat panel: large figures, with a sparkline below them.
 
 import type { Span } from '../../time';
 import { text } from '../read';
@@ -12,7 +12,7 @@ import { stepOf } from './series';
 import { type Formatted, format, joined } from './units';
 
 /** The size of a unit relative to its figure. */
-const UNIT_SIZE = 0.6;
+const UNIT_SIZE = 0.7;
 
 /** The width of a figure at a font size of one pixel. */
 export const figureWidth = ({ prefix = '', text: digits, suffix = '' }: Formatted) =>
@@ -26,7 +26,15 @@ export const Figure = ({ shown }: { shown: Formatted }) => (
   </>
 );
 
-function Sparkline({ reading: { column }, span, colour }: { reading: Reading; span: Span; colour: string }) {
+function Sparkline({
+  reading: { column },
+  span,
+  style,
+}: {
+  reading: Reading;
+  span: Span;
+  style: Record<string, string>;
+}) {
   const { values } = column.field;
   const times = (timesOf(column.frame) ?? []).map(Number);
   const [low, high] = extent([values, [column.config['min'], column.config['max']]]);
@@ -42,7 +50,7 @@ function Sparkline({ reading: { column }, span, colour }: { reading: Reading; sp
     runs.at(-1)?.push([(((ms - span.fromMs) / (span.toMs - span.fromMs)) * 100).toFixed(2), y.toFixed(1)]);
   });
   return (
-    <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true" style={{ color: colour }}>
+    <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true" style={style}>
       <path class="dp-area" d={runs.map((run) => `M${run[0]?.[0]},100L${run.join(' ')}V100`).join('')} />
       <path d={runs.map((run) => `M${run.join(' ')}`).join('')} />
     </svg>
@@ -82,18 +90,21 @@ export function Stat(view: ViewProps) {
   const hasSmall = words.some(({ small }) => small);
   const isBlank = options['textMode'] === 'none';
   const mode = text(options['colorMode']) || 'value';
+  const hasLine = ({ isReduced, column }: Reading) =>
+    options['graphMode'] !== 'none' && isReduced && column.field.values.length > 1;
   const tiles = (width: number, height: number) => {
     const isWide = hasSmall && (height < 40 || (width > height * 4 && height < 70));
     const smallSize = clamp(Math.round(height * 0.16), 12, 15);
-    const free = height - (hasSmall && !isWide ? smallSize * 1.3 : 0);
+    const room = height - (hasSmall && !isWide ? smallSize * 1.3 : 0);
+    const lineHeight = room >= 44 && readings.some(hasLine) ? Math.round(room * 0.3) : 0;
+    const free = room - lineHeight;
     const fitting = Math.min((width * (isWide ? 0.55 : 1) - (width > 90 ? 16 : 4)) / widest, free * 0.8);
-    const size = clamp(Math.min(fitting, 18 + free * 0.18), 11, 56);
+    const size = clamp(Math.min(fitting, 18 + room * 0.18), 11, 56);
     return readings.map((reading, at) => {
-      const { shown, name, links, column, isReduced } = reading;
+      const { shown, name, links } = reading;
       const { large = { text: '' }, small = '' } = words[at] ?? {};
       const isFilled = mode.startsWith('background');
-      const hasLine =
-        options['graphMode'] !== 'none' && isReduced && column.field.values.length > 1 && height >= 50;
+
       const ink = isFilled
         ? 'inherit'
         : css(mode === 'none' ? theme.series(0) : visible(shown.colour, theme));
@@ -101,10 +112,12 @@ export function Stat(view: ViewProps) {
         <div
           key={at}
           class={`dp-stat ${isWide ? 'dp-beside' : ''}`}
-          style={isFilled ? filled(shown.colour, theme) : undefined}
+          style={{ paddingBottom: `${lineHeight}px`, ...(isFilled && filled(shown.colour, theme)) }}
           {...exact(shown.value, name)}
         >
-          {hasLine && <Sparkline {...{ reading, span }} colour={ink} />}
+          {lineHeight > 0 && hasLine(reading) && (
+            <Sparkline {...{ reading, span }} style={{ color: ink, height: `${lineHeight}px` }} />
+          )}
           {small && (
             <bdi class={isFilled ? undefined : 'faint'} style={{ fontSize: `${smallSize}px` }}>
               {small}
@@ -129,6 +142,7 @@ export function Stat(view: ViewProps) {
     <Tiles
       {...{ view, note, least }}
       count={readings.length}
+      orientation={options['orientation']}
       aspect={isBlank ? 1 : clamp(widest * 0.6, 1.5, 8)}
     >
       {tiles}

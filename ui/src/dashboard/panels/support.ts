@@ -1,10 +1,17 @@
 // Refuses a panel whose picture would be wrong. `quorate dashboards check` applies the same rules.
 
 import type { Json } from '../frame';
-import { object, objects, text, Unsupported } from '../read';
+import { list, object, objects, text, Unsupported } from '../read';
 import { isReducer } from '../reducers';
 import { defaultsOf, expectOneOf, refuse, strings } from './options';
 import { matcherOf } from './overrides';
+
+/** Each of them is applied to each field. */
+export const MAX_RULES = 1_000;
+
+function expectFew(rules: unknown, what: string) {
+  if (list(rules).length > MAX_RULES) throw new Unsupported(`more than ${MAX_RULES} ${what}`);
+}
 
 function expectReducers(ids: unknown) {
   for (const id of strings(ids)) if (!isReducer(id)) refuse('calculation', id);
@@ -12,7 +19,9 @@ function expectReducers(ids: unknown) {
 
 function checkProperty(type: string, id: string, value: unknown) {
   const inner = object(value);
-  if (id === 'mappings') {
+  if (id === 'thresholds') expectFew(inner['steps'], 'thresholds');
+  else if (id === 'mappings') {
+    expectFew(value, 'value mappings');
     for (const each of objects(value))
       expectOneOf('value range regex special', 'value mapping', each['type']);
   } else if (type === 'timeseries') {
@@ -49,10 +58,12 @@ export function check(panel: Json) {
   if (type === 'text') return;
   checkOptions(type, object(panel['options']));
   const defaults = defaultsOf(panel);
-  checkProperty(type, 'mappings', defaults['mappings']);
+  for (const id of ['mappings', 'thresholds']) checkProperty(type, id, defaults[id]);
   for (const [key, value] of Object.entries(object(defaults['custom'])))
     checkProperty(type, `custom.${key}`, value);
-  for (const rule of objects(object(panel['fieldConfig'])['overrides'])) {
+  const { overrides } = object(panel['fieldConfig']);
+  expectFew(overrides, 'overrides');
+  for (const rule of objects(overrides)) {
     matcherOf(object(rule['matcher']), (same) => same);
     for (const { id, value } of objects(rule['properties'])) checkProperty(type, text(id), value);
   }

@@ -2,7 +2,7 @@
 
 import { useMemo } from 'preact/hooks';
 import type { Json } from '../frame';
-import { object, text } from '../read';
+import { object } from '../read';
 import { reducerName } from '../reducers';
 import { dateText, ISO } from './dates';
 import { type Context, calculated, columnsOf, isHidden, seriesColour, timesOf } from './fields';
@@ -61,6 +61,14 @@ function pictureOf(
   };
 }
 
+function omissionOf(series: Series[]): string {
+  const times = [...new Set(series.map(({ column }) => timesOf(column.frame) ?? []))];
+  if (times.some((own) => new Set(own).size < own.length))
+    return 'Of rows with the same time, only the last is drawn.';
+  const isInfinite = series.some(({ values }) => values.includes(Infinity) || values.includes(-Infinity));
+  return isInfinite ? 'Infinite values are not drawn.' : '';
+}
+
 function prepared({ panel, options, frames, context }: ViewProps) {
   const columns = columnsOf(panel, frames, context).filter(
     ({ field, frame }) => (field.type === 'number' || field.type === 'boolean') && timesOf(frame)?.length,
@@ -87,9 +95,8 @@ function prepared({ panel, options, frames, context }: ViewProps) {
     ];
   });
   const usual = keys.filter((_, at) => series[at] && !isHidden(series[at].column, 'viz'));
-  const infinite = series.some(({ values }) => values.includes(Infinity) || values.includes(-Infinity));
-  const note =
-    cutNote(series.length, columns.length, 'series') || (infinite ? 'Infinite values are not drawn.' : '');
+
+  const note = cutNote(series.length, columns.length, 'series') || omissionOf(series);
   return { times, series, keys, usual, entries, titles: calcs.map(reducerName), note };
 }
 
@@ -112,7 +119,7 @@ export function TimeSeries(view: ViewProps) {
   );
   if (series.length === 0) {
     const hasRows = frames.some(({ fields }) => fields[0]?.values.length);
-    return <NoData {...view} text={text(hasRows && 'The data has no numbers over time')} />;
+    return <NoData {...view} text={hasRows ? 'The data has no numbers over time' : ''} />;
   }
   const legend = {
     entries: entries.map((entry) => ({ ...entry, isOff: !shown.has(entry.key) })),
