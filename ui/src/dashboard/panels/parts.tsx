@@ -3,7 +3,9 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { Span } from '../../time';
+import { urlState } from '../../url_state';
 import type { Frame, Json, Value } from '../frame';
+import { addressOf } from '../links';
 import { type Context, emptyColumn } from './fields';
 import type { Link } from './links';
 import { type Colour, css } from './palette';
@@ -46,10 +48,18 @@ export function exact(value: Value | undefined, name = '') {
 }
 
 export function Anchor({ url, title, children }: Partial<Link> & { children: ComponentChildren }) {
-  if (!url) return <>{children}</>;
-  const isForeign = new URL(url, location.href).origin !== location.origin;
+  const kept = new URLSearchParams(
+    [...urlState().params].filter(([name]) => name === 'tenant' || name === 'tz'),
+  );
+  const href = url && addressOf(url, location.href, undefined, kept);
+  if (!href) return <>{children}</>;
   return (
-    <a href={url} title={title} rel="noopener noreferrer" target={isForeign ? '_blank' : undefined}>
+    <a
+      href={href}
+      title={title}
+      rel="noopener noreferrer"
+      target={href.startsWith('./') ? undefined : '_blank'}
+    >
       {children}
     </a>
   );
