@@ -14,7 +14,7 @@ async function load(name) {
 const { reduce, reducerName } = await load('../reducers');
 const { bucketsOf, cellsOfRows, countedCells, MAX_BUCKETS } = await load('buckets');
 const { fromNow } = await load('dates');
-const { calculated, columnsOf, isHidden } = await load('fields');
+const { calculated, columnsOf, isHidden, seriesColour, shareOf } = await load('fields');
 const { linksOf, safeUrl } = await load('links');
 const { htmlOf } = await load('markdown');
 const { markupOf, MAX_CHARS } = await load('markup');
@@ -25,6 +25,7 @@ const { MAX_READINGS, readingsOf } = await load('readings');
 const { scalesOf } = await load('scales');
 const { aligned, linesOf } = await load('series');
 const { check, MAX_RULES } = await load('support');
+const { MAX_EXPANDED } = await load('templates');
 const { format, joined } = await load('units');
 
 const theme = { dark: false, surface: [255, 255, 255, 1], text: [0, 0, 0, 1], series: (at) => [at, 0, 0, 1] };
@@ -162,6 +163,7 @@ test('units are scaled, rounded and spelled as in Grafana', () => {
     ['bytes', Number.NaN, 'NaN'],
     ['s', -Infinity, '-∞'],
     ['none', 1.5, '2', -3],
+    ['none', 1.5, '1.50000000000000000000', 1e9],
     ['none', 1e300, '1e+300', 1e9],
   ]) {
     assert.equal(joined(format(value, unit, decimals, true)), expected, `${value} ${unit}`);
@@ -221,6 +223,33 @@ test('thresholds and schemes colour values', () => {
     colours({ color: { mode: 'continuous-GrYlRd' } }, 0, 100, 900),
     ['green', 'yellow', 'red'].map(named),
   );
+});
+
+test('a gauge is empty below its only limit and full above it, and zeros are at 0 %', () => {
+  const share = (defaults, ...values) => shareOf(columnWith(defaults, values), values[0]);
+  assert.deepEqual(
+    [share({ min: 90 }, 50), share({ min: 90 }, 50, 60), share({ max: 10 }, 20, 30), share({ max: 10 }, 5)],
+    [0, 0, 1, 0.5],
+  );
+  const thresholds = { mode: 'percentage', steps: [{ color: 'green' }, { color: 'red', value: 80 }] };
+  assert.deepEqual(columnWith({ thresholds }, [0, 0]).show(0).colour, named('green'));
+});
+
+test('the colour of a mapping is not that of the whole series', () => {
+  const mappings = [{ type: 'range', options: { from: 0, to: 1, result: { color: 'red' } } }];
+  assert.deepEqual(
+    seriesColour(columnWith({ mappings, color: { mode: 'fixed', fixedColor: 'blue' } })),
+    named('blue'),
+  );
+});
+
+test('an override finds a metric as Value, ignores unknown properties, and makes no huge name', () => {
+  const frame = series('a', [1], { labels: { __name__: 'up' } });
+  frame.fields[1].name = 'up';
+  const properties = { unit: 's', 'unit.x': 'ms', displayName: `\${__field.labels}`.repeat(100_000) };
+  const [{ unit, name }] = numeric(panelOf('stat', {}, [rule('byName', 'Value', properties)]), [frame]);
+  assert.equal(unit, 's');
+  assert.ok(name.startsWith('__name__="up"') && name.length <= MAX_EXPANDED);
 });
 
 test('mappings of both schemas replace the text, and the first one wins', () => {
@@ -378,6 +407,14 @@ test('a heatmap sorts buckets by their bounds, or counts samples', () => {
       ['10 s to ∞', 0],
     ],
   );
+  assert.deepEqual(
+    cells([...buckets, ...buckets], (all, times) => cellsOfRows(all, times, {}, true)),
+    [
+      ['up to 0.5', 4],
+      ['0.5 to 10', 2],
+      ['10 to ∞', 0],
+    ],
+  );
   const counted = (yBuckets) =>
     cells([series('a', [1, 15, 12, null])], (all, times) =>
       countedCells(all, times, { calculation: { xBuckets: { value: '2s' }, yBuckets } }, true, () => 2e3),
@@ -427,6 +464,33 @@ test('an old graph keeps its axes, overrides, nulls and thresholds', () => {
     ['orange', 'transparent', 'red'].map(named),
   );
   assert.deepEqual(panel.options.legend.calcs, ['mean', 'lastNotNull']);
+});
+
+test('an old graph has the unit of its fields unless its axis has one', () => {
+  const unitWith = (format) =>
+    numeric(migrate({ ...panelOf('graph', { unit: 's' }), yaxes: [{ format }] }), [series('a', [1])])[0].unit;
+  assert.deepEqual([undefined, 'short', 'bytes'].map(unitWith), ['s', 's', 'bytes']);
+});
+
+test('an old singlestat shows a column of texts instead of its average', () => {
+  const panel = migrate({
+    type: 'singlestat',
+    valueName: 'avg',
+    tableColumn: 'version',
+    targets: [{ format: 'table' }],
+  });
+  assert.deepEqual(read(panel, [table({ version: ['1.10'], Value: [1] })]), [['version', '1.10']]);
+});
+
+test('an old table loses no row if its results have different labels', () => {
+  const frames = [
+    table({ pod: ['a', 'a'], container: ['x', 'y'], A: [1, 2] }),
+    table({ pod: ['a'], B: [7] }, 'B'),
+  ];
+  assert.deepEqual(
+    oldTable(frames, { transform: 'table' })[0].fields.map(({ values }) => values.join()),
+    ['a,a', 'x,y', '1,2', '7,7'],
+  );
 });
 
 test('an old singlestat keeps its calculation, maps and colours', () => {
@@ -498,6 +562,7 @@ test('what would change the meaning is refused by name', () => {
     [{ type: 'graph', xaxis: { mode: 'series' } }, 'the x-axis mode "series"'],
     [{ type: 'table-old', transform: 'json' }, 'the table transform "json"'],
     [panelOf('stat', {}, [], { reduceOptions: { calcs: ['mode'] } }), 'the calculation "mode"'],
+    [{ type: 'histogram', targets: [{ format: 'heatmap' }] }, 'a histogram of a query in the heatmap format'],
     [panelOf('stat', {}, [rule('byLuck', '', {})]), 'the override matcher "byLuck"'],
     [panelOf('timeseries', { custom: { scaleDistribution: { type: 'ordinal' } } }), 'the scale "ordinal"'],
     [

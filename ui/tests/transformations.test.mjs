@@ -8,8 +8,9 @@ import { runnerImport } from 'vite';
 
 const load = async (name) =>
   (await runnerImport(fileURLToPath(new URL(`../src/dashboard/${name}.ts`, import.meta.url)))).module;
-const { TRANSFORMATIONS, transform } = await load('transform');
+const { MAX_TRANSFORMATIONS, TRANSFORMATIONS, transform } = await load('transform');
 const { nameOf } = await load('frame');
+const { withGaps } = await load('transformations/samples');
 
 const typeOf = (name, values) => (name === 'Time' ? 'time' : typeof values.find((value) => value !== null));
 const table = (refId, columns) => ({
@@ -125,7 +126,8 @@ test('series become rows and columns', () => {
   ];
   const lastRow = ['limit', { limitField: -1 }];
   assert.deepEqual(after(SERIES, ['joinByLabels', { value: 'way' }], lastRow), wide);
-  const merged = after(SERIES, ['labelsToFields', { valueLabel: 'way' }], ['merge'], lastRow);
+  const byTime = ['sortBy', { sort: [{ field: 'Time' }] }];
+  const merged = after(SERIES, ['labelsToFields', { valueLabel: 'way' }], ['merge'], byTime, lastRow);
   assert.deepEqual(Object.fromEntries(merged), { Time: [2_000], ...Object.fromEntries(wide) });
   assert.deepEqual(after(SERIES, ['seriesToRows'], ['limit', { limitField: 3 }]), [
     ['Time', [2_000, 2_000, 1_000]],
@@ -151,8 +153,84 @@ test('a step with a filter changes only the frames of its query', () => {
   );
   assert.deepEqual(
     names.filter((name) => /^v/i.test(name)),
-    ['vB', 'Value #A'],
+    ['Value #A', 'vB'],
   );
+});
+
+test('transformations see only samples, and a chart gets the gaps back', () => {
+  const ending = [
+    series('A', 'a', { k: 'a' }, [1, null, 3, null]),
+    series('A', 'b', { k: 'b' }, [null, null, 5, null]),
+  ];
+  const values = (frame) => frame.fields.map((field) => field.values);
+  const [total] = transform(ending, [{ id: 'calculateField', options: { replaceFields: true } }], String);
+  assert.deepEqual(values(total), [
+    [0, 2_000],
+    [1, 8],
+  ]);
+  assert.deepEqual(values(withGaps(total)), [
+    [0, 1_000, 2_000, 3_000],
+    [1, null, 8, null],
+  ]);
+  assert.deepEqual(after(ending, ['reduce', { reducers: ['last', 'last'] }]).slice(1), [['Last', [3, 5]]]);
+  assert.deepEqual(after(ending, ['labelsToFields'], ['merge'])[1], ['Value', [1, 3, 5]]);
+  assert.deepEqual(after(ending, ['joinByLabels', { value: 'k' }]), [
+    ['a', [1, 3]],
+    ['b', [null, 5]],
+  ]);
+  assert.deepEqual(after(ending, ['concatenate']).at(-1), ['b', [null, null, 5, null]]);
+});
+
+const metric = (name, legend, values) => {
+  const frame = series('A', legend, { __name__: name }, values);
+  frame.fields[1].name = name;
+  return frame;
+};
+
+test('merge keeps the names of legends, and is not slowed by a query without data', () => {
+  assert.deepEqual(
+    after([metric('load1', '1 min', [1]), metric('load5', '5 min', [2])], ['merge']).slice(1),
+    [
+      ['1 min', [1]],
+      ['5 min', [2]],
+    ],
+  );
+  const pod = Array.from({ length: 4_000 }, (_, at) => `p${at}`);
+  const pods = (refId) => table(refId, { Time: pod.map(() => 5), pod, [refId]: pod.map(() => 1) });
+  assert.deepEqual(after([pods('A'), table('B', { Time: [], B: [] }), pods('C')], ['merge'])[1], [
+    'pod',
+    pod,
+  ]);
+});
+
+test('in an older file, labelsToFields merges its results', () => {
+  const count = (version) => transform(SERIES, [{ id: 'labelsToFields' }], String, version).length;
+  assert.deepEqual([30, 31].map(count), [1, 2]);
+});
+
+test('a fixed number is applied to each series, and a missing operand replaces nothing', () => {
+  const calculated = (left) =>
+    transform(
+      [metric('a', 'x', [1]), metric('b', 'y', [2])],
+      [
+        {
+          id: 'calculateField',
+          options: {
+            mode: 'binary',
+            replaceFields: true,
+            binary: { left, operator: '*', right: { fixed: '8' } },
+          },
+        },
+      ],
+      String,
+    ).map(({ fields }) => fields[1].values);
+  assert.deepEqual(['Value', 'y', 'z'].map(calculated), [[[8], [16]], [[16]], []]);
+});
+
+test('no row meets a condition on a missing field, and a table is no series', () => {
+  const filters = [{ fieldName: 'Value #B', config: { id: 'isNotNull' } }];
+  assert.deepEqual(after([CPU], ['filterByValue', { filters }])[1], ['pod', []]);
+  assert.deepEqual(after([CPU], ['seriesToRows'])[1], ['pod', ['b', 'a']]);
 });
 
 test('text is converted to numbers', () => {
@@ -165,9 +243,13 @@ test('text is converted to numbers', () => {
 
 test('an unknown step is named, and a huge result is refused', () => {
   assert.throws(() => after(SERIES, ['spatial']), /the transformation "spatial"/);
+  assert.throws(() => after(SERIES, ['filterFieldsByName', { byVariable: true }]), /chosen by a variable/);
+  const merges = (count) => after(SERIES, ...Array(count).fill(['merge']));
+  merges(MAX_TRANSFORMATIONS);
+  assert.throws(() => merges(MAX_TRANSFORMATIONS + 1), /more than 100 transformations/);
   const equalKeys = table('A', { k: Array(2_000).fill('a') });
   assert.throws(
-    () => after([equalKeys, equalKeys], ['joinByField', { byField: 'k', mode: 'inner' }]),
+    () => after([equalKeys, { ...equalKeys }], ['joinByField', { byField: 'k', mode: 'inner' }]),
     /5000000 cells/,
   );
 });

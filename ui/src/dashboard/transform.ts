@@ -2,9 +2,13 @@
 
 import type { Frame, Json } from './frame';
 import { isObject, object, text, Unsupported } from './read';
+import { checkSize, lengthOf } from './transformations/columns';
 import * as fields from './transformations/fields';
 import * as joins from './transformations/joins';
 import * as rows from './transformations/rows';
+import { samplesOnly } from './transformations/samples';
+
+export const MAX_TRANSFORMATIONS = 100;
 
 export const TRANSFORMATIONS = new Map<string, (frames: Frame[], options: Json) => Frame[]>([
   ['calculateField', fields.calculateField],
@@ -37,24 +41,42 @@ function interpolated(value: unknown, interpolate: (text: string) => string): un
   );
 }
 
-/** Applies a panel's transformations in order. Throws `Unsupported`. */
+function applied(frames: Frame[], step: Json, interpolate: (text: string) => string): Frame[] {
+  const apply = TRANSFORMATIONS.get(text(step['id']));
+  if (!apply) throw new Unsupported(`the transformation "${text(step['id'])}"`);
+  const filter = object(step['filter']);
+  const kind = text(filter['id']);
+  if (kind && kind !== 'byRefId') throw new Unsupported(`the frame filter "${kind}"`);
+  const chosen = new Set(fields.filterByRefId(frames, { include: filter['options'] }));
+  const changed = apply([...chosen], object(interpolated(step['options'], interpolate)));
+  // The frames that a filter leaves out keep their place, because a later join numbers fields by it.
+  const others = frames.filter((frame) => !chosen.has(frame));
+  const place = others[0] ? frames.indexOf(others[0]) : 0;
+  return [...changed.slice(0, place), ...others, ...changed.slice(place)];
+}
+
+/** Applies a panel's transformations in order. `schemaVersion` is the dashboard's. Throws `Unsupported`. */
 export function transform(
   given: Frame[],
   transformations: Json[],
   interpolate: (text: string) => string,
+  schemaVersion = Infinity,
 ): Frame[] {
-  let frames = given;
-  for (const step of transformations) {
-    if (step['disabled'] === true || step['topic'] === 'annotations') continue;
-    const apply = TRANSFORMATIONS.get(text(step['id']));
-    if (!apply) throw new Unsupported(`the transformation "${text(step['id'])}"`);
-    const filter = object(step['filter']);
-    const kind = text(filter['id']);
-    if (kind && kind !== 'byRefId') throw new Unsupported(`the frame filter "${kind}"`);
-    // The frames that a filter leaves out pass unchanged.
-    const chosen = new Set(fields.filterByRefId(frames, { include: filter['options'] }));
-    const options = object(interpolated(step['options'], interpolate));
-    frames = [...apply([...chosen], options), ...frames.filter((frame) => !chosen.has(frame))];
+  const steps = transformations.filter(
+    (step) => step['disabled'] !== true && step['topic'] !== 'annotations',
+  );
+  if (steps.length === 0) return given;
+  if (steps.length > MAX_TRANSFORMATIONS)
+    throw new Unsupported(`more than ${MAX_TRANSFORMATIONS} transformations`);
+  let frames = given.map(samplesOnly);
+  for (const step of steps) {
+    frames = applied(frames, step, interpolate);
+    // In older files, this step also merged its results.
+    if (step['id'] === 'labelsToFields' && schemaVersion < 31) frames = joins.merge(frames);
+    checkSize(
+      frames.reduce((cells, frame) => cells + lengthOf(frame) * frame.fields.length, 0),
+      1,
+    );
   }
   return frames;
 }

@@ -2,10 +2,11 @@
 
 import type { Json } from '../frame';
 import { number, object, text } from '../read';
+import { grouped } from '../transformations/columns';
 import { clamp, cutNote, extent, isFiniteNumber } from './options';
 import { roundStep } from './scales';
-import { type Series, stepOf } from './series';
-import { format, joined } from './units';
+import { repeatNote, type Series, stepOf } from './series';
+import { format, trimmed } from './units';
 
 export interface Row {
   /** What it counts, such as `100 ms to 250 ms`. */
@@ -43,10 +44,7 @@ export function bucketsOf([min, max]: [number, number], wanted: number, offset =
 
 function boundText(options: Json, unit: string, utc: boolean) {
   const axis = object(options['yAxis']);
-  return (bound: number) => {
-    const shown = format(bound, text(axis['unit']) || unit, number(axis['decimals']), utc);
-    return joined({ ...shown, text: shown.text.replace(/(\.\d*[1-9])0+$|\.0+$/, '$1') });
-  };
+  return (bound: number) => trimmed(format(bound, text(axis['unit']) || unit, number(axis['decimals']), utc));
 }
 
 /** Each series is a row. It is named by its upper bound, its lower bound or anything else. */
@@ -65,7 +63,11 @@ export function cellsOfRows(
   const isNumeric = bounded.every(({ bound }) => !Number.isNaN(bound));
   if (isNumeric) bounded.sort((a, b) => a.bound - b.bound || 0);
   const written = boundText(options, '', utc);
-  const kept = bounded.slice(0, MAX_BUCKETS);
+  // Several histograms have a series each for one bucket.
+  const isBucket = ({ column }: Series) => isNumeric && column.field.labels?.['le'] !== undefined;
+  const all = [...grouped(bounded, (each) => (isBucket(each) ? each.bound : each)).values()];
+  const groups = all.slice(0, MAX_BUCKETS);
+  const kept = groups.flatMap((group) => group.slice(0, 1));
   const names = kept.map(({ bound, column }) => (isNumeric ? written(bound) : column.name));
   const chosen = text(object(options['rowsFrame'])['layout']) || 'auto';
   const layout =
@@ -79,12 +81,18 @@ export function cellsOfRows(
   const edge = !isNumeric ? 0.5 : layout === 'le' ? 1 : layout === 'ge' ? 0 : 0.5;
   return {
     times,
-    rows: kept.map(({ values }, row) => ({
+    rows: groups.map((group, row) => ({
       name: nameOf(names[row] ?? '', row),
-      cells: values.map((value) => (isFiniteNumber(value) ? value : null)),
+      cells: times.map((_, at) => {
+        const counts = group.map(({ values }) => values[at]).filter(isFiniteNumber);
+        return counts.length > 0 ? counts.reduce((sum, count) => sum + count) : null;
+      }),
     })),
     labels: names.map((label, row) => ({ at: row + edge, label })),
-    note: cutNote(kept.length, series.length, 'rows'),
+    note:
+      cutNote(kept.length, all.length, 'rows') ||
+      repeatNote(series) ||
+      (all.length < series.length ? 'Buckets with the same bound are added up.' : ''),
   };
 }
 
@@ -129,6 +137,6 @@ export function countedCells(
     stepMs: columns.size,
     rows: counts.map((cells, row) => ({ name: `${edge(row)} to ${edge(row + 1)}`, cells })),
     labels: Array.from({ length: rows.count + 1 }, (_, at) => ({ at, label: edge(at) })),
-    note: '',
+    note: repeatNote(series),
   };
 }

@@ -4,6 +4,7 @@ import { type Field, type Frame, type Json, nameOf, type Value } from '../frame'
 import { patternOf } from '../patterns';
 import { isObject, number, object, objects, text } from '../read';
 import { keepsUnit, reduce } from '../reducers';
+import { timeOf } from '../transformations/columns';
 import { mappingOf } from './mappings';
 import { clamp, defaultsOf, extent } from './options';
 import { matcherOf } from './overrides';
@@ -40,8 +41,8 @@ export interface Column {
   min: number;
   max: number;
   steps: Step[];
-  /** Whether the colour depends on the value. */
-  isColouredByValue: boolean;
+  /** The colour of all values, unless the colour depends on the value. */
+  colour: Colour | undefined;
   /** `index` replaces the field's place in the palette. */
   show(value: Value, index?: number): Shown;
 }
@@ -71,8 +72,9 @@ function configurer(panel: Json, frames: Frame[], { interpolate }: Context) {
       if (!rule.matches(field, frame, name)) continue;
       for (const { id, value, pattern } of rule.properties) {
         const [first = '', second = '', third] = text(id).split('.');
-        if (first !== 'custom') config.set(first, value);
-        else custom.set(second, third ? { ...object(custom.get(second)), [third]: value } : value);
+        if (!second) config.set(first, value);
+        else if (first === 'custom')
+          custom.set(second, third ? { ...object(custom.get(second)), [third]: value } : value);
         if (id !== 'displayName') continue;
         // The alias of an old table's column replaces what its pattern matches.
         name = (text(pattern) ? patternOf(text(pattern)).replace(name, named()) : named()) || derived;
@@ -85,8 +87,11 @@ function configurer(panel: Json, frames: Frame[], { interpolate }: Context) {
 
 function stepsOf(config: Json, min: number, max: number, theme: Theme): Step[] {
   const thresholds: Json = isObject(config['thresholds']) ? config['thresholds'] : DEFAULT_THRESHOLDS;
-  const absolute = (value: number) =>
-    thresholds['mode'] === 'percentage' ? min + ((max - min) * value) / 100 : value;
+  const absolute = (value: number) => {
+    if (thresholds['mode'] !== 'percentage') return value;
+    // If the limits are equal, as when all values are zero, the values are at 0 %.
+    return max === min && value > 0 ? Infinity : min + ((max - min) * value) / 100;
+  };
   return objects(thresholds['steps'])
     .map((step, at) => {
       const value = at === 0 ? undefined : number(step['value']);
@@ -109,10 +114,11 @@ function limitsOf({ config, field }: Configured, ofPanel: [number, number]): [nu
   const [low, high] = config['fieldMinMax'] === true ? extent([field.values]) : ofPanel;
   const [min, max] = [number(config['min']), number(config['max'])];
   if (min !== undefined && max !== undefined) return min <= max ? [min, max] : [max, min];
-  if (low > high) return [min ?? 0, max ?? 1];
   // A single value spans no range, so it is measured from zero.
-  if (low === high) return [min ?? Math.min(0, low), max ?? Math.max(0, high)];
-  return [min ?? low, max ?? high];
+  const [from, to] = low > high ? [0, 1] : low < high ? [low, high] : [Math.min(0, low), Math.max(0, high)];
+  // The data may lie wholly beyond the one limit that is set.
+  if (max !== undefined) return [from < max ? from : Math.min(0, max), max];
+  return [min ?? from, Math.max(min ?? to, to)];
 }
 
 const hash = (name: string) => [...name].reduce((sum, char) => (sum * 31 + char.charCodeAt(0)) % 9_973, 0);
@@ -156,7 +162,8 @@ function columnOf(
     const colour = colourNamed(mapped?.['color'], theme) ?? colourOf(size, index);
     return { ...(words ? { text: words } : written(value, size)), value, colour };
   };
-  return { ...base, unit, min, max, steps, isColouredByValue: !/^(fixed|shades|palette)/.test(mode), show };
+  const colour = /^(fixed|shades|palette)/.test(mode) ? colourOf(0, place) : undefined;
+  return { ...base, unit, min, max, steps, colour, show };
 }
 
 /** All fields of the frames, in order. Throws `Unsupported`. */
@@ -192,27 +199,15 @@ export function calculated(column: Column, reducer: string, values = column.fiel
 
 /** The one colour of a whole series. */
 export const seriesColour = (column: Column): Colour =>
-  column.isColouredByValue
-    ? calculated(
-        column,
-        text(object(column.config['color'])['seriesBy']).match(/^m(in|ax)$/)?.[0] ?? 'lastNotNull',
-      ).colour
-    : column.show(Number.MIN_VALUE).colour;
+  column.colour ??
+  calculated(
+    column,
+    text(object(column.config['color'])['seriesBy']).match(/^m(in|ax)$/)?.[0] ?? 'lastNotNull',
+  ).colour;
 
 export const isHidden = ({ custom }: Column, from: 'viz' | 'legend' | 'tooltip') => {
   const hidden = object(custom['hideFrom']);
   return hidden[from] === true || (from === 'viz' && hidden['graph'] === true);
 };
 
-export const timesOf = (frame: Frame) => frame.fields.find(({ type }) => type === 'time')?.values;
-
-/**
- * A series has null at each step without a sample. Grafana adds these nulls only to charts over time, so `last` is the
- * last sample elsewhere, and a table has a row for each sample.
- */
-export function samplesOnly(frame: Frame): Frame {
-  const [time, value] = frame.fields;
-  if (frame.fields.length !== 2 || time?.type !== 'time' || !value?.values.includes(null)) return frame;
-  const kept = (field: Field) => field.values.filter((_, row) => value.values[row] !== null);
-  return { ...frame, fields: frame.fields.map((field) => ({ ...field, values: kept(field) })) };
-}
+export const timesOf = (frame: Frame) => timeOf(frame)?.values;

@@ -4,6 +4,7 @@ import { useMemo } from 'preact/hooks';
 import { variable } from '../../colours';
 import { durationMs } from '../../time';
 import { number, object, text } from '../read';
+import { withGaps } from '../transformations/samples';
 import { type Cells, cellsOfRows, countedCells } from './buckets';
 import { dateText, ISO } from './dates';
 import { columnsOf, timesOf } from './fields';
@@ -24,7 +25,7 @@ export const rowAxis = (rows: number, labels: Tick[]) => ({
 });
 
 function cellsOf({ panel, options, frames, context }: ViewProps): Cells {
-  const columns = columnsOf(panel, frames, context).filter(
+  const columns = columnsOf(panel, frames.map(withGaps), context).filter(
     ({ field, frame }) => field.type === 'number' && timesOf(frame),
   );
   const { times, series } = aligned(columns);

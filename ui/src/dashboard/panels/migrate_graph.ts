@@ -7,11 +7,12 @@ import { defaultsOf } from './options';
 const FIGURES = { min: 'min', max: 'max', avg: 'mean', current: 'lastNotNull', total: 'sum' };
 
 /** Every property is named, so that the right axis inherits nothing from the left one. */
-function axisOf(axis: Json, decimals: unknown, side: string): Json {
+function axisOf(axis: Json, old: Json, side: string): Json {
   const log = number(axis['logBase']) ?? 1;
   return {
-    unit: axis['format'] ?? 'short',
-    decimals: decimals ?? axis['decimals'],
+    // `short` is what an axis has if nobody chose its unit.
+    unit: (axis['format'] !== 'short' && text(axis['format'])) || text(defaultsOf(old)['unit']) || 'short',
+    decimals: old['decimals'] ?? axis['decimals'],
     min: axis['min'],
     max: axis['max'],
     'custom.axisLabel': axis['label'],
@@ -111,7 +112,7 @@ export function fromGraph(old: Json): Json {
     };
   };
   const on = (side: string, axis: Json = {}) => ({
-    ...axisOf(axis, old['decimals'], side),
+    ...axisOf(axis, old, side),
     ...limitsOn(side),
   });
   const hidden = (reducer: string) =>

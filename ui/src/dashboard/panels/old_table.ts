@@ -3,6 +3,7 @@
 import { type Field, type Frame, type Json, nameOf, type Value } from '../frame';
 import { objects, text } from '../read';
 import { isReducer, reduce } from '../reducers';
+import { merge } from '../transformations/joins';
 import { timesOf } from './fields';
 
 type Row = Map<string, Value>;
@@ -25,24 +26,9 @@ function table(columns: Map<string, Field['type']>, rows: Row[], keys?: string[]
   return [{ refId: '', fields }];
 }
 
-function mergedTables(frames: Frame[]): Frame[] {
-  const columns = new Map(
-    frames.flatMap(({ fields }) => fields.map(({ name, type }) => [name, type] as const)),
-  );
-  const rows = frames.flatMap(({ fields }) =>
-    (fields[0]?.values ?? []).map(
-      (_, row): Row => new Map(fields.map(({ name, values }) => [name, values[row] ?? null])),
-    ),
-  );
-  const shared = [...columns.keys()].filter((name) =>
-    frames.every(({ fields }) => fields.some((field) => field.name === name)),
-  );
-  return table(columns, rows, frames.length > 1 ? shared : undefined);
-}
-
 export function oldTable(frames: Frame[], options: Json): Frame[] {
   const filled = frames.filter(({ fields }) => fields[0]?.values.length);
-  if (options['transform'] === 'table') return mergedTables(filled);
+  if (options['transform'] === 'table') return merge(filled);
   const series = filled.flatMap((frame) =>
     frame.fields
       .filter(({ type }) => type === 'number')

@@ -4,6 +4,7 @@ import type { Field, Frame, Json, Value } from '../frame';
 import { patternOf } from '../patterns';
 import { number, object, text } from '../read';
 import { reduce } from '../reducers';
+import { hasRawName } from '../transformations/columns';
 import { refuse, strings } from './options';
 
 /** `name` is the field's display name after the overrides before this one. */
@@ -33,7 +34,7 @@ function byValue(options: Json): Matcher {
 
 function byNames(names: string[]): Matcher {
   const known = new Set(names);
-  return (field, _, name) => known.has(name) || known.has(field.name);
+  return (field, _, name) => known.has(name) || hasRawName(field, known);
 }
 
 function byRegexp(source: string): Matcher {

@@ -52,7 +52,7 @@ function stepped(run: Point[], interpolation: unknown): Point[] {
 
 /** With the gradient mode `scheme`, each height has the colour of its value. */
 function inkOf({ line: { column }, scale, colour }: Drawn, { ctx, box }: Canvas, theme: Theme) {
-  if (column.custom['gradientMode'] !== 'scheme' || !column.isColouredByValue) return css(colour);
+  if (column.custom['gradientMode'] !== 'scheme' || column.colour) return css(colour);
   const gradient = ctx.createLinearGradient(0, box.top + box.height, 0, box.top);
   for (let stop = 0; stop <= 200; stop++) {
     const value = scale.value(scale.min + ((scale.max - scale.min) * stop) / 200);

@@ -4,15 +4,8 @@ import type { Frame, Json } from '../frame';
 import { patternOf } from '../patterns';
 import { number, object, objects, text } from '../read';
 import { reducerName } from '../reducers';
-import {
-  type Column,
-  type Context,
-  calculated,
-  columnsOf,
-  isHidden,
-  type Shown,
-  samplesOnly,
-} from './fields';
+import { samplesOnly } from '../transformations/samples';
+import { type Column, type Context, calculated, columnsOf, isHidden, type Shown } from './fields';
 import { type Link, linksOf } from './links';
 import { clamp, cutNote, strings } from './options';
 import { colourNamed } from './palette';
@@ -102,10 +95,13 @@ export function readingsOf(
   const calcs = named.length > 0 ? named : [Array.isArray(options['calcs']) ? 'last' : 'lastNotNull'];
   for (const column of columns) {
     for (const calc of calcs.slice(0, MAX_READINGS - readings.length)) {
+      // A singlestat shows the first of a column of texts, rather than their average.
+      const isText =
+        options['column'] && column.field.type === 'string' && /^(avg|mean|sum|total)$/.test(calc);
       add(
         column,
         calcs.length > 1 ? `${reducerName(calc)} ${column.name}` : column.name,
-        calculated(column, calc),
+        calculated(column, isText ? 'first' : calc),
       );
     }
   }

@@ -3,7 +3,7 @@
 import { number, object, text } from '../read';
 import { extent } from './options';
 import { type Line, stackingOf } from './series';
-import { format, isBinary, isBoolean, joined } from './units';
+import { format, isBinary, isBoolean, trimmed } from './units';
 
 export interface Tick {
   at: number;
@@ -44,10 +44,7 @@ export function roundStep(rough: number, unit = ''): number {
 /** Labels have as few decimals as are needed to be exact, or else to differ. */
 export function labelled(values: number[], unit: string, utc: boolean): string[] {
   const withDecimals = (decimals: number) =>
-    values.map((value) => {
-      const { text: digits, ...rest } = format(value, unit, decimals, utc);
-      return joined({ ...rest, text: digits.replace(/(\.\d*[1-9])0+$|\.0+$/, '$1') });
-    });
+    values.map((value) => trimmed(format(value, unit, decimals, utc)));
   const tries = Array.from({ length: 13 }, (_, decimals) => withDecimals(decimals));
   const differ = (labels: string[]) => new Set(labels).size === labels.length;
   const exact = tries.slice(0, unit.startsWith('dt') ? 0 : 4).find((labels) => `${labels}` === `${tries[8]}`);
@@ -129,7 +126,7 @@ function logScale(lines: Line[], unit: string, utc: boolean): Scale {
       const at = (first + index) * every;
       return {
         at,
-        label: joined(format(value(at), unit, undefined, utc)).replace(/(\.\d*[1-9])0+\b|\.0+\b/, '$1'),
+        label: trimmed(format(value(at), unit, undefined, utc)),
       };
     });
   };

@@ -2,6 +2,7 @@
 
 import type { Json, Value } from '../frame';
 import { number, object, text } from '../read';
+import { repeatsTimes } from '../transformations/samples';
 import { type Column, timesOf } from './fields';
 import { isFiniteNumber } from './options';
 
@@ -43,6 +44,12 @@ export function aligned(columns: Column[]): { times: number[]; series: Series[] 
   });
   return { times, series };
 }
+
+/** Says if `aligned` has left out rows. */
+export const repeatNote = (series: Series[]) =>
+  [...new Set(series.map(({ column }) => column.frame))].some(repeatsTimes)
+    ? 'Of rows with the same time, only the last is drawn.'
+    : '';
 
 /** The usual distance of times. */
 export function stepOf(times: number[], absent: number): number {

@@ -57,6 +57,10 @@ export function check(panel: Json) {
   const type = text(panel['type']);
   if (type === 'text') return;
   checkOptions(type, object(panel['options']));
+  const isBucketed = ({ format, hide }: Json) => format === 'heatmap' && hide !== true;
+  // Grafana draws the buckets of such a query. Counting its samples would be another picture.
+  if (type === 'histogram' && objects(panel['targets']).some(isBucketed))
+    throw new Unsupported('a histogram of a query in the heatmap format');
   const defaults = defaultsOf(panel);
   for (const id of ['mappings', 'thresholds']) checkProperty(type, id, defaults[id]);
   for (const [key, value] of Object.entries(object(defaults['custom'])))

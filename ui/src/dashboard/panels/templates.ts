@@ -12,6 +12,9 @@ export interface Scope {
   text?: string;
 }
 
+/** A name or a link is made for each series or cell, so a huge template would be multiplied. */
+export const MAX_EXPANDED = 10_000;
+
 const VARIABLE = /\$\{(__(?:field|series|value|data|cell)[^}:]{0,200})(?::(\w+))?\}|\$(__cell(?:_\d+)?)/g;
 
 function lookUp(path: string, { field, frame, name, row, value, text }: Scope): Value | undefined {
@@ -47,16 +50,18 @@ function lookUp(path: string, { field, frame, name, row, value, text }: Scope): 
 
 /** The data is never searched for variables itself. `encode` is applied to it, unless the format is `raw`. */
 export function expand(
-  template: string,
+  whole: string,
   scope: Scope,
   interpolate: (text: string) => string,
   encode = (text: string) => text,
 ): string {
+  const template = whole.slice(0, MAX_EXPANDED);
   let [result, end] = ['', 0];
   for (const match of template.matchAll(VARIABLE)) {
     const found = String(lookUp(match[1] ?? match[3] ?? '', scope) ?? '');
     result += interpolate(template.slice(end, match.index)) + (match[2] === 'raw' ? found : encode(found));
     end = match.index + match[0].length;
+    if (result.length > MAX_EXPANDED) break;
   }
-  return end < template.length ? result + interpolate(template.slice(end)) : result;
+  return (end < template.length ? result + interpolate(template.slice(end)) : result).slice(0, MAX_EXPANDED);
 }

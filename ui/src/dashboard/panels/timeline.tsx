@@ -1,6 +1,7 @@
 // The state timeline and the status history: a row of coloured states for each series.
 
 import { useMemo } from 'preact/hooks';
+import { withGaps } from '../transformations/samples';
 import { dateText, ISO } from './dates';
 import { type Column, columnsOf, isHidden, type Shown, stepAt, timesOf } from './fields';
 import { rowAxis } from './heatmap';
@@ -9,7 +10,7 @@ import { clamp, cutNote } from './options';
 import { css, filled, type Theme } from './palette';
 import { NoData, type ViewProps } from './parts';
 import { type Canvas, type Picture, Plot, Readout } from './plot';
-import { aligned, type Series, stepOf } from './series';
+import { aligned, repeatNote, type Series, stepOf } from './series';
 import { joined } from './units';
 
 const MAX_ROWS = 100;
@@ -87,7 +88,7 @@ function entriesOf(states: State[], column: Column | undefined): Entry[] {
 }
 
 function prepared({ panel, options, frames, context }: ViewProps) {
-  const columns = columnsOf(panel, frames, context).filter(
+  const columns = columnsOf(panel, frames.map(withGaps), context).filter(
     (column) => column.field.type !== 'time' && timesOf(column.frame)?.length && !isHidden(column, 'viz'),
   );
   const { times, series } = aligned(columns.slice(0, MAX_ROWS));
@@ -130,7 +131,7 @@ function prepared({ panel, options, frames, context }: ViewProps) {
     series: series.map(({ column, values }) => ({ name: column.name, times, values })),
   };
   const legend = { entries: entriesOf(rows.flat(), columns[0]), titles: [] };
-  return { picture, legend, note: cutNote(series.length, columns.length, 'series') };
+  return { picture, legend, note: cutNote(series.length, columns.length, 'series') || repeatNote(series) };
 }
 
 export function Timeline(view: ViewProps) {

@@ -4,6 +4,7 @@ import { useMemo } from 'preact/hooks';
 import type { Json } from '../frame';
 import { object } from '../read';
 import { reducerName } from '../reducers';
+import { withGaps } from '../transformations/samples';
 import { dateText, ISO } from './dates';
 import { type Context, calculated, columnsOf, isHidden, seriesColour, timesOf } from './fields';
 import { keysOf, useIsolation, WithLegend } from './legend';
@@ -14,7 +15,7 @@ import { visible } from './palette';
 import { NoData, type ViewProps } from './parts';
 import { type Picture, Plot, Readout } from './plot';
 import { scalesOf } from './scales';
-import { aligned, linesOf, MAX_SERIES, type Series } from './series';
+import { aligned, linesOf, MAX_SERIES, repeatNote, type Series } from './series';
 import { compare } from './sorting';
 import { joined } from './units';
 
@@ -62,15 +63,12 @@ function pictureOf(
 }
 
 function omissionOf(series: Series[]): string {
-  const times = [...new Set(series.map(({ column }) => timesOf(column.frame) ?? []))];
-  if (times.some((own) => new Set(own).size < own.length))
-    return 'Of rows with the same time, only the last is drawn.';
   const isInfinite = series.some(({ values }) => values.includes(Infinity) || values.includes(-Infinity));
-  return isInfinite ? 'Infinite values are not drawn.' : '';
+  return repeatNote(series) || (isInfinite ? 'Infinite values are not drawn.' : '');
 }
 
 function prepared({ panel, options, frames, context }: ViewProps) {
-  const columns = columnsOf(panel, frames, context).filter(
+  const columns = columnsOf(panel, frames.map(withGaps), context).filter(
     ({ field, frame }) => (field.type === 'number' || field.type === 'boolean') && timesOf(frame)?.length,
   );
   const { times, series } = aligned(columns.slice(0, MAX_SERIES));

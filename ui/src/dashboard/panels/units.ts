@@ -13,12 +13,16 @@ type Format = (value: number, decimals: number | undefined, utc: boolean) => For
 
 export const joined = ({ prefix = '', text, suffix = '' }: Formatted) => prefix + text + suffix;
 
+/** The text of a label, without zeros at the end of its decimals. */
+export const trimmed = (shown: Formatted) =>
+  joined({ ...shown, text: shown.text.replace(/(\.\d*[1-9])0+$|\.0+$/, '$1') });
+
 /** Without `decimals`, whole numbers have none, and others have about three significant digits. */
 function fixed(value: number, decimals: number | undefined): string {
   const size = Math.abs(value);
   const power = Math.floor(Math.log10(size));
   const automatic = Number.isInteger(value) ? 0 : 1 - power + (size / 10 ** (power - 1) > 2.25 ? 1 : 0);
-  const digits = Math.min(100, Math.max(0, Math.trunc(decimals ?? automatic)));
+  const digits = bounded(decimals) ?? Math.min(100, Math.max(0, automatic));
   const rounded = Math.round(value * 10 ** digits) / 10 ** digits;
   if (!Number.isFinite(rounded)) return String(value);
   return String(rounded).includes('e') ? String(rounded) : rounded.toFixed(digits);

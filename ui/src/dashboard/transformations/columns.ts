@@ -16,11 +16,16 @@ export const rowsOf = (frame: Frame): number[] => Array.from({ length: lengthOf(
 
 export const timeOf = (frame: Frame): Field | undefined => frame.fields.find(({ type }) => type === 'time');
 
+/** Whether the query returned the field under this name. Older files call a field `Value` that has its metric's name. */
+export const hasRawName = ({ name, labels }: Field, names: ReadonlySet<unknown>): boolean =>
+  names.has(name) || (names.has('Value') && labels?.['__name__'] === name);
+
 /** Files name a field as it is displayed, or as the query returned it. */
 export function fieldNamed(name: string, frame: Frame, frames: readonly Frame[]): Field | undefined {
+  const names = new Set([name]);
   return (
     frame.fields.find((field) => nameOf(field, frame, frames) === name) ??
-    frame.fields.find((field) => field.name === name)
+    frame.fields.find((field) => hasRawName(field, names))
   );
 }
 

@@ -4,7 +4,7 @@ import { type Field, type Frame, type Json, nameOf, type Value } from '../frame'
 import { patternOf } from '../patterns';
 import { list, number, object, objects, text, Unsupported } from '../read';
 import { reduce, reducerName } from '../reducers';
-import { checkSize, fieldNamed, keepingName, lengthOf, rowsOf, timeOf } from './columns';
+import { checkSize, fieldNamed, hasRawName, keepingName, lengthOf, rowsOf, timeOf } from './columns';
 import { joinByField } from './joins';
 
 type Test = (field: Field, name: string) => boolean;
@@ -15,10 +15,11 @@ function testOf(options: Json): Test | undefined {
   const source = text(options['pattern']);
   if (names.size === 0 && !source) return undefined;
   const pattern = source ? patternOf(source) : undefined;
-  return (field, name) => names.has(name) || names.has(field.name) || !!pattern?.test(name);
+  return (field, name) => names.has(name) || hasRawName(field, names) || !!pattern?.test(name);
 }
 
 export function filterFieldsByName(frames: Frame[], options: Json): Frame[] {
+  if (options['byVariable'] === true) throw new Unsupported('fields chosen by a variable');
   const [include, exclude] = [testOf(object(options['include'])), testOf(object(options['exclude']))];
   const isKept = (field: Field, frame: Frame) => {
     const name = nameOf(field, frame, frames);
@@ -211,16 +212,19 @@ function reduceRow(options: Json, frames: Frame[]): Calculation {
 
 export function calculateField(given: Frame[], options: Json): Frame[] {
   const isSeries = options['timeSeries'] !== false;
-  const frames = isSeries && given.every(timeOf) ? joinByField(given, {}) : given;
   const mode = text(options['mode']) || 'reduceRow';
+  // A calculation with a fixed number applies to each series.
+  const isFixed =
+    mode === 'binary' && typeof object(object(options['binary'])['right'])['fixed'] === 'string';
+  const frames = isSeries && !isFixed && given.every(timeOf) ? joinByField(given, {}) : given;
   if (mode !== 'binary' && mode !== 'reduceRow') throw new Unsupported(`the calculation mode "${mode}"`);
   const calculation =
     mode === 'binary'
       ? binary(object(options['binary']), frames)
       : reduceRow(object(options['reduce']), frames);
-  return frames.map((frame) => {
+  return frames.flatMap((frame) => {
     const values = calculation.valuesOf(frame);
-    if (!values) return frame;
+    if (!values) return options['replaceFields'] ? [] : frame;
     const time = timeOf(frame);
     const kept = options['replaceFields'] ? (time && isSeries ? [time] : []) : frame.fields;
     const name = text(options['alias']) || calculation.name;

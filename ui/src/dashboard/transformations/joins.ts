@@ -14,6 +14,7 @@ import {
   timeOf,
   withRows,
 } from './columns';
+import { repeatsTimes, withGaps } from './samples';
 
 const refIdOf = (name: string, frames: readonly Frame[]) =>
   [name, ...new Set(frames.map(({ refId }) => refId))].join('-');
@@ -69,6 +70,8 @@ export function joinByField(frames: Frame[], options: Json): Frame[] {
       .map((field) => ({
         ...field,
         name: field.name === 'Value' && frame.name ? frame.name : field.name,
+        // With labels, even none, time fields are numbered like other fields of equal name.
+        labels: field.labels ?? {},
         values: rows.map(([, of]) => field.values[of[side] ?? -1] ?? null),
       })),
   );
@@ -86,7 +89,9 @@ export function merge(given: Frame[]): Frame[] {
       ({ name }) => name,
     ),
   ];
-  const shared = columns.filter(([, fields]) => fields.length >= frames.length).map(([name]) => name);
+  // The result of a query without data has no label fields, which must not keep them out of the key.
+  const namesOfFilled = frames.filter(lengthOf).map(({ fields }) => new Set(fields.map(({ name }) => name)));
+  const shared = columns.map(([name]) => name).filter((name) => namesOfFilled.every((own) => own.has(name)));
   if (shared.length === 0) return given;
   checkSize(
     frames.reduce((sum, frame) => sum + lengthOf(frame), 0),
@@ -115,17 +120,24 @@ export function merge(given: Frame[]): Frame[] {
       rows.push(row);
     }
   }
-  const fields = columns.map(([name, [first]]) => ({
-    name,
-    type: first?.type ?? 'string',
-    values: rows.map((row) => row.get(name) ?? null),
-  }));
+  const fields = columns.map(([name, namesakes]): Field => {
+    const [first = fieldOf(name, [])] = namesakes;
+    // The name from a query's legend stays if it is true of the whole column. One from a transformation is lost.
+    const isNamed = first.labels && namesakes.every(({ displayName }) => displayName === first.displayName);
+    return {
+      ...first,
+      labels: undefined,
+      displayName: isNamed ? first.displayName : undefined,
+      values: rows.map((row) => row.get(name) ?? null),
+    };
+  });
   return [{ refId: refIdOf('merge', frames), fields }];
 }
 
 /** Puts all fields side by side, without matching rows. */
-export function concatenate(frames: Frame[]): Frame[] {
-  if (frames.length < 2) return frames;
+export function concatenate(given: Frame[]): Frame[] {
+  if (given.length < 2) return given;
+  const frames = given.map(withGaps);
   const length = Math.max(...frames.map(lengthOf));
   const fields = frames.flatMap((frame) => frame.fields);
   checkSize(length, fields.length);
@@ -133,9 +145,9 @@ export function concatenate(frames: Frame[]): Frame[] {
   return [withRows({ refId: refIdOf('concatenate', frames), fields }, rows)];
 }
 
-/** One row for each sample, the newest first. */
+/** One row for each sample, the newest first. Tables of several series stay as they are. */
 export function seriesToRows(frames: Frame[]): Frame[] {
-  if (frames.length === 0 || !frames.every(timeOf)) return frames;
+  if (frames.length === 0 || !frames.every(timeOf) || frames.some(repeatsTimes)) return frames;
   const samples = frames.flatMap((frame) => {
     const times = timeOf(frame)?.values ?? [];
     return frame.fields
@@ -160,7 +172,9 @@ export function seriesToRows(frames: Frame[]): Frame[] {
 export function joinByLabels(frames: Frame[], options: Json): Frame[] {
   const by = text(options['value']);
   const series = frames.flatMap((frame) =>
-    frame.fields.filter(({ type, labels }) => type !== 'time' && labels?.[by] !== undefined),
+    frame.fields
+      .filter(({ type, labels }) => type !== 'time' && labels?.[by] !== undefined)
+      .map((field) => ({ ...field, times: timeOf(frame)?.values ?? rowsOf(frame) })),
   );
   if (frames.length === 0) return [];
   if (series.length === 0) throw new Error(`no series has the label "${by}", by which the panel joins them`);
@@ -172,8 +186,15 @@ export function joinByLabels(frames: Frame[], options: Json): Frame[] {
   const groups = grouped(series, ({ labels }) => JSON.stringify(names.map((name) => labels?.[name])));
   const columns = [...new Set(series.map(({ labels }) => labels?.[by] ?? ''))];
   const rows = [...groups.values()].flatMap((group) => {
-    const byColumn = new Map(group.map((field) => [field.labels?.[by], field.values]));
-    return (group[0]?.values ?? []).map((_, at) => ({ labels: group[0]?.labels, byColumn, at }));
+    const byColumn = new Map(
+      group.map(({ labels, times, values }) => [
+        labels?.[by],
+        new Map(times.map((at, row) => [at, values[row]])),
+      ]),
+    );
+    return [...new Set(group.flatMap(({ times }) => times))]
+      .sort((one, other) => Number(one) - Number(other))
+      .map((at) => ({ labels: group[0]?.labels, byColumn, at }));
   });
   checkSize(rows.length, names.length + columns.length);
   const fields = [
@@ -186,7 +207,7 @@ export function joinByLabels(frames: Frame[], options: Json): Frame[] {
     ...columns.map((name) =>
       fieldOf(
         name,
-        rows.map(({ byColumn, at }) => byColumn.get(name)?.[at] ?? null),
+        rows.map(({ byColumn, at }) => byColumn.get(name)?.get(at) ?? null),
       ),
     ),
   ];

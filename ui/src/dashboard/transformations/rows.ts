@@ -85,9 +85,10 @@ export function filterByValue(frames: Frame[], options: Json): Frame[] {
     holds: conditionOf(object(filter['config'])),
   }));
   return frames.map((frame) => {
-    const tests = filters.flatMap(({ name, holds }) => {
+    const tests = filters.map(({ name, holds }) => {
       const values = fieldNamed(name, frame, frames)?.values;
-      return values ? [(row: number) => holds(values[row] ?? null)] : [];
+      // No row meets a condition on a field that is missing.
+      return (row: number) => values !== undefined && holds(values[row] ?? null);
     });
     if (tests.length === 0) return frame;
     const matches = (row: number) =>
@@ -112,7 +113,7 @@ export function groupBy(frames: Frame[], options: Json): Frame[] {
     if (keys.length === 0) return [];
     const groups = [...grouped(rowsOf(frame), (row) => keyOf(keys, row)).values()];
     const aggregated = doing('aggregate').flatMap(({ field, name, setting }) =>
-      list(setting['aggregations']).map((id): Field => {
+      [...new Set(list(setting['aggregations']))].map((id): Field => {
         const values = groups.map((rows) =>
           reduce(
             text(id),
@@ -135,7 +136,7 @@ export function groupBy(frames: Frame[], options: Json): Frame[] {
 export function reduceSeries(frames: Frame[], options: Json): Frame[] {
   const matcher = text(object(options['fields'])['id']);
   if (matcher) throw new Unsupported(`the field matcher "${matcher}"`);
-  const ids = Array.isArray(options['reducers']) ? options['reducers'].map(String) : ['max'];
+  const ids = Array.isArray(options['reducers']) ? [...new Set(options['reducers'].map(String))] : ['max'];
   if (ids.length === 0 || frames.length === 0) return frames;
   if (options['mode'] === 'reduceFields') {
     const reduced = (field: Field) =>

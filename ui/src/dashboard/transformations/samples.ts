@@ -1,0 +1,40 @@
+// A series arrives with null at each step without a sample. Grafana adds these nulls only to charts over time. So
+// transformations, tables and stats see only the samples: otherwise `last` would be null, and the sum of a gap zero.
+
+import type { Field, Frame, Value } from '../frame';
+import { checkSize, rowsOf, timeOf, withRows } from './columns';
+
+/** The time field of a series remembers the query's steps, so that a chart can show the gaps again. */
+type TimeField = Field & { steps?: readonly Value[] };
+
+export function samplesOnly(frame: Frame): Frame {
+  const [time, value, ...others] = frame.fields;
+  if (time?.type !== 'time' || !value || others.length > 0) return frame;
+  const stepped: TimeField = { steps: time.values, ...time };
+  const series = { ...frame, fields: [stepped, value] };
+  if (!value.values.includes(null)) return series;
+  return withRows(
+    series,
+    rowsOf(frame).filter((row) => value.values[row] !== null),
+  );
+}
+
+/** The frame with a row of nulls at each step that it lacks. */
+export function withGaps(frame: Frame): Frame {
+  const time: TimeField | undefined = timeOf(frame);
+  if (!time?.steps) return frame;
+  const present = new Set(time.values);
+  const values = [...time.values, ...time.steps.filter((step) => !present.has(step))];
+  if (values.length === time.values.length) return frame;
+  checkSize(values.length, frame.fields.length);
+  return withRows(
+    { ...frame, fields: frame.fields.map((field) => (field === time ? { ...time, values } : field)) },
+    [...values.keys()].sort((one, other) => Number(values[one]) - Number(values[other])),
+  );
+}
+
+/** Whether a time occurs twice, as in a table of several series. */
+export function repeatsTimes(frame: Frame): boolean {
+  const times = timeOf(frame)?.values ?? [];
+  return new Set(times).size < times.length;
+}
