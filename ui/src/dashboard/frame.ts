@@ -40,8 +40,24 @@ function onlyLabelOf(frames: readonly Frame[]): string | undefined {
   return only;
 }
 
-function labelsText(labels: Labels, frames: readonly Frame[]): string {
-  const only = onlyLabelOf(frames);
+interface Naming {
+  onlyLabel: string | undefined;
+  namesDiffer: boolean;
+}
+
+/** Each field is named, so looking at all frames each time would be quadratic. */
+const namings = new WeakMap<readonly Frame[], Naming>();
+
+function namingOf(frames: readonly Frame[]): Naming {
+  const naming = namings.get(frames) ?? {
+    onlyLabel: onlyLabelOf(frames),
+    namesDiffer: frames.some((other) => other.name !== frames[0]?.name),
+  };
+  namings.set(frames, naming);
+  return naming;
+}
+
+function labelsText(labels: Labels, only: string | undefined): string {
   if (only !== undefined) return labels[only] ?? '';
   const pairs = Object.keys(labels)
     .sort()
@@ -53,11 +69,11 @@ function labelsText(labels: Labels, frames: readonly Frame[]): string {
 export function nameOf(field: Field, frame: Frame, frames: readonly Frame[]): string {
   if (field.displayName) return field.displayName;
   if (field.type === 'time' && !field.labels) return field.name;
-  const namesDiffer = frames.some((other) => other.name !== frames[0]?.name);
+  const { onlyLabel, namesDiffer } = namingOf(frames);
   const parts = [
     namesDiffer && frame.name,
     field.name !== 'Value' && field.name,
-    field.labels && labelsText(field.labels, frames),
+    field.labels && labelsText(field.labels, onlyLabel),
   ];
   const name =
     parts.filter(Boolean).join(' ') || (field.name === 'Value' && frame.name) || field.name || 'Value';

@@ -1,12 +1,13 @@
 // The Admin view: limits, tokens, users and the audit log. It changes nothing, and names the commands that do.
 
 import { loginPrompt } from '../api';
+import type { Caller } from '../caller';
 import { Empty } from '../components';
 import { Tabs } from '../status/parts';
 import { useUrlState } from '../url_state';
 import { Audit } from './admin/audit';
 import { Limits } from './admin/limits';
-import { type Caller, Loaded } from './admin/loaded';
+import { Loaded } from './admin/loaded';
 import { Logins } from './admin/logins';
 
 const TABS = { limits: 'Limits', logins: 'Tokens and users', audit: 'Audit' };

@@ -1,6 +1,7 @@
 // The Explore view: runs any PromQL query.
 
 import { useRef } from 'preact/hooks';
+import { nodeNow } from '../clock';
 import { Icon, IconButton } from '../components';
 import { Expression } from '../expression';
 import { addToHistory } from '../query_history';
@@ -33,7 +34,7 @@ function QueryEditor({ index, of, executed, isTogether, time, onExecute, onRemov
   const run = () => {
     const query = text.current.trim();
     if (query) addToHistory(query);
-    now.set(Date.now());
+    now.set(nodeNow());
     onExecute(query);
   };
   const label = of > 1 ? `Query ${index + 1}` : 'Query';

@@ -1,5 +1,6 @@
 // Grafana's units, with its scaling, rounding and spelling.
 
+import { nodeNow } from '../../clock';
 import { dateText, fromNow, ISO, pad } from './dates';
 
 /** A stat shows the suffix in a smaller font. */
@@ -145,7 +146,7 @@ function clock(unitMs: number): Format {
 function dated(pattern: string, today = pattern): Format {
   return (ms, _, utc) => {
     const isToday =
-      today !== pattern && dateText(ms, 'YYYYMMDD', utc) === dateText(Date.now(), 'YYYYMMDD', utc);
+      today !== pattern && dateText(ms, 'YYYYMMDD', utc) === dateText(nodeNow(), 'YYYYMMDD', utc);
     return { text: dateText(ms, isToday ? today : pattern, utc) };
   };
 }
@@ -208,7 +209,7 @@ const FORMATS = new Map<string, Format>(
     dateTimeAsLocal: dated(ISO),
     dateTimeAsLocalNoDateIfToday: dated(ISO, 'HH:mm:ss'),
     dateTimeAsSystem: dated(ISO),
-    dateTimeFromNow: (ms) => ({ text: fromNow(ms, Date.now()) }),
+    dateTimeFromNow: (ms) => ({ text: fromNow(ms, nodeNow()) }),
     pressurepsi: scaled(1_000, ['psi', 'ksi', 'Mpsi']),
   }),
 );

@@ -1,11 +1,12 @@
 // The tab of the Admin view with a tenant's limits, and how much of them is used.
 
+import type { Caller } from '../../caller';
 import { Meter } from '../../components';
 import { LOCAL, query, useRequest } from '../../query';
 import { type Column, Table } from '../../table';
 import { count } from '../../units';
 import { urlOf } from '../../url_state';
-import { type Caller, Commands, Loaded } from './loaded';
+import { Commands, Loaded } from './loaded';
 
 interface Limit {
   name: string;

@@ -6,13 +6,6 @@ import { useApi } from '../../status/load';
 import { timeText } from '../../time';
 import { useUrlState } from '../../url_state';
 
-/** The response of `/api/v1/status/caller`. */
-export interface Caller {
-  /** Null if the cluster needs no login. */
-  name: string | null;
-  scopes: string[];
-}
-
 export function Loaded<T>({
   path,
   render,

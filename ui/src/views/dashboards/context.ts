@@ -4,7 +4,7 @@ import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { refreshCount } from '../../api';
 import type { Json } from '../../dashboard/frame';
 import { type DashboardTime, intervalMs } from '../../dashboard/intervals';
-import { object, text } from '../../dashboard/read';
+import { number, object, text } from '../../dashboard/read';
 import { variableValues } from '../../dashboard/requests';
 import { definitionsOf, dependentsOf, type Resolved, resolve, urlValuesOf } from '../../dashboard/variables';
 import { useRequest } from '../../query';
@@ -26,6 +26,8 @@ export interface Context extends Resolved {
   clockMs: number;
   /** Changes with what the user chooses, but not with the clock. */
   selection: string;
+  /** The meaning of some transformations depends on it. */
+  schemaVersion: number | undefined;
 }
 
 /** Makes the dashboard's range, refresh interval and time zone the defaults. Returns whether they apply already. */
@@ -109,7 +111,14 @@ export function useDashboardContext(uid: string, dashboard: Json) {
         : [];
     });
     if (dropped.length > 0) setParams(Object.fromEntries(dropped), { replace: true });
-    return { ...resolved, time, round, clockMs, selection };
+    return {
+      ...resolved,
+      time,
+      round,
+      clockMs,
+      selection,
+      schemaVersion: number(dashboard['schemaVersion']),
+    };
   });
   const choose = (name: string, values: string[]) => {
     // An earlier choice may still be loading.

@@ -6,7 +6,7 @@ import { text } from '../../dashboard/read';
 import { getDashboard, type Stored } from '../../dashboard/requests';
 import { useRequest } from '../../query';
 import { useStore } from '../../store';
-import { urlOf } from '../../url_state';
+import { urlOf, viewTitle } from '../../url_state';
 import { useDashboardContext } from './context';
 import { checkedOf, draftKeyOf, drafts, hasChanges, startDraft } from './drafts';
 import { sourceWithUid, useEditing } from './editing';
@@ -17,12 +17,8 @@ import { Sections } from './sections';
 
 function useDocumentTitle(title: string) {
   useEffect(() => {
-    const before = document.title;
-    const own = `${title} – Quorate`;
-    document.title = own;
-    return () => {
-      if (document.title === own) document.title = before;
-    };
+    viewTitle.set(title);
+    return () => viewTitle.set(undefined);
   }, [title]);
 }
 

@@ -45,16 +45,17 @@ interface ContentProps {
   panel: Json;
   data: Loaded;
   scope: Scope;
+  schemaVersion: number | undefined;
   utc: boolean;
   width: number;
   height: number;
 }
 
-function Transformed({ panel, data, scope, ...rest }: ContentProps) {
+function Transformed({ panel, data, scope, schemaVersion, ...rest }: ContentProps) {
   const interpolate = useMemo(() => (text: string) => displayed(text, scope, 'glob'), [scope]);
   const frames = useMemo(
-    () => transform(data.frames, objects(panel['transformations']), interpolate),
-    [data, panel, interpolate],
+    () => transform(data.frames, objects(panel['transformations']), interpolate, schemaVersion),
+    [data, panel, interpolate, schemaVersion],
   );
   return <PanelContent {...{ panel, frames, interpolate, span: data.span, ...rest }} />;
 }
@@ -155,7 +156,18 @@ export function PanelView({ json, scope, context, missing, handle, menu }: Panel
   else if (data && panel && drawnScope) {
     hasPicture = true;
     content = (
-      <Content {...{ panel, data, scope: drawnScope, utc: context.time.utc, width, height, queries }} />
+      <Content
+        {...{
+          panel,
+          data,
+          scope: drawnScope,
+          schemaVersion: context.schemaVersion,
+          utc: context.time.utc,
+          width,
+          height,
+          queries,
+        }}
+      />
     );
   }
   const title = titleOf(json, scope);

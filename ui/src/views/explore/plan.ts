@@ -37,15 +37,22 @@ function chosenGrid(text: string, { fromMs, toMs }: Span): Grid | string {
   return { start, step, count };
 }
 
-export function planOf(queries: Query[], span: Span, widthPx: number, step: string | undefined): Plan {
+export function planOf(
+  queries: Query[],
+  span: Span,
+  widthPx: number,
+  step: string | undefined,
+  measuredMs = 0,
+): Plan {
+  const leastMs = Math.max(DEFAULT_SCRAPE_MS, measuredMs);
   const variables = [...new Set(queries.flatMap(({ text }) => text.match(/\$(__\w+|\{__\w+\})/g) ?? []))];
   const chosen = step ? chosenGrid(step, span) : undefined;
   const isChosen = typeof chosen === 'object';
   // As in Grafana, an interval is at least one scrape long, and a chosen step stands for the scrape interval.
-  const minStepS = variables.some((name) => name.includes('interval')) ? DEFAULT_SCRAPE_MS / 1e3 : 1;
+  const minStepS = variables.some((name) => name.includes('interval')) ? leastMs / 1e3 : 1;
   const grid = isChosen ? chosen : gridOf(span, widthPx, minStepS);
   const stepMs = grid.step * 1e3;
-  const scrapeMs = Math.max(DEFAULT_SCRAPE_MS, isChosen ? stepMs : 0);
+  const scrapeMs = Math.max(leastMs, isChosen ? stepMs : 0);
   const fill = (text: string) => withIntervals(text, { stepMs, scrapeMs, rangeMs: span.toMs - span.fromMs });
   return {
     queries: queries.map(({ text, tag }) => ({ text: fill(text), tag })),

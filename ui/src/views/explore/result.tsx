@@ -20,6 +20,7 @@ import { locationOf } from '../../location';
 import type { Matrix, Row } from '../../matrix';
 import { Staleness, seriesColumns, useChartKeys } from '../../panel';
 import { LOCAL, MAX_LINES, queryRange, useRequest } from '../../query';
+import { scrapeIntervalMs } from '../../scrape_interval';
 import { idOf, type SeriesSelection } from '../../selection';
 import { type Column, Table } from '../../table';
 import { durationText, type TimeRange, timeText } from '../../time';
@@ -238,7 +239,9 @@ export function Result({ queries, index, time }: ResultProps) {
   const { params } = useUrlState();
   const chosen = (choice: Choice) => params.get(paramOf(choice, index)) ?? undefined;
   const [box, width] = useWidth<HTMLDivElement>();
-  const plan = planOf(queries, time, width, chosen('step'));
+  const hasInterval = queries.some(({ text }) => /\$\{?__\w*interval/.test(text));
+  const scrape = useRequest(hasInterval ? `of ${params.get('tenant')}` : undefined, scrapeIntervalMs);
+  const plan = planOf(queries, time, width, chosen('step'), scrape.data);
   // The analyses and the explanation take one query, whose series have their own labels.
   const expression = queries[0]?.tag ? undefined : plan.queries[0]?.text;
   const selection: SeriesSelection = {
