@@ -66,15 +66,21 @@ pub fn decide(request: &Request, stored: &Rows, limits: Limits, now_ms: i64) -> 
             let Stored { summary, packed, .. } = Stored::decode(value)?;
             Ok(Response::Found(summary, packed).into())
         }
-        Request::DryRun(tenant, Change::Delete(uid)) => match find(stored, &rows::key(tenant, uid)) {
+        Request::DryRun(tenant, Change::Delete(uid, _)) => match find(stored, &rows::key(tenant, uid)) {
             Some(_) => Ok(Response::Deleted.into()),
             None => Err(not_found(uid)),
         },
-        // An earlier attempt of the same request may have deleted it already.
-        Request::Commit(tenant, Change::Delete(uid)) => Ok(Decision {
-            rows: vec![Row::new(rows::key(tenant, uid), None)],
-            response: Response::Deleted,
-        }),
+        Request::Commit(tenant, Change::Delete(uid, expected_revision)) => {
+            let key = rows::key(tenant, uid);
+            // An earlier attempt of the same request may have deleted it already.
+            if let Some(old) = find(stored, &key) {
+                check_revision(uid, *expected_revision, Some(&Stored::decode(old)?.summary))?;
+            }
+            Ok(Decision {
+                rows: vec![Row::new(key, None)],
+                response: Response::Deleted,
+            })
+        }
         Request::DryRun(tenant, Change::Save(draft)) | Request::Commit(tenant, Change::Save(draft)) => {
             save(tenant, draft, stored, limits, now_ms)
         }
@@ -103,13 +109,13 @@ fn save(
     let key = rows::key(tenant, &draft.summary.uid);
     match find(stored, &key).map(Stored::decode).transpose()? {
         Some(old) if old.save_id == draft.id => return Ok(Response::Saved(old.summary).into()),
-        Some(old) => {
-            check_revision(draft, Some(&old.summary))?;
-            if old.packed == draft.packed {
-                return Ok(Response::Unchanged(old.summary).into());
-            }
-        }
-        None => check_revision(draft, None)?,
+        // A client whose response was lost sends the same text again, with the revision from before.
+        Some(old) if old.packed == draft.packed => return Ok(Response::Unchanged(old.summary).into()),
+        old => check_revision(
+            &draft.summary.uid,
+            draft.expected_revision,
+            old.as_ref().map(|old| &old.summary),
+        )?,
     }
     let last_revision = find(stored, PREFIX).map_or(Ok(0), |value| rows::decode_revision(value))?;
     let new = Stored {
@@ -132,9 +138,8 @@ fn save(
     })
 }
 
-fn check_revision(draft: &Draft, old: Option<&Summary>) -> Result<(), ApiError> {
-    let uid = &draft.summary.uid;
-    let what = match (draft.expected_revision, old) {
+fn check_revision(uid: &str, expected: Option<u64>, old: Option<&Summary>) -> Result<(), ApiError> {
+    let what = match (expected, old) {
         (None, _) | (Some(0), None) => return Ok(()),
         (Some(expected), Some(old)) if expected == old.revision => return Ok(()),
         (Some(0), Some(old)) => format!(

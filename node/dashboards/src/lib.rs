@@ -9,7 +9,6 @@ mod rows;
 mod service;
 #[cfg(test)]
 mod tests;
-mod turns;
 
 pub use decide::{Decision, Limits, decide};
 pub use request::{Change, DashboardGroup, Draft, Request, Response};

@@ -37,8 +37,8 @@ pub enum Request {
 pub enum Change {
     /// Adds or replaces it.
     Save(Draft),
-    /// Deletes the dashboard with this uid.
-    Delete(String),
+    /// Deletes the dashboard with this uid. If a revision is given, it must be the stored one.
+    Delete(String, Option<u64>),
 }
 
 /// A dashboard that is not stored yet.

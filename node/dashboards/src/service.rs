@@ -1,6 +1,7 @@
 //! What the node does that gets a request: it parses, compresses and audits, and asks the group for the rest.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -9,15 +10,18 @@ use quorate_cluster::{Audit, Gate, level};
 use quorate_dashboard_format::{Dashboard, Error};
 use quorate_dashboards_api::{DashboardApi, Report, Saved, Summary};
 use quorate_proto::ErrorCode;
-use quorate_runtime::off_worker;
-use tokio::sync::Semaphore;
+use quorate_runtime::{TenantTurns, off_worker};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::request::{Change, DashboardGroup, Draft, Request, Response};
 use crate::rows::Packed;
-use crate::turns::Turns;
 
 /// The most texts that a node parses, compresses or decompresses at a time.
 const MAX_THREADS: usize = 2;
+/// The most requests of a tenant that run or wait.
+const MAX_REQUESTS: usize = 64;
+/// The longest wait for a turn.
+const TURN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The dashboards of all tenants, as one node offers them.
 pub struct Dashboards {
@@ -25,9 +29,9 @@ pub struct Dashboards {
     audit: Audit,
     gate: Arc<Gate>,
     threads: Semaphore,
-    thread_turns: Turns,
+    thread_turns: TenantTurns,
     /// Reads don't take these turns, because a change waits for long when there is no majority.
-    change_turns: Turns,
+    change_turns: TenantTurns,
 }
 
 impl Dashboards {
@@ -38,8 +42,8 @@ impl Dashboards {
             audit,
             gate,
             threads: Semaphore::new(MAX_THREADS),
-            thread_turns: Turns::default(),
-            change_turns: Turns::default(),
+            thread_turns: TenantTurns::new(MAX_REQUESTS),
+            change_turns: TenantTurns::new(MAX_REQUESTS),
         }
     }
 
@@ -57,16 +61,26 @@ impl Dashboards {
         tenant: &str,
         work: impl FnOnce() -> Result<T, ApiError>,
     ) -> Result<T, ApiError> {
-        let _turn = self.thread_turns.take(tenant).await?;
+        let _turn = take_turn(&self.thread_turns, tenant).await?;
         let _thread = self.threads.acquire().await;
         off_worker(true, work)
     }
 
+    /// The revision of a stored dashboard, or 0 if there is none.
+    async fn revision_of(&self, tenant: &str, uid: &str) -> Result<u64, ApiError> {
+        match self.ask(Request::Get(tenant.to_owned(), uid.to_owned())).await {
+            Ok(Response::Found(summary, _)) => Ok(summary.revision),
+            Ok(_) => Err(unexpected()),
+            Err(error) if error.code == ErrorCode::NotFound => Ok(0),
+            Err(error) => Err(error),
+        }
+    }
+
     /// A change that is refused or has no effect leaves no record: the audit log is short, and scripts apply the same
     /// files again and again.
-    async fn change(&self, by: &Grant, change: Change, what: String) -> Result<Response, ApiError> {
+    async fn change(&self, by: &Grant, mut change: Change, what: String) -> Result<Response, ApiError> {
         let tenant = &*by.tenant;
-        let _turn = self.change_turns.take(tenant).await?;
+        let _turn = take_turn(&self.change_turns, tenant).await?;
         let expected = self
             .ask(Request::DryRun(tenant.to_owned(), change.clone()))
             .await?;
@@ -74,11 +88,18 @@ impl Dashboards {
             Response::Unchanged(_) => return Ok(expected),
             // The rules group may use the disk's reserve, but that is meant for alerts.
             Response::Saved(_) if self.gate.disk_low() => {
-                let what =
-                    "the disk of this node is down to its reserve; free some space, or use another node";
+                let what = "the disk of this node is down to its reserve; free some space";
                 return Err(ApiError::new(ErrorCode::DiskReserve, what));
             }
             _ => {}
+        }
+        // The commit is repeated after a failover, and must not undo what somebody else has saved by then.
+        let (uid, expected_revision) = match &mut change {
+            Change::Save(draft) => (&draft.summary.uid, &mut draft.expected_revision),
+            Change::Delete(uid, revision) => (&*uid, revision),
+        };
+        if expected_revision.is_none() {
+            *expected_revision = Some(self.revision_of(tenant, uid).await?);
         }
         self.audit
             .record(by.asks(format!("{what} of tenant {tenant}")))
@@ -144,11 +165,19 @@ impl DashboardApi for Dashboards {
     fn delete<'a>(&'a self, by: &'a Grant, uid: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
         let deleted = self.change(
             by,
-            Change::Delete(uid.to_owned()),
+            Change::Delete(uid.to_owned(), None),
             format!("delete dashboard {uid}"),
         );
         deleted.map(|response| response.map(drop)).boxed()
     }
+}
+
+async fn take_turn(turns: &TenantTurns, tenant: &str) -> Result<OwnedSemaphorePermit, ApiError> {
+    let turn = tokio::time::timeout(TURN_TIMEOUT, turns.take(tenant)).await;
+    let what = "too many requests for this tenant's dashboards are waiting; retry";
+    turn.ok()
+        .flatten()
+        .ok_or_else(|| ApiError::new(ErrorCode::Overloaded, what))
 }
 
 fn parse(json: &str) -> Result<Dashboard, ApiError> {

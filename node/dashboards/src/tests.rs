@@ -107,6 +107,17 @@ fn rows_and_requests_have_their_golden_bytes() {
 }
 
 #[test]
+fn a_repeated_deletion_leaves_a_later_save_alone() {
+    let mut group = Group::new(Limits::STANDARD);
+    group.save("a", draft("u", b"1")).unwrap();
+    let delete = Request::Commit("a".into(), Change::Delete("u".into(), Some(1)));
+    assert_eq!(group.ask(&delete), Ok(Response::Deleted));
+    group.save("a", draft("u", b"2")).unwrap();
+    assert_eq!(group.ask(&delete).unwrap_err().code, ErrorCode::Conflict);
+    assert!(group.ask(&Request::Get("a".into(), "u".into())).is_ok());
+}
+
+#[test]
 fn a_tenant_at_its_count_can_replace_and_another_can_add() {
     let mut group = Group::new(Limits::STANDARD);
     for uid in 0..1_000 {
@@ -116,7 +127,7 @@ fn a_tenant_at_its_count_can_replace_and_another_can_add() {
     group.save("a", draft("0", b"2")).unwrap();
     group.save("ab", draft("more", b"1")).unwrap();
     group
-        .ask(&Request::Commit("a".into(), Change::Delete("0".into())))
+        .ask(&Request::Commit("a".into(), Change::Delete("0".into(), None)))
         .unwrap();
     group.save("a", draft("more", b"1")).unwrap();
 }
@@ -207,9 +218,10 @@ proptest! {
             let expected_revision = [None, Some(0), Some(revision), Some(revision.abs_diff(1))][usize::from(condition)];
             let change = match text {
                 Some(text) => Change::Save(Draft { expected_revision, ..draft(uid, &[text]) }),
-                None => Change::Delete(uid.into()),
+                None => Change::Delete(uid.into(), Some(revision)),
             };
             let error = match text {
+                Some(text) if old.is_some_and(|(old, _)| old == text) => None,
                 Some(_) => expected_revision.filter(|expected| *expected != revision).map(|_| ErrorCode::Conflict),
                 None => old.is_none().then_some(ErrorCode::NotFound),
             };

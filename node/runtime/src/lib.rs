@@ -4,11 +4,13 @@
 mod clock;
 mod priority;
 mod rounds;
+mod turns;
 mod unpack;
 mod worker;
 
 pub use clock::{Clock, SystemClock};
 pub use priority::{at_low_priority, lower_priority, off_worker_at_low_priority};
 pub use rounds::{next_round, until_multiple};
+pub use turns::TenantTurns;
 pub use unpack::{Encoding, LARGE_BODY_BYTES, MemoryAccount, UnpackError};
 pub use worker::off_worker;

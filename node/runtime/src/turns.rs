@@ -2,64 +2,60 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
-use quorate_api::ApiError;
-use quorate_proto::ErrorCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The most requests of a tenant that run or wait.
-const MAX_REQUESTS: usize = 64;
-/// The longest wait for a turn.
-const TIMEOUT: Duration = Duration::from_secs(10);
-
 /// A queue for each tenant that has requests.
-#[derive(Default)]
-pub(crate) struct Turns(Mutex<HashMap<String, Arc<Semaphore>>>);
+pub struct TenantTurns {
+    max_requests: usize,
+    queues: Mutex<HashMap<String, Arc<Semaphore>>>,
+}
 
-impl Turns {
-    /// Waits until the tenant's earlier requests have dropped their permits.
-    pub(crate) async fn take(&self, tenant: &str) -> Result<OwnedSemaphorePermit, ApiError> {
-        let overloaded = || {
-            let what = "too many requests for this tenant's dashboards are waiting; retry";
-            ApiError::new(ErrorCode::Overloaded, what)
-        };
+impl TenantTurns {
+    /// At most `max_requests` of one tenant may run or wait.
+    pub fn new(max_requests: usize) -> TenantTurns {
+        let queues = Mutex::default();
+        TenantTurns { max_requests, queues }
+    }
+
+    /// Waits until the tenant's earlier requests have dropped their permits. Returns `None` at once if its queue is full.
+    pub async fn take(&self, tenant: &str) -> Option<OwnedSemaphorePermit> {
         let queue = {
-            let mut queues = self.0.lock();
+            let mut queues = self.queues.lock();
             // Each request that runs or waits holds one reference, and the map holds another.
             queues.retain(|_, queue| Arc::strong_count(queue) > 1);
             let queue = queues.entry(tenant.to_owned());
             let queue = queue.or_insert_with(|| Arc::new(Semaphore::new(1)));
-            if Arc::strong_count(queue) > MAX_REQUESTS {
-                return Err(overloaded());
-            }
-            queue.clone()
+            (Arc::strong_count(queue) <= self.max_requests).then(|| queue.clone())?
         };
-        let permit = tokio::time::timeout(TIMEOUT, queue.acquire_owned()).await;
-        permit.ok().and_then(Result::ok).ok_or_else(overloaded)
+        queue.acquire_owned().await.ok()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use futures_util::FutureExt as _;
+    use std::task::{Context, Waker};
 
     use super::*;
 
     #[tokio::test]
     async fn a_tenant_with_a_full_queue_holds_up_no_other() {
-        let turns = Turns::default();
+        let turns = TenantTurns::new(2);
         let running = turns.take("a").await.unwrap();
-        let mut waiting: Vec<_> = (1..MAX_REQUESTS).map(|_| turns.take("a").boxed()).collect();
-        assert!(waiting.iter_mut().all(|turn| turn.now_or_never().is_none()));
-        assert_eq!(turns.take("a").await.unwrap_err().code, ErrorCode::Overloaded);
-        assert!(turns.take("b").await.is_ok());
+        let mut waiting = Box::pin(turns.take("a"));
+        assert!(
+            waiting
+                .as_mut()
+                .poll(&mut Context::from_waker(Waker::noop()))
+                .is_pending()
+        );
+        assert!(turns.take("a").await.is_none());
+        assert!(turns.take("b").await.is_some());
 
         drop(running);
-        assert!(waiting.remove(0).await.is_ok());
-        drop(waiting);
-        assert!(turns.take("c").await.is_ok());
-        assert_eq!(turns.0.lock().len(), 1);
+        assert!(waiting.await.is_some());
+        assert!(turns.take("c").await.is_some());
+        assert_eq!(turns.queues.lock().len(), 1, "idle tenants are forgotten");
     }
 }

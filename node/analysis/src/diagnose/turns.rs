@@ -1,11 +1,8 @@
 //! Bounds the diagnoses that run at once. Each tenant has one place in the queue, so tenants take turns.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Weak};
-
-use parking_lot::Mutex;
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
+use quorate_runtime::TenantTurns;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 /// The most diagnoses that run on a node at once.
@@ -15,8 +12,7 @@ const MAX_OF_TENANT: usize = 16;
 
 pub(super) struct Turns {
     running: Semaphore,
-    /// Each diagnosis that runs or waits holds a reference to its tenant's semaphore.
-    tenants: Mutex<HashMap<Arc<str>, Weak<Semaphore>>>,
+    tenants: TenantTurns,
 }
 
 /// The right to run a diagnosis.
@@ -29,30 +25,20 @@ impl Turns {
     pub(super) fn new() -> Turns {
         Turns {
             running: Semaphore::new(MAX_RUNNING),
-            tenants: Mutex::default(),
+            tenants: TenantTurns::new(MAX_OF_TENANT),
         }
     }
 
-    pub(super) async fn take(&self, tenant: &Arc<str>) -> Result<Turn<'_>, ApiError> {
+    pub(super) async fn take(&self, tenant: &str) -> Result<Turn<'_>, ApiError> {
         let closed = |_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping");
-        let of_tenant = self.queue_of(tenant)?.acquire_owned().await.map_err(closed)?;
+        let of_tenant = self.tenants.take(tenant).await.ok_or_else(|| {
+            let message = format!("{MAX_OF_TENANT} diagnoses of this tenant run or wait already; retry");
+            ApiError::new(ErrorCode::Overloaded, message)
+        })?;
         Ok(Turn {
             _running: self.running.acquire().await.map_err(closed)?,
             _of_tenant: of_tenant,
         })
-    }
-
-    fn queue_of(&self, tenant: &Arc<str>) -> Result<Arc<Semaphore>, ApiError> {
-        let mut tenants = self.tenants.lock();
-        tenants.retain(|_, queue| queue.strong_count() > 0);
-        let known = tenants.entry(tenant.clone()).or_default();
-        if known.strong_count() >= MAX_OF_TENANT {
-            let message = format!("{MAX_OF_TENANT} diagnoses of this tenant run or wait already; retry");
-            return Err(ApiError::new(ErrorCode::Overloaded, message));
-        }
-        let queue = known.upgrade().unwrap_or_else(|| Arc::new(Semaphore::new(1)));
-        *known = Arc::downgrade(&queue);
-        Ok(queue)
     }
 }
 
@@ -65,21 +51,18 @@ mod tests {
     #[tokio::test]
     async fn a_tenant_with_many_diagnoses_does_not_keep_another_waiting() {
         let turns = Turns::new();
-        let [busy, second, third] = ["busy", "second", "third"].map(Arc::<str>::from);
-        let running = turns.take(&busy).await.unwrap();
-        let mut waiting: Vec<_> = (1..MAX_OF_TENANT).map(|_| turns.take(&busy).boxed()).collect();
+        let [busy, second, third] = ["busy", "second", "third"];
+        let running = turns.take(busy).await.unwrap();
+        let mut waiting: Vec<_> = (1..MAX_OF_TENANT).map(|_| turns.take(busy).boxed()).collect();
         assert!(waiting.iter_mut().all(|turn| turn.now_or_never().is_none()));
-        assert_eq!(turns.take(&busy).await.err().unwrap().code, ErrorCode::Overloaded);
+        assert_eq!(turns.take(busy).await.err().unwrap().code, ErrorCode::Overloaded);
 
-        let other = turns.take(&second).now_or_never().unwrap().unwrap();
-        let mut last = turns.take(&third).boxed();
+        let other = turns.take(second).now_or_never().unwrap().unwrap();
+        let mut last = turns.take(third).boxed();
         assert!((&mut last).now_or_never().is_none(), "only two run at once");
         drop(running);
         assert!((&mut waiting[0]).now_or_never().is_none());
         assert!(last.now_or_never().unwrap().is_ok());
-
-        drop((waiting, other));
-        let _turn = turns.take(&second).await.unwrap();
-        assert_eq!(turns.tenants.lock().len(), 1, "idle tenants are forgotten");
+        drop(other);
     }
 }

@@ -61,7 +61,7 @@ async fn edit(world: &World, uid: &str, dice: &mut StdRng) -> Option<Option<Resp
     if dice.random() {
         ask(
             world,
-            Request::Commit(TENANT.into(), Change::Delete(uid.into())),
+            Request::Commit(TENANT.into(), Change::Delete(uid.into(), None)),
             dice,
         )
         .await?;
