@@ -17,7 +17,7 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use crate::credentials::{Credentials, basic, secret_value};
 use crate::oauth2::TokenSource;
 use crate::target::Target;
-use crate::transport::{Deadline, Transport, blocking, read, read_start};
+use crate::transport::{Deadline, Transport, blocking, read, read_next, read_start};
 use crate::{Error, HttpConfig};
 
 /// About as many redirects as Go's clients and browsers follow.
@@ -49,6 +49,25 @@ pub struct Response {
     pub headers: HeaderMap,
     /// The whole body.
     pub body: Bytes,
+}
+
+/// A response whose body is read as it arrives.
+pub struct StreamedResponse {
+    /// The status.
+    pub status: StatusCode,
+    from: Target,
+    body: Incoming,
+    deadline: Deadline,
+}
+
+impl StreamedResponse {
+    /// The next bytes of the body, or `None` at its end.
+    ///
+    /// # Errors
+    /// If the body breaks off, or the request's timeout passes.
+    pub async fn chunk(&mut self) -> Result<Option<Bytes>, Error> {
+        read_next(&self.from, &mut self.body, self.deadline).await
+    }
 }
 
 /// Sends requests. Clones share connections and tokens.
@@ -121,6 +140,24 @@ impl Client {
                 status: head.status,
                 headers: head.headers,
                 body: read(&from, body, max_bytes, deadline).await?,
+            })
+        })
+    }
+
+    /// Sends a request and returns as soon as the status is there. The caller bounds what it keeps of the body, so
+    /// `max_response_bytes` has no effect.
+    ///
+    /// # Errors
+    /// If there is no status.
+    pub fn stream(&self, request: Request) -> BoxFuture<'_, Result<StreamedResponse, Error>> {
+        Box::pin(async move {
+            let deadline = Deadline::after(request.timeout);
+            let (from, answer) = self.follow(request, deadline).await?;
+            Ok(StreamedResponse {
+                status: answer.status(),
+                from,
+                body: answer.into_body(),
+                deadline,
             })
         })
     }

@@ -20,7 +20,7 @@ mod tls;
 mod transport;
 mod trust;
 
-pub use client::{Client, Request, Response};
+pub use client::{Client, Request, Response, StreamedResponse};
 pub use dialer::Dialer;
 pub use encrypt::encrypt;
 pub use error::Error;

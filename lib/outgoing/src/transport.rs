@@ -179,6 +179,23 @@ pub(crate) async fn read(
     }
 }
 
+/// The next bytes of a body, or `None` at its end.
+pub(crate) async fn read_next(
+    to: &Target,
+    body: &mut Incoming,
+    deadline: Deadline,
+) -> Result<Option<Bytes>, Error> {
+    match deadline.keep(to, body.frame()).await? {
+        None => Ok(None),
+        Some(Ok(frame)) => Ok(Some(frame.into_data().unwrap_or_default())),
+        Some(Err(error)) => Err(Error::broken(
+            &error,
+            to.server(),
+            to.uri.host().unwrap_or_default(),
+        )),
+    }
+}
+
 /// As much of a body as comes in time, up to `max_bytes`, and whether that is all of it.
 pub(crate) async fn read_start(mut body: Incoming, max_bytes: usize, deadline: Deadline) -> (Bytes, bool) {
     let mut start = Vec::new();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use quorate_outgoing::{Client, Error, HttpConfig, Request, Response};
+use quorate_outgoing::{Client, Error, HttpConfig, Request, Response, StreamedResponse};
 use quorate_yaml::Fields;
 use tokio::sync::OnceCell;
 
@@ -126,15 +126,7 @@ impl HttpClient {
         timeout: Duration,
         max_response_bytes: usize,
     ) -> Result<Response, HttpError> {
-        let client = self.client.get_or_try_init(async || {
-            let (config, folder, socket) = (self.config.clone(), self.folder.clone(), self.socket.clone());
-            let make = move || match socket {
-                Some(path) => Client::over_socket(&path),
-                None => Client::new(&config, &folder),
-            };
-            blocking(make).await
-        });
-        let client = client.await?;
+        let client = self.client().await?;
         let mut request = Request {
             method,
             url: url.to_owned(),
@@ -157,6 +149,31 @@ impl HttpClient {
                 },
                 (_, error) => error.into(),
             })
+    }
+
+    /// Gets a URL whose body is read as it arrives, whatever its status.
+    pub(crate) async fn stream(&self, url: &str, timeout: Duration) -> Result<StreamedResponse, HttpError> {
+        let request = Request {
+            method: Method::GET,
+            url: url.to_owned(),
+            headers: HeaderMap::new(),
+            body: Bytes::new(),
+            timeout,
+            max_response_bytes: usize::MAX,
+        };
+        Ok(self.client().await?.stream(request).await?)
+    }
+
+    async fn client(&self) -> Result<&Client, Error> {
+        let client = self.client.get_or_try_init(async || {
+            let (config, folder, socket) = (self.config.clone(), self.folder.clone(), self.socket.clone());
+            let make = move || match socket {
+                Some(path) => Client::over_socket(&path),
+                None => Client::new(&config, &folder),
+            };
+            blocking(make).await
+        });
+        client.await
     }
 }
 

@@ -28,6 +28,18 @@ pub(crate) struct Plan {
     pub discoveries: Vec<Arc<Discovery>>,
 }
 
+impl Plan {
+    /// Whether both have an equal job, and the same discoveries.
+    pub(crate) fn is_like(&self, other: &Plan) -> bool {
+        self.job == other.job
+            && self
+                .discoveries
+                .iter()
+                .map(Arc::as_ptr)
+                .eq(other.discoveries.iter().map(Arc::as_ptr))
+    }
+}
+
 /// A running job. Its targets are removed when this is dropped.
 pub(crate) struct Pool {
     pub plan: watch::Sender<Plan>,
@@ -36,6 +48,8 @@ pub(crate) struct Pool {
 
 #[derive(Default)]
 struct Members {
+    /// The job that has relabelled the targets.
+    job: Option<Arc<Job>>,
     active: BTreeMap<Arc<Target>, Member>,
     dropped: Vec<Labels>,
     dropped_count: u64,
@@ -129,11 +143,22 @@ async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members
 impl LoopStarter {
     /// Computes the members from the discovered targets, and starts a scrape loop for each that isn't in `old`.
     fn members(&self, job: &Arc<Job>, updates: &[Arc<Discovered>], old: &Members) -> Members {
-        let mut new = Members::default();
+        let mut new = Members {
+            job: Some(job.clone()),
+            ..Members::default()
+        };
+        // Most changes concern few targets, so the others aren't relabelled again.
+        let is_same_job = old.job.as_ref().is_some_and(|known| Arc::ptr_eq(known, job));
+        let known = old.active.iter().filter(|_| is_same_job);
+        let known: hashbrown::HashMap<_, _> = known.map(|(target, member)| (&member.found, target)).collect();
         new.problems
             .extend(updates.iter().filter_map(|update| update.problem.clone()));
         let (mut targets, mut unusable) = (BTreeMap::new(), Vec::new());
         for found in updates.iter().flat_map(|update| &update.targets) {
+            if let Some(&target) = known.get(&found) {
+                targets.entry(target.clone()).or_insert(found);
+                continue;
+            }
             match Target::new(job, found) {
                 Ok(Some(target)) => {
                     targets.entry(Arc::new(target)).or_insert(found);
@@ -164,7 +189,11 @@ impl LoopStarter {
         for (target, found) in targets.into_iter().take(most) {
             let (config, outcome) = match old.active.get(&target) {
                 Some(known) => {
-                    known.config.send_replace(config.clone());
+                    // The loop reads its settings before each scrape, so it needn't be woken.
+                    known.config.send_if_modified(|old| {
+                        *old = config.clone();
+                        false
+                    });
                     (known.config.clone(), known.outcome.clone())
                 }
                 None => {

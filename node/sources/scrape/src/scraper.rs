@@ -1,6 +1,6 @@
 //! The jobs of all tenants on one node.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use crate::backend::{Backend, ScrapeOptions};
 use crate::config::ScrapeConfig;
 use crate::discovery::Discovery;
+use crate::fed::{FedJob, TargetFeed};
 use crate::metrics::ScrapeMetrics;
 use crate::pool::{LoopStarter, Plan, Pool};
 use crate::slots::Shared;
@@ -17,10 +18,19 @@ use crate::slots::Shared;
 /// The pools of a tenant, by job name.
 type Pools = BTreeMap<String, Arc<Pool>>;
 
+#[derive(Clone, Default)]
+struct Tenant {
+    /// The jobs of its `prometheus.yml`.
+    configured: Pools,
+    fed: Pools,
+    /// What the source of the fed jobs reports.
+    problems: Vec<String>,
+}
+
 /// Finds the targets of all jobs, and scrapes those that its [`Backend`] gives it.
 pub struct Scraper {
     shared: Arc<Shared>,
-    tenants: Mutex<HashMap<String, Pools>>,
+    tenants: Mutex<HashMap<String, Tenant>>,
     stop: CancellationToken,
 }
 
@@ -34,30 +44,50 @@ impl Scraper {
         }
     }
 
-    /// Replaces the jobs of a tenant. Targets that stay miss no slot.
+    /// Replaces the jobs of a tenant's `prometheus.yml`. Targets that stay miss no slot.
     pub fn configure(&self, tenant: &str, config: &ScrapeConfig) {
         let mut tenants = self.tenants.lock();
-        let old = tenants.remove(tenant).unwrap_or_default();
+        let pools = &mut tenants.entry(tenant.into()).or_default().configured;
         // Jobs often ask the same Kubernetes for the same things.
-        let running = old
+        let running = pools
             .values()
             .flat_map(|pool| pool.plan.borrow().discoveries.clone());
         let mut running: HashMap<_, _> = running
             .map(|discovery| (discovery.text.clone(), discovery))
             .collect();
-        for job in &config.jobs {
+        let plans = config.jobs.iter().map(|job| {
             let discoveries = job.sources.iter().map(|source| {
                 let failures = self.shared.metrics.discovery_failures.clone();
                 let start = || Discovery::start(source.clone(), self.shared.options.clone(), failures);
                 running.entry(source.text.clone()).or_insert_with(start).clone()
             });
-            let plan = Plan {
+            Plan {
                 job: job.clone(),
                 discoveries: discoveries.collect(),
-            };
-            let pool = match old.get(&job.name) {
+            }
+        });
+        self.replace(tenant, pools, plans);
+    }
+
+    /// Replaces the jobs of a tenant whose targets the caller finds. Targets that stay miss no slot.
+    pub fn feed(&self, tenant: &str, jobs: &[(FedJob, TargetFeed)]) {
+        let mut tenants = self.tenants.lock();
+        let plans = jobs.iter().map(|(job, feed)| job.plan(feed));
+        self.replace(tenant, &mut tenants.entry(tenant.into()).or_default().fed, plans);
+    }
+
+    /// Replaces the problems that [`Scraper::targets`] shows for the source of a tenant's fed jobs.
+    pub fn report(&self, tenant: &str, problems: Vec<String>) {
+        self.tenants.lock().entry(tenant.into()).or_default().problems = problems;
+    }
+
+    fn replace(&self, tenant: &str, pools: &mut Pools, plans: impl Iterator<Item = Plan>) {
+        let old = std::mem::take(pools);
+        for plan in plans {
+            let name = plan.job.name.clone();
+            let pool = match old.get(&name) {
                 Some(pool) => {
-                    if pool.plan.borrow().job != *job {
+                    if !pool.plan.borrow().is_like(&plan) {
                         pool.plan.send_replace(plan);
                     }
                     pool.clone()
@@ -71,30 +101,32 @@ impl Scraper {
                     Arc::new(Pool::start(plan, starter))
                 }
             };
-            tenants
-                .entry(tenant.into())
-                .or_default()
-                .insert(job.name.clone(), pool);
+            pools.insert(name, pool);
         }
     }
 
     /// The names of a tenant's jobs, sorted.
     pub fn jobs(&self, tenant: &str) -> Vec<String> {
-        self.tenants
-            .lock()
+        let tenants = self.tenants.lock();
+        let names = tenants
             .get(tenant)
             .into_iter()
-            .flat_map(Pools::keys)
-            .cloned()
-            .collect()
+            .flat_map(|own| own.configured.keys().chain(own.fed.keys()));
+        names.cloned().collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// The targets of a tenant, with their last scrapes by this node. Without `details`, it has only the fields that
     /// [`add_scrapes`] uses.
     pub fn targets(&self, tenant: &str, details: bool) -> ListTargetsResponse {
-        let pools = self.tenants.lock().get(tenant).cloned().unwrap_or_default();
+        let own = self.tenants.lock().get(tenant).cloned().unwrap_or_default();
         let (mut all, node) = (ListTargetsResponse::default(), self.shared.options.node);
-        for (name, pool) in pools {
+        all.problems = own.problems;
+        for name in own.fed.keys().filter(|name| own.configured.contains_key(*name)) {
+            all.problems.push(format!(
+                "job {name}: the prometheus.yml has a job of this name too; remove that one"
+            ));
+        }
+        for (name, pool) in own.configured.into_iter().chain(own.fed) {
             let (job, problems) = pool.show(details);
             all.jobs.push(job);
             all.problems.extend(
@@ -126,7 +158,14 @@ impl Drop for Scraper {
 
 /// Merges the response of another node into `all`: its newer scrapes and its problems.
 pub fn add_scrapes(all: &mut ListTargetsResponse, node: u64, theirs: ListTargetsResponse) {
-    all.problems.extend(theirs.problems);
+    // A problem that names no node is the same on all of them.
+    let known: BTreeSet<String> = all.problems.iter().cloned().collect();
+    all.problems.extend(
+        theirs
+            .problems
+            .into_iter()
+            .filter(|problem| !known.contains(problem)),
+    );
     let mut their_jobs: HashMap<_, _> = theirs
         .jobs
         .into_iter()

@@ -2,11 +2,23 @@
 
 /// Where JSON is wrong. It leaves out the parser's message, which quotes the input and so may show a secret.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum JsonError {
+pub enum JsonError {
+    /// It is no JSON.
     #[error("line {line}, column {column}: no valid JSON")]
-    Syntax { line: usize, column: usize },
+    Syntax {
+        /// Counted from 1.
+        line: usize,
+        /// Counted from 1.
+        column: usize,
+    },
+    /// It is JSON, but not what was asked for.
     #[error("line {line}, column {column}: JSON of another shape than expected")]
-    Shape { line: usize, column: usize },
+    Shape {
+        /// Counted from 1.
+        line: usize,
+        /// Counted from 1.
+        column: usize,
+    },
 }
 
 impl From<serde_json::Error> for JsonError {

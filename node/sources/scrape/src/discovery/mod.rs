@@ -8,7 +8,7 @@ mod docker;
 mod ec2;
 mod inventory;
 mod json;
-mod kubernetes;
+pub mod kubernetes;
 mod lists;
 mod meta;
 
@@ -137,7 +137,7 @@ pub(crate) struct Discovery {
     /// The [`Source::text`] of its source.
     pub text: String,
     updates: watch::Sender<Option<Arc<Discovered>>>,
-    _task: AbortOnDropHandle<()>,
+    _task: Option<AbortOnDropHandle<()>>,
 }
 
 impl Discovery {
@@ -170,7 +170,16 @@ impl Discovery {
         Arc::new(Discovery {
             text,
             updates,
-            _task: AbortOnDropHandle::new(task),
+            _task: Some(AbortOnDropHandle::new(task)),
+        })
+    }
+
+    /// A discovery without a source, whose targets are sent through `updates`.
+    pub(crate) fn fed_by(updates: watch::Sender<Option<Arc<Discovered>>>) -> Arc<Discovery> {
+        Arc::new(Discovery {
+            text: String::new(),
+            updates,
+            _task: None,
         })
     }
 

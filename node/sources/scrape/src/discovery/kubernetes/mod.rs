@@ -1,28 +1,35 @@
 //! `kubernetes_sd_configs`: follows the objects of a role, and those that its targets take labels from.
+//!
+//! What is public here serves callers that follow objects themselves, and give their targets to a
+//! [`TargetFeed`](crate::TargetFeed).
 
+mod api;
 mod kubeconfig;
 mod objects;
 mod reflector;
+mod server;
 mod targets;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_outgoing::{HttpConfig, TlsConfig};
+use quorate_outgoing::HttpConfig;
 use quorate_yaml::Fields;
 use tokio::time::{Instant, sleep_until};
 
-use self::kubeconfig::{Kubeconfig, KubeconfigError};
-use self::objects::Resource;
-use self::reflector::{Api, Reflector, Selector};
+pub use self::api::{Api, ApiError, Collection, Event, Selector, Watch};
+use self::kubeconfig::Kubeconfig;
+pub use self::objects::{Objects, Resource, related, trim};
+use self::reflector::Reflector;
+pub use self::server::{ACCOUNT, ApiServer, SetupError};
+pub use self::targets::targets_of;
 use super::discoverer::{Discoverer, RETRY};
-use super::meta::host_port;
+pub use super::json::JsonError;
 use crate::http_client::{HttpClient, blocking};
 use crate::keys::{Keys as _, Reading, named};
 
-/// The directory with the credentials of a pod's service account.
-const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// Shortest time between two watches, if the server ends them at once.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -35,25 +42,8 @@ const ROLES: [(&str, Resource); 6] = [
     ("ingress", Resource::Ingress),
 ];
 
-/// Why discovery can't find out which API server or which namespace to ask.
-#[derive(Debug, thiserror::Error)]
-enum SetupError {
-    #[error("{}: {source}", path.display())]
-    Kubeconfig {
-        path: std::path::PathBuf,
-        source: KubeconfigError,
-    },
-    #[error("{variable} isn't set; outside of Kubernetes, give an `api_server`")]
-    NotInCluster { variable: &'static str },
-    #[error("{ACCOUNT}/namespace: {0}")]
-    OwnNamespace(std::io::Error),
-}
-
 pub(super) struct Kubernetes {
-    /// If it is empty and there is no `kubeconfig`, the in-cluster configuration is used.
-    api_server: String,
-    kubeconfig: Option<Kubeconfig>,
-    client: HttpClient,
+    server: ApiServer,
     role: Resource,
     /// The role, and what its targets take labels from.
     resources: Vec<Resource>,
@@ -77,11 +67,13 @@ impl Kubernetes {
             .scalar("kubeconfig_file")
             .filter(|(_, name)| !name.is_empty());
         let mut new = Kubernetes {
-            api_server: fields.text("api_server"),
-            kubeconfig: kubeconfig_file
-                .and_then(|(node, name)| reading.file(node, name, diagnostics))
-                .map(|path| Kubeconfig::new(path, reading)),
-            client: HttpClient::read(fields, reading),
+            server: ApiServer {
+                address: fields.text("api_server"),
+                kubeconfig: kubeconfig_file
+                    .and_then(|(node, name)| reading.file(node, name, diagnostics))
+                    .map(|path| Kubeconfig::new(path, reading)),
+                client: HttpClient::read(fields, reading),
+            },
             role,
             resources: vec![role],
             namespaces: Vec::new(),
@@ -115,10 +107,13 @@ impl Kubernetes {
             new.read_selector(Fields::of(node, diagnostics));
         }
         if kubeconfig_file.is_some() {
-            if !new.api_server.is_empty() || new.own_namespace || new.client.config != HttpConfig::default() {
+            if !new.server.address.is_empty()
+                || new.own_namespace
+                || new.server.client.config != HttpConfig::default()
+            {
                 fields.error("`kubeconfig_file` takes no `api_server`, `own_namespace` or keys of HTTP");
             }
-        } else if new.api_server.is_empty() {
+        } else if new.server.address.is_empty() {
             new.use_service_account(fields, reading);
         } else if new.own_namespace {
             fields.error("`own_namespace` and `api_server` are both given; keep one");
@@ -160,16 +155,11 @@ impl Kubernetes {
     }
 
     fn use_service_account(&mut self, fields: &Fields<'_>, reading: &Reading) {
-        let config = &mut self.client.config;
-        if *config != HttpConfig::default() {
+        if self.server.client.config != HttpConfig::default() {
             fields.error("logins and certificates need an `api_server`");
         }
         if let Some(account) = reading.file(fields.node, ACCOUNT, fields.diagnostics()) {
-            config.bearer_token_file = Some(account.join("token"));
-            config.tls_config = Some(TlsConfig {
-                ca_file: Some(account.join("ca.crt")),
-                ..TlsConfig::default()
-            });
+            self.server.client.config = server::account_login(&account);
         }
     }
 
@@ -199,7 +189,7 @@ impl Kubernetes {
                 let (role, objects) = (self.role, reflector::usable(&reflectors, self.role));
                 let selects_nodes =
                     self.resources.contains(&Resource::Node) && self.selectors.contains_key(&Resource::Node);
-                found = blocking(move || targets::of(role, &objects, selects_nodes)).await;
+                found = blocking(move || targets_of(role, &objects, selects_nodes)).await;
             }
             let problem = renewed
                 .err()
@@ -212,21 +202,12 @@ impl Kubernetes {
     }
 
     /// Reloads the kubeconfig. While it is broken, the last valid one stays in use.
-    async fn renew(&self, api: &mut Option<Api>, reflectors: &mut [Reflector]) -> Result<(), SetupError> {
-        let (url, client) = match self.kubeconfig.clone() {
-            Some(kubeconfig) => {
-                let path = kubeconfig.path.clone();
-                let read = blocking(move || kubeconfig.read()).await;
-                let (url, config) = read.map_err(|source| SetupError::Kubeconfig { path, source })?;
-                (url, HttpClient::new(config))
-            }
-            None => (self.server()?, self.client.clone()),
-        };
-        if api
-            .as_ref()
-            .is_none_or(|old| old.url != url || old.client.config != client.config)
-        {
-            *api = Some(Api { url, client });
+    async fn renew(
+        &self,
+        api: &mut Option<Arc<Api>>,
+        reflectors: &mut [Reflector],
+    ) -> Result<(), SetupError> {
+        if self.server.renew(api).await? {
             // Versions mean nothing in another cluster.
             for reflector in reflectors {
                 reflector.version = None;
@@ -235,27 +216,15 @@ impl Kubernetes {
         Ok(())
     }
 
-    fn server(&self) -> Result<String, SetupError> {
-        let variable = |name| std::env::var(name).map_err(|_| SetupError::NotInCluster { variable: name });
-        Ok(match self.api_server.trim_end_matches('/') {
-            "" => format!(
-                "https://{}",
-                host_port(
-                    &variable("KUBERNETES_SERVICE_HOST")?,
-                    &variable("KUBERNETES_SERVICE_PORT")?
-                )
-            ),
-            url if url.contains("://") => url.to_owned(),
-            host if self.client.config.tls_config.is_some() => format!("https://{host}"),
-            host => format!("http://{host}"),
-        })
-    }
-
     async fn reflectors(&self) -> Result<Vec<Reflector>, SetupError> {
         let mut namespaces = self.namespaces.clone();
         if self.own_namespace {
             let own = tokio::fs::read_to_string(format!("{ACCOUNT}/namespace")).await;
-            namespaces.push(own.map_err(SetupError::OwnNamespace)?.trim().to_owned());
+            namespaces.push(
+                own.map_err(|source| SetupError::OwnNamespace { source })?
+                    .trim()
+                    .to_owned(),
+            );
         }
         if namespaces.is_empty() {
             namespaces.push(String::new());

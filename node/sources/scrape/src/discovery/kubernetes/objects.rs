@@ -1,15 +1,20 @@
 //! The kinds of objects that targets are made of.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::discovery::meta::text;
+use crate::discovery::meta::{items, text};
 use crate::http_client::escape_path;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Resource {
+/// Where an EndpointSlice names its service.
+pub(super) const SERVICE_OF_SLICE: &str = "/metadata/labels/kubernetes.io~1service-name";
+
+/// A kind of object that targets are made of, or take labels from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[expect(missing_docs, reason = "they are the names of Kubernetes")]
+pub enum Resource {
     Node,
     Pod,
     Service,
@@ -21,7 +26,7 @@ pub(super) enum Resource {
 
 impl Resource {
     /// The API path for a namespace, or for all namespaces if it is empty.
-    pub(super) fn path(self, namespace: &str) -> String {
+    pub fn path(self, namespace: &str) -> String {
         let (group, plural) = match self {
             Resource::Node => return "/api/v1/nodes".into(),
             Resource::Namespace => return "/api/v1/namespaces".into(),
@@ -39,38 +44,119 @@ impl Resource {
 }
 
 /// By resource, namespace and name.
-pub(super) type Objects = BTreeMap<(Resource, String, String), Arc<Value>>;
+pub type Objects = BTreeMap<(Resource, String, String), Arc<Value>>;
 
-/// An object with its key, and without its largest parts, which no label is made of.
+/// A [trimmed](trim) object with its key.
 pub(super) fn entry(resource: Resource, mut object: Value) -> ((Resource, String, String), Arc<Value>) {
-    for unused in [
-        "/metadata/managedFields",
-        "/spec/volumes",
-        "/spec/affinity",
-        "/spec/tolerations",
-        "/status/images",
-    ] {
-        object.pointer_mut(unused).map(Value::take);
-    }
-    for list in [
-        "/spec/containers",
-        "/spec/initContainers",
-        "/status/containerStatuses",
-        "/status/initContainerStatuses",
-    ] {
-        let containers = object
-            .pointer_mut(list)
-            .and_then(Value::as_array_mut)
-            .into_iter()
-            .flatten();
-        for container in containers.filter_map(Value::as_object_mut) {
-            container.retain(|key, _| ["name", "image", "ports", "containerID"].contains(&key.as_str()));
-        }
-    }
+    trim(resource, &mut object);
     let key = (
         resource,
         text(&object, "/metadata/namespace").into(),
         text(&object, "/metadata/name").into(),
     );
     (key, Arc::new(object))
+}
+
+/// Removes what no label is made of. That is most of a pod or a node, and most of what changes in them.
+pub fn trim(resource: Resource, object: &mut Value) {
+    const CONTAINER: &[&str] = &["name", "image", "ports", "containerID"];
+    let mut keep = |pointer: &str, keys: &[&str]| {
+        let parts = match object.pointer_mut(pointer) {
+            Some(Value::Array(items)) => items.as_mut_slice(),
+            Some(single) => std::slice::from_mut(single),
+            None => return,
+        };
+        for part in parts.iter_mut().filter_map(Value::as_object_mut) {
+            part.retain(|key, _| keys.contains(&key.as_str()));
+        }
+    };
+    // Items of a list have no `kind` and `apiVersion`, and those of a watch do.
+    keep(
+        "",
+        &[
+            "metadata",
+            "spec",
+            "status",
+            "subsets",
+            "addressType",
+            "endpoints",
+            "ports",
+        ],
+    );
+    keep(
+        "/metadata",
+        &[
+            "name",
+            "namespace",
+            "uid",
+            "labels",
+            "annotations",
+            "ownerReferences",
+        ],
+    );
+    keep("/status/conditions", &["type", "status"]);
+    match resource {
+        Resource::Pod => {
+            keep("/spec", &["nodeName", "containers", "initContainers"]);
+            keep(
+                "/status",
+                &[
+                    "podIP",
+                    "hostIP",
+                    "phase",
+                    "conditions",
+                    "containerStatuses",
+                    "initContainerStatuses",
+                ],
+            );
+            for list in [
+                "/spec/containers",
+                "/spec/initContainers",
+                "/status/containerStatuses",
+                "/status/initContainerStatuses",
+            ] {
+                keep(list, CONTAINER);
+            }
+        }
+        Resource::Node => keep("/status", &["conditions", "addresses", "daemonEndpoints"]),
+        _ => {}
+    }
+}
+
+/// The keys of the objects whose labels the targets of this one take: its service, its pods, and their nodes. Pods of
+/// other namespaces are left out, because whoever writes Endpoints could read their labels that way.
+pub fn related(resource: Resource, object: &Value) -> BTreeSet<(Resource, String, String)> {
+    let (namespace, mut keys) = (text(object, "/metadata/namespace"), BTreeSet::new());
+    let mut add = |resource, name: &str| {
+        let namespace = if resource == Resource::Node {
+            ""
+        } else {
+            &*namespace
+        };
+        if !name.is_empty() {
+            keys.insert((resource, namespace.to_owned(), name.to_owned()));
+        }
+    };
+    match resource {
+        Resource::Pod => add(Resource::Node, &text(object, "/spec/nodeName")),
+        Resource::Endpoints => add(Resource::Service, &text(object, "/metadata/name")),
+        Resource::EndpointSlice => add(Resource::Service, &text(object, SERVICE_OF_SLICE)),
+        _ => {}
+    }
+    let addresses = items(object, "/subsets").iter().flat_map(|subset| {
+        items(subset, "/addresses")
+            .iter()
+            .chain(items(subset, "/notReadyAddresses"))
+    });
+    for endpoint in addresses.chain(items(object, "/endpoints")) {
+        add(Resource::Node, &text(endpoint, "/nodeName"));
+        match &*text(endpoint, "/targetRef/kind") {
+            "Node" => add(Resource::Node, &text(endpoint, "/targetRef/name")),
+            "Pod" if text(endpoint, "/targetRef/namespace") == namespace => {
+                add(Resource::Pod, &text(endpoint, "/targetRef/name"))
+            }
+            _ => {}
+        }
+    }
+    keys
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_series::Labels;
 use serde_json::Value;
 
-use super::objects::{Objects, Resource};
+use super::objects::{Objects, Resource, SERVICE_OF_SLICE};
 use crate::discovery::meta::{Meta, items, text};
 
 /// Kinds of a node's addresses, the best first.
@@ -18,8 +18,10 @@ const NODE_ADDRESSES: [&str; 6] = [
     "Hostname",
 ];
 
+/// The targets of the objects of a role, with labels from the other objects.
+///
 /// `selects_nodes`: a selector has chosen the nodes, and pods on other nodes are no targets.
-pub(super) fn of(role: Resource, objects: &Objects, selects_nodes: bool) -> Vec<Labels> {
+pub fn targets_of(role: Resource, objects: &Objects, selects_nodes: bool) -> Vec<Labels> {
     let mut targets = Vec::new();
     for ((_, namespace, _), object) in objects.iter().filter(|(key, _)| key.0 == role) {
         let mut meta = Meta::new("__meta_kubernetes_");
@@ -184,10 +186,7 @@ impl<'a> TargetBuilder<'a> {
     fn slice(&mut self, mut group: Meta, slice: &Value) {
         add_object(&mut group, "endpointslice", slice);
         group.copy(slice, &[("endpointslice_address_type", "/addressType")]);
-        self.add_service(
-            &mut group,
-            &text(slice, "/metadata/labels/kubernetes.io~1service-name"),
-        );
+        self.add_service(&mut group, &text(slice, SERVICE_OF_SLICE));
         for endpoint in items(slice, "/endpoints") {
             let mut meta = group.clone();
             meta.copy(

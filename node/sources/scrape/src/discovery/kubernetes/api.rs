@@ -1,0 +1,223 @@
+//! The requests `get`, `list` and `watch` of the Kubernetes API.
+
+use std::time::Duration;
+
+use http::StatusCode;
+use quorate_outgoing::{Error, StreamedResponse};
+use serde_json::Value;
+
+use crate::discovery::discoverer::TIMEOUT;
+use crate::discovery::json::JsonError;
+use crate::discovery::meta::text;
+use crate::http_client::{HttpClient, HttpError, blocking, with_query};
+
+const VERSION: &str = "/metadata/resourceVersion";
+const OBJECTS_PER_PAGE: usize = 500;
+
+/// The parameters of a request that select objects.
+pub type Selector = Vec<(&'static str, String)>;
+
+/// Why a request failed. It never quotes the response.
+#[derive(Debug, thiserror::Error)]
+pub enum ApiError {
+    /// There is no response, or it has a status that no other variant stands for.
+    #[error(transparent)]
+    Http(HttpError),
+    /// The account may not do this.
+    #[error(
+        "{}; the account needs `list` and `watch` there",
+        HttpError::Status(StatusCode::FORBIDDEN)
+    )]
+    Forbidden,
+    /// The server doesn't know the object, or its kind.
+    #[error("{}", HttpError::Status(StatusCode::NOT_FOUND))]
+    NotFound,
+    /// The response is no JSON.
+    #[error(transparent)]
+    Json(#[from] JsonError),
+    /// The response to `list` has no items.
+    #[error("the answer is no list of objects")]
+    NoList,
+    /// One event of a watch exceeds [`Collection::max_bytes`].
+    #[error("an object is larger than scrape.max_body_bytes")]
+    TooLarge,
+    /// The server can't continue a watch, so the objects have to be listed again.
+    #[error("the watch has expired")]
+    Expired,
+}
+
+impl From<HttpError> for ApiError {
+    fn from(error: HttpError) -> ApiError {
+        match error {
+            HttpError::Status(StatusCode::FORBIDDEN) => ApiError::Forbidden,
+            HttpError::Status(StatusCode::NOT_FOUND) => ApiError::NotFound,
+            error => ApiError::Http(error),
+        }
+    }
+}
+
+/// The objects of one kind, in one namespace or in all.
+pub struct Collection {
+    /// The API path.
+    pub path: String,
+    /// Which of its objects are meant.
+    pub selector: Selector,
+    /// The largest page of a list, and the largest event of a watch.
+    pub max_bytes: usize,
+}
+
+/// An API server, and the client for it.
+pub struct Api {
+    pub(super) url: String,
+    pub(super) client: HttpClient,
+}
+
+impl Api {
+    /// The object at a path, whose parts are escaped already.
+    pub async fn get(&self, path: &str, max_bytes: usize) -> Result<Value, ApiError> {
+        let (url, headers) = (format!("{}{path}", self.url), [("accept", "application/json")]);
+        let answer = self.client.get(&url, &headers, TIMEOUT, max_bytes).await?;
+        Ok(blocking(move || serde_json::from_slice(&answer.body).map_err(JsonError::from)).await?)
+    }
+
+    /// All objects, and the version at which a watch continues. `convert` runs on a blocking thread, page by page.
+    pub async fn list<T: Send + 'static>(
+        &self,
+        collection: &Collection,
+        convert: impl Fn(Value) -> T + Copy + Send + 'static,
+    ) -> Result<(Vec<T>, String), ApiError> {
+        let (mut objects, mut next, mut limit) = (Vec::new(), String::new(), OBJECTS_PER_PAGE);
+        loop {
+            let path = collection.path_with(&[("limit", &limit.to_string()), ("continue", &next)]);
+            let mut page = match self.get(&path, collection.max_bytes).await {
+                // Some large objects must not keep all others from being listed.
+                Err(ApiError::Http(HttpError::Client(Error::TooLong { .. }))) if limit > 1 => {
+                    limit = limit.div_ceil(10);
+                    continue;
+                }
+                page => page?,
+            };
+            let items = page.get_mut("items").ok_or(ApiError::NoList)?;
+            let items = items.as_array_mut().map(std::mem::take).unwrap_or_default();
+            objects.extend(blocking(move || items.into_iter().map(convert).collect::<Vec<T>>()).await);
+            next = text(&page, "/metadata/continue").into();
+            if next.is_empty() {
+                return Ok((objects, text(&page, VERSION).into()));
+            }
+        }
+    }
+
+    /// Begins a watch for the changes after a version. The server is asked to end it after `duration`.
+    pub async fn watch(
+        &self,
+        collection: &Collection,
+        version: String,
+        duration: Duration,
+    ) -> Result<Watch, ApiError> {
+        let path = collection.path_with(&[
+            ("watch", "true"),
+            ("allowWatchBookmarks", "true"),
+            ("timeoutSeconds", &duration.as_secs().to_string()),
+            ("resourceVersion", &version),
+        ]);
+        let response = self
+            .client
+            .stream(&format!("{}{path}", self.url), duration + TIMEOUT)
+            .await?;
+        match response.status {
+            StatusCode::OK => Ok(Watch {
+                version,
+                response: Some(response),
+                unread: Vec::new(),
+                max_bytes: collection.max_bytes,
+            }),
+            StatusCode::GONE => Err(ApiError::Expired),
+            status => Err(HttpError::Status(status).into()),
+        }
+    }
+}
+
+impl Collection {
+    fn path_with(&self, parameters: &[(&str, &str)]) -> String {
+        let selector = self.selector.iter().map(|(name, value)| (*name, &**value));
+        let all = selector.chain(parameters.iter().copied());
+        with_query(&self.path, all.filter(|(_, value)| !value.is_empty()))
+    }
+}
+
+/// A change of one object.
+pub struct Event<T> {
+    /// Whether it is gone. Otherwise it is new or has changed.
+    pub is_deleted: bool,
+    /// Its last state.
+    pub object: T,
+}
+
+/// A running watch.
+pub struct Watch {
+    /// The version of the last event, at which the next watch continues.
+    pub version: String,
+    /// `None` after its end.
+    response: Option<StreamedResponse>,
+    /// The beginning of the next event. Each event is a line.
+    unread: Vec<u8>,
+    max_bytes: usize,
+}
+
+impl Watch {
+    /// Waits for the next events, or returns `None` if the server has ended the watch. `convert` runs on a blocking
+    /// thread.
+    pub async fn events<T: Send + 'static>(
+        &mut self,
+        convert: impl Fn(Value) -> T + Send + 'static,
+    ) -> Result<Option<Vec<Event<T>>>, ApiError> {
+        let Some(lines) = self.lines().await? else {
+            return Ok(None);
+        };
+        let mut version = self.version.clone();
+        let parse = move || {
+            let mut events = Vec::new();
+            for event in serde_json::Deserializer::from_slice(&lines).into_iter::<Value>() {
+                let mut event = event.map_err(JsonError::from)?;
+                let object = event.get_mut("object").map(Value::take).unwrap_or_default();
+                version = text(&object, VERSION).into();
+                let is_deleted = match event["type"].as_str() {
+                    Some("BOOKMARK") => continue,
+                    Some("ADDED" | "MODIFIED") => false,
+                    Some("DELETED") => true,
+                    _ => return Err(ApiError::Expired),
+                };
+                events.push(Event {
+                    is_deleted,
+                    object: convert(object),
+                });
+            }
+            Ok((events, version))
+        };
+        let (events, version) = blocking(parse).await?;
+        self.version = version;
+        Ok(Some(events))
+    }
+
+    /// The next whole lines, and at last what is left.
+    async fn lines(&mut self) -> Result<Option<Vec<u8>>, ApiError> {
+        let Some(response) = &mut self.response else {
+            return Ok(None);
+        };
+        while let Some(chunk) = response.chunk().await.map_err(HttpError::from)? {
+            if let Some(end) = chunk.iter().rposition(|byte| *byte == b'\n') {
+                self.unread.extend_from_slice(&chunk[..end]);
+                return Ok(Some(std::mem::replace(
+                    &mut self.unread,
+                    chunk[end + 1..].to_vec(),
+                )));
+            }
+            self.unread.extend_from_slice(&chunk);
+            if self.unread.len() > self.max_bytes {
+                return Err(ApiError::TooLarge);
+            }
+        }
+        self.response = None;
+        Ok(Some(std::mem::take(&mut self.unread)))
+    }
+}

@@ -1,0 +1,63 @@
+//! Jobs that stand in no `prometheus.yml`, and whose targets the caller finds.
+
+use std::sync::Arc;
+
+use quorate_series::Labels;
+use tokio::sync::watch;
+
+use crate::config::{Job, ScrapeConfig};
+use crate::discovery::{Discovered, Discovery};
+use crate::keys::Reading;
+use crate::pool::Plan;
+
+/// A job without discovery of its own.
+#[derive(Debug, Clone)]
+pub struct FedJob(Arc<Job>);
+
+impl FedJob {
+    /// Reads a `prometheus.yml` with one job. The errors have no positions, because nobody has seen that text, and
+    /// show no secrets. No file is opened.
+    pub fn read(text: &str, reading: &Reading) -> Result<FedJob, Vec<String>> {
+        let config = ScrapeConfig::read(text, reading)
+            .map_err(|diagnostics| diagnostics.into_iter().map(|it| it.what).collect::<Vec<_>>())?;
+        let [job] = config.jobs.as_slice() else {
+            return Err(vec!["expected one job".into()]);
+        };
+        job.http.config.check().map_err(|error| vec![error.to_string()])?;
+        Ok(FedJob(job.clone()))
+    }
+
+    pub(crate) fn plan(&self, feed: &TargetFeed) -> Plan {
+        Plan {
+            job: self.0.clone(),
+            discoveries: vec![feed.discovery.clone()],
+        }
+    }
+}
+
+/// The targets of any number of [`FedJob`]s. Until the first are published, a changed job keeps those that it had.
+#[derive(Clone)]
+pub struct TargetFeed {
+    updates: watch::Sender<Option<Arc<Discovered>>>,
+    discovery: Arc<Discovery>,
+}
+
+impl Default for TargetFeed {
+    fn default() -> TargetFeed {
+        let updates = watch::Sender::default();
+        TargetFeed {
+            discovery: Discovery::fed_by(updates.clone()),
+            updates,
+        }
+    }
+}
+
+impl TargetFeed {
+    /// Replaces the targets. Their labels are those before relabelling.
+    pub fn publish(&self, targets: Vec<Labels>) {
+        self.updates.send_replace(Some(Arc::new(Discovered {
+            targets,
+            problem: None,
+        })));
+    }
+}
