@@ -271,3 +271,23 @@ groups:
           summary: Rules of tenant {{ $labels.tenant }} are failing
           description: "`quorate rules list` shows which ones, with their errors."
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRulesFail.md
+
+      - alert: QuorateOperatorObjectsRefused
+        expr: max by (kind) (quorate_operator_objects{state="refused"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Objects of the kind {{ $labels.kind }} are refused
+          description: "`quorate scrape targets` shows which ones, with their errors."
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateOperatorObjectsRefused.md
+
+      - alert: QuorateKubernetesNotFollowed
+        expr: max by (instance) (quorate_operator_failures) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} can't follow the objects in Kubernetes"
+          description: Its targets and rules may be out of date. `quorate scrape targets` shows the errors.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateKubernetesNotFollowed.md

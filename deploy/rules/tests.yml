@@ -310,6 +310,37 @@ tests:
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRuleGroupSuspended.md
       - {eval_time: 11m, alertname: QuorateRuleGroupSuspended}
 
+  - name: a monitor is refused, and a node loses the API server
+    interval: 1m
+    input_series:
+      - series: quorate_operator_objects{instance="a:7400", kind="PodMonitor", state="refused"}
+        values: 1x12 0x5
+      - series: quorate_operator_objects{instance="a:7400", kind="ServiceMonitor", state="unmapped"}
+        values: 1x18
+      - series: quorate_operator_failures{instance="a:7400"}
+        values: 3x12 0x5
+    alert_rule_test:
+      - {eval_time: 9m, alertname: QuorateOperatorObjectsRefused}
+      - eval_time: 11m
+        alertname: QuorateOperatorObjectsRefused
+        exp_alerts:
+          - exp_labels: {severity: warning, kind: PodMonitor}
+            exp_annotations:
+              summary: Objects of the kind PodMonitor are refused
+              description: "`quorate scrape targets` shows which ones, with their errors."
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateOperatorObjectsRefused.md
+      - {eval_time: 14m, alertname: QuorateOperatorObjectsRefused}
+      - {eval_time: 9m, alertname: QuorateKubernetesNotFollowed}
+      - eval_time: 11m
+        alertname: QuorateKubernetesNotFollowed
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:7400"}
+            exp_annotations:
+              summary: a:7400 can't follow the objects in Kubernetes
+              description: Its targets and rules may be out of date. `quorate scrape targets` shows the errors.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateKubernetesNotFollowed.md
+      - {eval_time: 14m, alertname: QuorateKubernetesNotFollowed}
+
   - name: alerts are left out once, and samples of rules for a long time
     interval: 1m
     input_series:

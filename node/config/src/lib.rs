@@ -12,6 +12,7 @@ mod example;
 mod kafka;
 mod limits;
 mod load;
+mod operator;
 pub mod patterns;
 mod peers;
 mod push;
@@ -31,6 +32,7 @@ pub use example::{Key, declared_keys, effective, example};
 pub use kafka::{KafkaConfig, KafkaTopic, MessageFormat};
 pub use limits::{LimitsConfig, show_limit};
 pub use load::{Environment, Loaded, Sources, environment_variable, flag, load};
+pub use operator::{NamespaceTenant, OperatorConfig};
 pub use peers::{Peer, Peers};
 pub use push::{List, Names, OtlpConfig, PushgatewayConfig, SocketProtocol, SocketsConfig};
 pub use sections::{

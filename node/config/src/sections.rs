@@ -11,6 +11,7 @@ use quorate_query::Features;
 
 use crate::kafka::KafkaConfig;
 use crate::limits::LimitsConfig;
+use crate::operator::OperatorConfig;
 use crate::peers::{Peer, Peers};
 use crate::push::{List, Names, OtlpConfig, PushgatewayConfig, SocketsConfig};
 use crate::slot::section;
@@ -147,6 +148,9 @@ section! {
         pub pushgateway: PushgatewayConfig = PushgatewayConfig::default(),
         /// The Kafka topics that the cluster consumes. Give all nodes the same values.
         pub kafka: KafkaConfig = KafkaConfig::default(),
+        /// The ServiceMonitors, PodMonitors and PrometheusRules of a Kubernetes cluster. Give all nodes the same
+        /// values.
+        pub operator: OperatorConfig = OperatorConfig::default(),
         /// The read path: consistency, limits and caching of queries.
         pub read: ReadConfig = ReadConfig::default(),
         /// The limits that a new cluster starts with. They are used once, when the cluster is formed. Change

@@ -7,14 +7,15 @@ use quorate_analysis::{Analyzer, Diagnoser};
 use quorate_backup::Backups;
 use quorate_backup::recovery::Recovery;
 use quorate_clean::Cleaner;
-use quorate_cluster::Ownership;
+use quorate_cluster::{Ownership, WorkKey};
 use quorate_config::Config;
 use quorate_context::{Context, Spawner};
 use quorate_dashboards::Dashboards;
 use quorate_metrics::Metrics;
+use quorate_operator::{Operator, ReadOnlyCopies};
 use quorate_pushgateway::Pushgateway;
 use quorate_record_groups::Traces;
-use quorate_ruler::Ruler;
+use quorate_ruler::{RULES_TABLE, Ruler};
 use quorate_scrape_service::Scraping;
 
 use super::groups::Groups;
@@ -29,6 +30,8 @@ pub(super) struct Features {
     pub pushgateway: Arc<Pushgateway>,
     pub ruler: Arc<Ruler>,
     pub dashboards: Arc<Dashboards>,
+    /// The ruler as users reach it: it refuses to change copies of PrometheusRules.
+    pub user_ruler: Arc<ReadOnlyCopies>,
     pub backups: Arc<Backups>,
     pub recovery: Arc<Recovery>,
     pub traces: Arc<Traces>,
@@ -66,6 +69,7 @@ impl Features {
         let ruler = start_ruler(&context, groups, paths, &scraping, cells.http_scheme);
         let diagnoser = Arc::new(Diagnoser::new(&context, ruler.clone()));
         ruler.diagnose_with(Arc::<Diagnoser>::downgrade(&diagnoser));
+        start_operator(&context, &scraping, &ruler);
         let cleaner = quorate_clean_service::start(&context);
         // Only pushed samples are cleaned.
         let cleaned = context.with_write(cleaner.clone());
@@ -98,6 +102,7 @@ impl Features {
                 groups.audit(),
                 groups.gate.clone(),
             )),
+            user_ruler: Arc::new(ReadOnlyCopies::new(ruler.clone(), &config.operator)),
             ruler,
             traces,
         }
@@ -154,6 +159,23 @@ fn start_ruler(
         .tasks
         .essential("rules", ruler.clone().run(queries, write, scraping.clone()));
     ruler
+}
+
+/// The operator's objects become jobs of the scraper and rules of the ruler.
+fn start_operator(context: &Context, scraping: &Scraping, ruler: &Arc<Ruler>) {
+    if !context.config.operator.is_on() {
+        return;
+    }
+    let ownership = context.ownership.clone();
+    let operator = Operator::new(quorate_operator::Parts {
+        config: context.config.clone(),
+        scraper: scraping.scraper(),
+        ruler: ruler.clone(),
+        leadership_changes: ownership.subscribe(),
+        leads: Box::new(move || ownership.owns(WorkKey::Group(RULES_TABLE.group))),
+    });
+    context.metrics.register(|registry| operator.register(registry));
+    context.tasks.essential("operator", Box::pin(operator.run()));
 }
 
 impl Spawner for Tasks {

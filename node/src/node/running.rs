@@ -176,7 +176,7 @@ impl Core for Node {
             }),
             backups: self.features.backups.clone(),
             recovery: self.features.recovery.clone(),
-            ruler: self.features.ruler.clone(),
+            ruler: self.features.user_ruler.clone(),
             dashboards: self.features.dashboards.clone(),
             scrape: self.features.scraping.clone(),
             traces: self.features.traces.clone(),

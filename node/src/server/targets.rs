@@ -24,6 +24,7 @@ const CRATES: &[&str] = &[
     "quorate_kafka",
     "quorate_metrics",
     "quorate_notifier",
+    "quorate_operator",
     "quorate_pushgateway",
     "quorate_read",
     "quorate_record_groups",

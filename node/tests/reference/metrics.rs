@@ -24,7 +24,7 @@ const INTRODUCTION: &str = "\
 Each node serves its metrics at `/metrics` on its HTTP port. Unless `own_metrics_interval` is 0, it also stores them in
 the tenant `default`, with the labels `job=\"quorate\"` and `instance`.
 
-A metric with labels appears after its first use, and the metrics of Kafka, sockets and OpenID Connect appear only if
+A metric with labels appears after its first use, and the metrics of Kafka, the operator's objects, sockets and OpenID Connect appear only if
 that feature is configured. The label `group` is the id of a Raft group: 0 is the meta group, 65536 is the rules group,
 those from 131072 on hold spans, and the others are shards. A histogram has the series `_bucket`, `_sum` and `_count`.
 ";
@@ -101,7 +101,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("Anomaly functions", &["fit"]),
     ("Rules and notifications", &["rule", "alerts_", "notification"]),
     ("External Alertmanagers", &["alertmanager"]),
-    ("Scraping", &["scrape"]),
+    ("Scraping", &["scrape", "operator_"]),
     ("Cleaning", &["cleaning_", "pair_", "aggregation_"]),
     (
         "Kafka, sockets and the Pushgateway",
@@ -236,9 +236,10 @@ fn metrics_after_a_refusal(dir: &Path) -> String {
 /// Every metric of a node.
 fn node_metrics() -> BTreeMap<String, Metric> {
     let dir = tempfile::tempdir().unwrap();
-    let kafka = Metrics::new(&Config::default());
-    quorate_kafka::register_example_metrics(&kafka);
-    let mut found = read(&kafka.render_text().unwrap());
+    let optional = Metrics::new(&Config::default());
+    quorate_kafka::register_example_metrics(&optional);
+    optional.register(quorate_operator::register_example_metrics);
+    let mut found = read(&optional.render_text().unwrap());
     found.extend(read(&metrics_after_a_refusal(&dir.path().join("refusing"))));
 
     let mut missing = BTreeSet::new();

@@ -11,15 +11,15 @@ use crate::support::secured::free_address;
 const TOKENS: &str = "admin,admin,1,\"system:masters\"\nscraper,scraper,2\n";
 
 /// An API server with its etcd. Both end with the test.
-struct ApiServer {
-    url: String,
+pub(super) struct ApiServer {
+    pub url: String,
     programs: Vec<Child>,
     agent: ureq::Agent,
-    dir: tempfile::TempDir,
+    pub dir: tempfile::TempDir,
 }
 
 impl ApiServer {
-    fn start() -> ApiServer {
+    pub(super) fn start() -> ApiServer {
         // The server makes its certificate only when it starts.
         let tls = ureq::tls::TlsConfig::builder()
             .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
@@ -74,17 +74,22 @@ impl ApiServer {
         self.programs.last_mut().unwrap()
     }
 
-    fn create(&self, path: &str, object: &Value) {
-        let request = self.agent.post(format!("{}{path}", self.url));
-        let request = request.header("authorization", "Bearer admin");
-        request
-            .content_type("application/json")
-            .send(object.to_string())
-            .unwrap();
+    pub(super) fn create(&self, path: &str, object: &Value) {
+        self.send("POST", path, &object.to_string());
+    }
+
+    /// Sends YAML, or JSON, as the administrator.
+    pub(super) fn send(&self, method: &str, path: &str, body: &str) {
+        let request = ureq::http::Request::builder()
+            .method(method)
+            .uri(format!("{}{path}", self.url))
+            .header("authorization", "Bearer admin")
+            .header("content-type", "application/yaml");
+        self.agent.run(request.body(body).unwrap()).unwrap();
     }
 
     /// A namespace with one pod on a node, and the endpoints that name it.
-    fn add_pod(&self, namespace: &str, node: &str, ip: &str) {
+    pub(super) fn add_pod(&self, namespace: &str, node: &str, ip: &str) {
         let (path, metadata) = (format!("/api/v1/namespaces/{namespace}"), json!({"name": "app"}));
         self.create("/api/v1/namespaces", &json!({"metadata": {"name": namespace}}));
         self.create(

@@ -5,6 +5,7 @@ mod alertmanagers;
 mod beside_prometheus;
 mod discovery;
 mod kubernetes;
+mod operator;
 mod providers;
 
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -35,6 +35,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "testbed",
             "access",
             "scrape",
+            "operator",
             "alertmanagers",
             "clean",
             "agent",

@@ -109,6 +109,19 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "operator",
+        &[
+            "proto",
+            "series",
+            "alerting",
+            "api",
+            "config",
+            "runtime",
+            "ruler-api",
+            "scrape",
+        ],
+    ),
+    (
         "clean",
         &[
             "yaml", "fault", "series", "proto", "ingest", "query", "relabel", "api", "runtime",
@@ -403,6 +416,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
             "scrape",
             "ruler-api",
             "scrape-service",
+            "operator",
             "clean-service",
             "context",
             "cli",
@@ -459,6 +473,7 @@ const NESTED: &[(&str, &str)] = &[
     ("metrics", "node/metrics"),
     ("access", "node/access"),
     ("scrape", "node/sources/scrape"),
+    ("operator", "node/sources/operator"),
     ("alertmanagers", "node/alertmanagers"),
     ("clean", "node/clean"),
     ("agent", "cli/agent"),

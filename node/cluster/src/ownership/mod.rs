@@ -46,6 +46,8 @@ pub enum WorkKey<'a> {
     },
     /// One of many pieces of work. Consecutive numbers go to the shards in turn.
     Numbered(u32),
+    /// Work that writes to a Raft group. It belongs to that group.
+    Group(GroupId),
 }
 
 impl WorkKey<'_> {
@@ -53,6 +55,7 @@ impl WorkKey<'_> {
         let ring = &view.ring;
         match self {
             WorkKey::Singleton => Some(META_GROUP),
+            WorkKey::Group(group) => Some(group),
             WorkKey::Series { tenant, labels } => Some(ring.shard_of_key(quorate_ring::shard_key(
                 tenant,
                 labels.get("job"),

@@ -2,6 +2,7 @@
 
 mod checker;
 mod join;
+mod operator;
 mod push;
 mod store;
 mod traces;
@@ -44,6 +45,7 @@ pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[
     checker.storage(config);
     checker.store(config);
     checker.traces(&config.traces);
+    checker.operator(&config.operator);
     checker.findings
 }
 

@@ -132,10 +132,9 @@ fn changes(
     with_lines: bool,
 ) -> Vec<RuleGroupChange> {
     let mut versions: BTreeMap<(&str, &str), [Option<&RuleGroup>; 2]> = BTreeMap::new();
-    for old in in_force
-        .iter()
-        .filter(|old| prune || wanted.contains_key(&old.namespace))
-    {
+    for old in in_force.iter().filter(|old| {
+        (prune && quorate_ruler_api::is_prunable(&old.namespace)) || wanted.contains_key(&old.namespace)
+    }) {
         versions.entry((&old.namespace, &old.group.name)).or_default()[0] = Some(&old.group);
     }
     for (namespace, groups) in wanted {

@@ -5,10 +5,12 @@
 pub mod alert_preview;
 mod diagnoser;
 mod external_alerting;
+mod kubernetes;
 mod requests;
 
 pub use diagnoser::AlertDiagnoser;
 pub use external_alerting::{AlertLabeling, ExternalAlerting, NoExternalAlerting, RuleAlerts};
+pub use kubernetes::{KUBERNETES_PREFIX, is_prunable};
 pub use requests::{
     LoadedGroup, LoadedRule, NotifySource, RulerApi, RulerRequest, RulerResponse, Tested, ToldAlert,
 };

@@ -92,7 +92,10 @@ impl Worker {
         prune: bool,
     ) -> Result<RulerResponse, ApiError> {
         let known = self.tenant.rules.iter().map(|(name, _)| name);
-        let gone = known.filter(|name| prune || namespaces.contains_key(&name.namespace));
+        let gone = known.filter(|name| {
+            (prune && quorate_ruler_api::is_prunable(&name.namespace))
+                || namespaces.contains_key(&name.namespace)
+        });
         let mut groups: BTreeMap<GroupName, Option<RuleGroup>> =
             gone.map(|name| (name.clone(), None)).collect();
         for (namespace, new) in namespaces {

@@ -5,7 +5,7 @@
 
 mod backend;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,7 +52,9 @@ pub fn start(context: &Context) -> Arc<Scraping> {
 
 /// Scraping on this node.
 pub struct Scraping {
-    scraper: Scraper,
+    scraper: Arc<Scraper>,
+    /// The tenants that may have jobs or problems without a `prometheus.yml`.
+    operator_tenants: BTreeSet<String>,
     alertmanagers: Alertmanagers,
     documents: DocumentStore,
     peers: Arc<Peers>,
@@ -73,7 +75,8 @@ impl Scraping {
         let max_alerts = config.alerting.max_alerts as usize;
         Scraping {
             alertmanagers: Alertmanagers::new(context.clock.clone(), options.clone(), max_alerts),
-            scraper: Scraper::new(Arc::new(ClusterBackend(context.clone())), options),
+            scraper: Arc::new(Scraper::new(Arc::new(ClusterBackend(context.clone())), options)),
+            operator_tenants: config.operator.tenants().into_iter().map(str::to_owned).collect(),
             documents: context.documents.clone(),
             peers: context.peers.clone(),
             reading: Reading {
@@ -86,6 +89,11 @@ impl Scraping {
             runtime: tokio::runtime::Handle::current(),
             unusable: Mutex::default(),
         }
+    }
+
+    /// The scraper, for other sources of jobs.
+    pub fn scraper(&self) -> Arc<Scraper> {
+        self.scraper.clone()
     }
 
     /// Stops all scraping, for the shutdown. It writes no stale markers, because other nodes take the targets over.
@@ -279,7 +287,7 @@ impl ScrapeApi for Scraping {
     fn targets<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, ListTargetsResponse> {
         async move {
             let mut all = self.own_targets(tenant, true);
-            if !self.reload().contains_key(tenant) {
+            if !self.reload().contains_key(tenant) && !self.operator_tenants.contains(tenant) {
                 return all;
             }
             for answer in self.ask_others(tenant).await {

@@ -1,0 +1,49 @@
+//! The connection to the API server, which all watches and reads share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_config::Config;
+use quorate_scrape::kubernetes::{Api, ApiError, ApiServer, SetupError};
+use tokio::sync::Mutex;
+
+/// The time from one failed attempt to the next.
+pub(crate) const RETRY: Duration = Duration::from_secs(5);
+
+/// Why the API server gave no objects.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RequestError {
+    #[error("this node runs in no pod; set operator.kubeconfig_file")]
+    NotInCluster,
+    #[error(transparent)]
+    Setup(SetupError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
+}
+
+pub(crate) struct Connection {
+    server: ApiServer,
+    api: Mutex<Option<Arc<Api>>>,
+    /// The largest response.
+    pub max_bytes: usize,
+}
+
+impl Connection {
+    pub(crate) fn new(config: &Config) -> Connection {
+        Connection {
+            server: ApiServer::new(config.operator.kubeconfig_file.clone()),
+            api: Mutex::default(),
+            max_bytes: config.scrape.max_body_bytes.bytes(),
+        }
+    }
+
+    /// The server and login as the kubeconfig has them now. It is the same `Arc` as long as they are the same.
+    pub(crate) async fn api(&self) -> Result<Arc<Api>, RequestError> {
+        let mut api = self.api.lock().await;
+        match self.server.renew(&mut api).await {
+            Ok(_) => Ok(api.clone().expect("a renewal that succeeds leaves an API")),
+            Err(SetupError::NotInCluster { .. }) => Err(RequestError::NotInCluster),
+            Err(error) => Err(RequestError::Setup(error)),
+        }
+    }
+}

@@ -1,0 +1,204 @@
+//! The logins, certificates and proxies of an endpoint, as the keys of `http_config`.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::fields::{Fields, Keys};
+use crate::secrets::{Secrets, Source, SourceKind};
+
+/// The most Secrets and ConfigMaps of one monitor. Every node reads each of them again and again.
+const MAX_SOURCES: usize = 64;
+
+/// Reads the endpoints of one monitor. All Secrets and ConfigMaps are those of its own namespace.
+pub(super) struct HttpReader<'a> {
+    pub namespace: &'a str,
+    pub may_name_files: bool,
+    pub secrets: &'a Secrets,
+    /// What the monitor names.
+    pub sources: BTreeSet<Source>,
+    /// Whether one of them hasn't been read yet.
+    pub is_waiting: bool,
+}
+
+fn put(keys: &mut Keys, key: &str, value: Option<impl Into<Value>>) {
+    keys.extend(value.map(|value| (key.to_owned(), value.into())));
+}
+
+impl HttpReader<'_> {
+    pub(super) fn read(&mut self, endpoint: &mut Fields<'_>, job: &mut Keys) {
+        endpoint.rename(
+            &[
+                ("followRedirects", "follow_redirects"),
+                ("enableHttp2", "enable_http2"),
+            ],
+            job,
+        );
+        self.connection(endpoint, job);
+        put(job, "bearer_token_file", self.file(endpoint, "bearerTokenFile"));
+        put(job, "bearer_token", self.secret(endpoint, "bearerTokenSecret"));
+        if let Some(mut fields) = endpoint.section("basicAuth") {
+            let mut keys = Keys::new();
+            for key in ["username", "password"] {
+                put(&mut keys, key, self.secret(&mut fields, key));
+            }
+            fields.finish();
+            put(job, "basic_auth", Some(keys));
+        }
+        if let Some(mut fields) = endpoint.section("authorization") {
+            let mut keys = Keys::new();
+            fields.rename(&[("type", "type")], &mut keys);
+            put(&mut keys, "credentials", self.secret(&mut fields, "credentials"));
+            fields.finish();
+            put(job, "authorization", Some(keys));
+        }
+        if let Some(mut fields) = endpoint.section("oauth2") {
+            let mut keys = Keys::new();
+            fields.rename(
+                &[
+                    ("tokenUrl", "token_url"),
+                    ("scopes", "scopes"),
+                    ("endpointParams", "endpoint_params"),
+                ],
+                &mut keys,
+            );
+            put(
+                &mut keys,
+                "client_id",
+                self.secret_or_config_map(&mut fields, "clientId"),
+            );
+            put(
+                &mut keys,
+                "client_secret",
+                self.secret(&mut fields, "clientSecret"),
+            );
+            self.connection(&mut fields, &mut keys);
+            fields.finish();
+            put(job, "oauth2", Some(keys));
+        }
+    }
+
+    /// TLS and the proxy, which an endpoint and its `oauth2` have alike.
+    fn connection(&mut self, fields: &mut Fields<'_>, keys: &mut Keys) {
+        fields.rename(
+            &[
+                ("proxyUrl", "proxy_url"),
+                ("noProxy", "no_proxy"),
+                ("proxyFromEnvironment", "proxy_from_environment"),
+            ],
+            keys,
+        );
+        if let Some(mut headers) = fields.section("proxyConnectHeader") {
+            let mut all = Keys::new();
+            for name in headers.keys() {
+                let values = headers.sections(&name).into_iter();
+                let values: Vec<String> = values
+                    .filter_map(|value| self.value(value, SourceKind::Secret))
+                    .collect();
+                all.insert(name, values.into());
+            }
+            put(keys, "proxy_connect_header", Some(all));
+        }
+        put(
+            keys,
+            "tls_config",
+            fields.section("tlsConfig").map(|tls| self.tls(tls)),
+        );
+    }
+
+    fn tls(&mut self, mut fields: Fields<'_>) -> Keys {
+        let mut keys = Keys::new();
+        let names = [
+            ("insecureSkipVerify", "insecure_skip_verify"),
+            ("serverName", "server_name"),
+            ("minVersion", "min_version"),
+            ("maxVersion", "max_version"),
+        ];
+        fields.rename(&names, &mut keys);
+        for key in ["ca", "cert"] {
+            put(&mut keys, key, self.secret_or_config_map(&mut fields, key));
+        }
+        put(&mut keys, "key", self.secret(&mut fields, "keySecret"));
+        for (field, key) in [
+            ("caFile", "ca_file"),
+            ("certFile", "cert_file"),
+            ("keyFile", "key_file"),
+        ] {
+            put(&mut keys, key, self.file(&mut fields, field));
+        }
+        fields.finish();
+        keys
+    }
+
+    fn file(&self, fields: &mut Fields<'_>, key: &str) -> Option<String> {
+        let path = fields.text(key)?;
+        if !self.may_name_files {
+            fields.error(
+                key,
+                "only monitors in operator.trusted_namespaces may name files; use a Secret",
+            );
+            return None;
+        }
+        Some(path)
+    }
+
+    fn secret(&mut self, fields: &mut Fields<'_>, key: &str) -> Option<String> {
+        self.value(fields.section(key)?, SourceKind::Secret)
+    }
+
+    fn secret_or_config_map(&mut self, fields: &mut Fields<'_>, key: &str) -> Option<String> {
+        let mut either = fields.section(key)?;
+        let given = (either.section("secret"), either.section("configMap"));
+        either.finish();
+        match given {
+            (Some(_), Some(_)) => {
+                fields.error(key, "`secret` and `configMap` are both given; keep one");
+                None
+            }
+            (Some(secret), None) => self.value(secret, SourceKind::Secret),
+            (None, config_map) => self.value(config_map?, SourceKind::ConfigMap),
+        }
+    }
+
+    /// The value that a name and a key refer to.
+    fn value(&mut self, mut reference: Fields<'_>, kind: SourceKind) -> Option<String> {
+        let (name, key) = (
+            reference.text("name").unwrap_or_default(),
+            reference.text("key").unwrap_or_default(),
+        );
+        // Programs in Go write an empty reference where there is none.
+        if name.is_empty() && key.is_empty() {
+            return None;
+        }
+        let is_optional = reference.flag("optional") == Some(true);
+        let mut value = None;
+        match Source::new(kind, self.namespace, &name) {
+            None => reference.error(
+                "name",
+                &format!("expected the name of a {kind:?}, found {name:?}"),
+            ),
+            Some(source) if self.sources.len() == MAX_SOURCES && !self.sources.contains(&source) => {
+                reference.error(
+                    "name",
+                    &format!("a monitor may name at most {MAX_SOURCES} Secrets and ConfigMaps"),
+                );
+            }
+            Some(source) => {
+                match self.secrets.get(&source, &key) {
+                    Some(Ok(found)) => value = Some(found.to_owned()),
+                    Some(Err(why)) if is_optional => {
+                        reference.error(
+                            "name",
+                            &format!("{why}; as for the operator, `optional` has no effect"),
+                        );
+                    }
+                    Some(Err(why)) => reference.error("name", &why),
+                    None => self.is_waiting = true,
+                }
+                self.sources.insert(source);
+            }
+        }
+        reference.finish();
+        value
+    }
+}

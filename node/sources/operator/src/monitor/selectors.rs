@@ -1,0 +1,112 @@
+//! Reads which objects a monitor selects, within what its namespace may see.
+
+use std::collections::BTreeSet;
+
+use quorate_config::OperatorConfig;
+use quorate_scrape::kubernetes::Resource;
+use serde_json::Value;
+
+use super::fields::Fields;
+use crate::object::Kind;
+use crate::selection::{Namespaces, Requirement, Selection};
+
+pub(super) fn read(spec: &mut Fields<'_>, kind: Kind, namespace: &str, config: &OperatorConfig) -> Selection {
+    let mut role = Resource::Pod;
+    if kind == Kind::ServiceMonitor {
+        let uses_slices = choice(spec, "serviceDiscoveryRole", ["Endpoints", "EndpointSlice"]);
+        role = match uses_slices.unwrap_or(config.endpoint_slices) {
+            true => Resource::EndpointSlice,
+            false => Resource::Endpoints,
+        };
+    }
+    let selects_role = choice(spec, "selectorMechanism", ["RelabelConfig", "RoleSelector"]) == Some(true);
+    let mut attaches_nodes = false;
+    if let Some(mut attach) = spec.section("attachMetadata") {
+        attaches_nodes = attach.flag("node") == Some(true);
+        attach.finish();
+    }
+    Selection {
+        role,
+        namespaces: namespaces(spec, namespace, config),
+        requirements: spec.section("selector").map(requirements).unwrap_or_default(),
+        matches_own_labels: selects_role || role == Resource::Pod,
+        attaches_nodes,
+    }
+}
+
+/// Whether a field has the second of two values.
+fn choice(fields: &mut Fields<'_>, key: &str, [first, second]: [&str; 2]) -> Option<bool> {
+    let value = fields.text(key)?;
+    if value != first && value != second {
+        fields.error(key, &format!("expected {first} or {second}, found {value:?}"));
+    }
+    Some(value == second)
+}
+
+fn namespaces(spec: &mut Fields<'_>, own: &str, config: &OperatorConfig) -> Namespaces {
+    let (tenant, is_trusted) = (config.tenant_of(own), config.trusts(own));
+    let (mut names, mut is_any) = (Vec::new(), false);
+    if let Some(mut selector) = spec.section("namespaceSelector") {
+        (names, is_any) = (selector.texts("matchNames"), selector.flag("any") == Some(true));
+        selector.finish();
+    }
+    match (is_any, is_trusted) {
+        (true, true) => return Namespaces::All,
+        (true, false) => return Namespaces::OfTenant(tenant.unwrap_or_default().to_owned()),
+        _ if names.is_empty() => names.push(own.to_owned()),
+        _ => {}
+    }
+    let (key, watched) = ("namespaceSelector.matchNames", &config.watched_namespaces.0);
+    for name in &names {
+        if !is_trusted && config.tenant_of(name) != tenant {
+            spec.error(key, &format!("{name:?} is no namespace of this tenant; only monitors in operator.trusted_namespaces may select it"));
+        } else if !watched.is_empty() && !watched.contains(name) {
+            spec.warn(
+                key,
+                &format!("nothing is found in {name:?}, because it is not in operator.watched_namespaces"),
+            );
+        }
+    }
+    Namespaces::Named(names.into_iter().collect())
+}
+
+fn requirements(mut selector: Fields<'_>) -> Vec<Requirement> {
+    let mut all = Vec::new();
+    if let Some(mut labels) = selector.section("matchLabels") {
+        for key in labels.keys() {
+            match labels.take_exactly(&key) {
+                Some(Value::String(value)) => all.push(Requirement {
+                    key,
+                    values: Some([value].into()),
+                    is_negated: false,
+                }),
+                _ => labels.error(&key, "expected a text"),
+            }
+        }
+    }
+    for mut term in selector.sections("matchExpressions") {
+        let (key, operator) = (
+            term.text("key").unwrap_or_default(),
+            term.text("operator").unwrap_or_default(),
+        );
+        let values: BTreeSet<String> = term.texts("values").into_iter().collect();
+        match (operator.as_str(), values.is_empty()) {
+            _ if key.is_empty() => term.error("key", "expected the name of a label"),
+            ("In" | "NotIn", false) | ("Exists" | "DoesNotExist", true) => {}
+            ("In" | "NotIn", true) => term.error("values", &format!("{operator} needs at least one")),
+            ("Exists" | "DoesNotExist", false) => term.error("values", &format!("{operator} takes none")),
+            _ => term.error(
+                "operator",
+                &format!("expected In, NotIn, Exists or DoesNotExist, found {operator:?}"),
+            ),
+        }
+        term.finish();
+        all.push(Requirement {
+            key,
+            values: Some(values).filter(|values| !values.is_empty()),
+            is_negated: operator.contains("Not"),
+        });
+    }
+    selector.finish();
+    all
+}

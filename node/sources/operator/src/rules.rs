@@ -1,0 +1,110 @@
+//! The PrometheusRules of mapped namespaces. Every node reads them, so that a new leader can copy them at once.
+
+use std::collections::BTreeMap;
+
+use quorate_alerting::rules::{Reading, read_rule_file};
+use quorate_config::Config;
+use serde_json::json;
+
+use crate::copier::{Groups, Outcome, Wanted};
+use crate::object::{Kind, Name, Object, to_yaml};
+use crate::report::{Findings, Report};
+use crate::store::{Changes, Store};
+
+const KIND: Kind = Kind::PrometheusRule;
+
+#[derive(Default)]
+pub(crate) struct Rules(BTreeMap<Name, Entry>);
+
+struct Entry {
+    tenant: String,
+    /// `None` if it has errors.
+    groups: Option<Groups>,
+    findings: Findings,
+}
+
+impl Entry {
+    fn read(name: &Name, object: &Object, tenant: &str, config: &Config) -> Entry {
+        let manifest = json!({"kind": KIND.to_string(), "metadata": {"name": name.name}, "spec": object.value()["spec"]});
+        let reading = Reading {
+            features: config.query_features(),
+            ignores_unknown_keys: false,
+        };
+        let (mut groups, mut findings) = (None, Findings::default());
+        // The positions are left out, because nobody has seen this text.
+        match read_rule_file(&to_yaml(&manifest), reading) {
+            Ok(file) => {
+                groups = Some(
+                    file.documents
+                        .into_iter()
+                        .flat_map(|document| document.groups)
+                        .collect(),
+                );
+                findings
+                    .warnings
+                    .extend(file.warnings.into_iter().map(|warning| warning.what));
+            }
+            Err(errors) => findings.errors.extend(errors.into_iter().map(|error| error.what)),
+        }
+        Entry {
+            tenant: tenant.to_owned(),
+            groups,
+            findings,
+        }
+    }
+}
+
+impl Rules {
+    pub(crate) fn update(&mut self, store: &Store, changes: &Changes, config: &Config) {
+        for (_, name) in changes.iter().filter(|(kind, _)| *kind == KIND) {
+            match store
+                .get(KIND, name)
+                .zip(config.operator.tenant_of(&name.namespace))
+            {
+                Some((object, tenant)) => self
+                    .0
+                    .insert(name.clone(), Entry::read(name, object, tenant, config)),
+                None => self.0.remove(name),
+            };
+        }
+    }
+
+    pub(crate) fn wanted(&self, store: &Store, config: &Config) -> Wanted {
+        let mut wanted = Wanted::default();
+        for tenant in config.operator.tenants() {
+            wanted.tenants.insert(tenant.to_owned(), BTreeMap::new());
+        }
+        for (name, entry) in &self.0 {
+            let objects = wanted.tenants.entry(entry.tenant.clone()).or_default();
+            objects.insert(name.clone(), entry.groups.clone());
+        }
+        let uncertain = store.watches(KIND).filter(|(_, watch)| !watch.is_current);
+        wanted
+            .uncertain
+            .extend(uncertain.map(|(namespace, _)| namespace.to_owned()));
+        // Without any answer, even the copies of namespaces that are no longer watched stay.
+        if store.watches(KIND).all(|(_, watch)| !watch.is_current) {
+            wanted.uncertain.insert(String::new());
+        }
+        wanted
+    }
+
+    pub(crate) fn report(&self, report: &mut Report<'_>, outcome: &Outcome) {
+        for (tenant, why) in &outcome.failed {
+            report.failure_of_tenant(tenant, &format!("can't copy PrometheusRules: {why}"));
+        }
+        for (name, entry) in &self.0 {
+            let refusal = outcome.refused.get(name).map(|why| Findings {
+                errors: vec![why.clone()],
+                warnings: Vec::new(),
+            });
+            let findings = refusal.as_ref().unwrap_or(&entry.findings);
+            report.object(
+                KIND,
+                name,
+                findings,
+                "is refused, and any earlier version stays in force",
+            );
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! The operator with a real scraper, against an API server in memory. The scraper owns no target, so it calls none.
+//! `node/tests/scraping/operator.rs` has a real node and a real API server.
+#![allow(clippy::unwrap_used)]
+
+mod api_server;
+mod kube_prometheus;
+mod monitors;
+mod node;
+mod objects;
+mod rules;
+mod scale;

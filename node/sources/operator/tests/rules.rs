@@ -1,0 +1,113 @@
+//! PrometheusRules.
+
+use serde_json::{Value, json};
+
+use crate::api_server::ApiServer;
+use crate::node::{Node, await_eq};
+use crate::objects::custom;
+
+fn rule(name: &str, group: &str, expr: impl Into<Value>) -> Value {
+    let rules = json!([{"alert": "A", "expr": expr.into()}]);
+    custom(
+        "PrometheusRule",
+        name,
+        json!({"groups": [{"name": group, "rules": rules}]}),
+    )
+}
+
+/// Tenant, namespace and first expression of what the ruler has.
+fn stored(node: &Node) -> Vec<String> {
+    let all = node.rules.0.lock();
+    all.iter()
+        .map(|((tenant, namespace), groups)| format!("{tenant} {namespace} {}", groups[0].rules[0].expr))
+        .collect()
+}
+
+#[test]
+fn the_leader_copies_rules_and_a_bad_one_keeps_its_last_version() {
+    let server = ApiServer::start();
+    for object in [
+        rule("shop/a", "g", 1),
+        rule("shop/big", "refused", 1),
+        rule("pay/b", "g", "up"),
+        rule("stray/c", "g", 1),
+    ] {
+        server.put(&object);
+    }
+    let node = Node::start(&server, &[("shop", "a"), ("pay", "b")], |_| {});
+    node.await_problem("default", "namespace stray");
+    assert_eq!(stored(&node), [""; 0]);
+    node.lead();
+    await_eq(
+        || stored(&node),
+        ["a kubernetes:shop/a 1", "b kubernetes:pay/b up"],
+    );
+    node.await_problem(
+        "a",
+        "PrometheusRule shop/big is refused, and any earlier version stays in force: too many rules",
+    );
+
+    server.put(&rule("shop/a", "g", "sum("));
+    server.put(&rule("shop/d", "g", 4));
+    server.delete(&rule("pay/b", "g", "up"));
+    await_eq(
+        || stored(&node),
+        ["a kubernetes:shop/a 1", "a kubernetes:shop/d 4"],
+    );
+    node.await_problem("a", "\"A\": could not parse expression");
+}
+
+#[test]
+fn nothing_is_deleted_without_a_complete_list() {
+    let run = |status| {
+        let server = ApiServer::start();
+        server.put(&rule("shop/kept", "g", 1));
+        server.answer("prometheusrules", status);
+        let node = Node::start(&server, &[("*", "a")], |_| {});
+        let mut group = quorate_alerting::rules::RuleGroup::default();
+        group.rules.push(Default::default());
+        for namespace in ["by-hand", "kubernetes:shop/gone"] {
+            node.rules
+                .0
+                .lock()
+                .insert(("a".into(), namespace.into()), vec![group.clone()]);
+        }
+        node.lead();
+        node.await_problem(
+            "a",
+            if status == 404 {
+                "CustomResourceDefinition"
+            } else {
+                "can't watch"
+            },
+        );
+        // By the next attempt, the leader has long seen the failure.
+        let requests = server.requests();
+        await_eq(|| server.requests() > requests, true);
+        assert_eq!(
+            stored(&node),
+            ["a by-hand ", "a kubernetes:shop/gone "],
+            "{status}"
+        );
+        server.answer("prometheusrules", 200);
+        await_eq(|| stored(&node), ["a by-hand ", "a kubernetes:shop/kept 1"]);
+    };
+    std::thread::scope(|scope| {
+        for status in [403, 404, 503] {
+            scope.spawn(move || run(status));
+        }
+    });
+}
+
+#[test]
+fn large_objects_are_listed_in_smaller_pages() {
+    let server = ApiServer::start();
+    for at in 0..60 {
+        server.put(&rule(&format!("shop/r{at}"), "g", 1));
+    }
+    let node = Node::start(&server, &[("*", "a")], |config| {
+        config.scrape.max_body_bytes.0 = 2_000
+    });
+    node.lead();
+    await_eq(|| stored(&node).len(), 60);
+}

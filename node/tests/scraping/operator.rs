@@ -1,0 +1,250 @@
+//! The operator's objects on a real node. `node/sources/operator/tests` has their fields and failures.
+
+use std::time::{Duration, Instant};
+
+use super::kubernetes::ApiServer;
+use super::*;
+
+const GROUP: &str = "/apis/monitoring.coreos.com/v1";
+const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+
+/// A node that maps all namespaces to the default tenant, and trusts `monitoring`.
+fn start(cluster: &Value, token: &str) -> Node {
+    let dir = tempfile::tempdir().unwrap();
+    let kubeconfig = json!({
+        "current-context": "c",
+        "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
+        "clusters": [{"name": "c", "cluster": cluster}],
+        "users": [{"name": "u", "user": {"token": token}}],
+    });
+    let path = dir.path().join("kubeconfig");
+    std::fs::write(&path, kubeconfig.to_string()).unwrap();
+    let settings = [
+        ("QUORATE_OPERATOR_KUBECONFIG_FILE", path.to_str().unwrap()),
+        ("QUORATE_OPERATOR_NAMESPACES", "*=default"),
+        ("QUORATE_OPERATOR_TRUSTED_NAMESPACES", "monitoring"),
+        ("QUORATE_OPERATOR_SCRAPE_INTERVAL", "1s"),
+        ("QUORATE_OPERATOR_SECRET_REFRESH_INTERVAL", "1s"),
+    ];
+    Node::start_in(dir, &settings)
+}
+
+fn start_with(server: &ApiServer, token: &str) -> Node {
+    let authority = server.dir.path().join("certs/apiserver.crt");
+    start(
+        &json!({"server": server.url, "certificate-authority": authority}),
+        token,
+    )
+}
+
+/// A target that lets in only the token `new`.
+fn target() -> String {
+    serve(|_, head| match head.contains("Bearer new") {
+        true => (200, "text/plain", "answer 42\n".into()),
+        false => (401, "text/plain", String::new()),
+    })
+}
+
+/// The object `shop/app` of a kind.
+fn custom(kind: &str, spec: &Value) -> Value {
+    let metadata = json!({"namespace": "shop", "name": "app"});
+    json!({"apiVersion": "monitoring.coreos.com/v1", "kind": kind, "metadata": metadata, "spec": spec})
+}
+
+/// An endpoint that calls `target` in place of its pods, with the token of the Secret `login`.
+fn endpoint(target: &str) -> Value {
+    json!({
+        "authorization": {"credentials": {"name": "login", "key": "token"}},
+        "relabelings": [{"targetLabel": "__address__", "replacement": target}],
+    })
+}
+
+fn rule() -> Value {
+    let rules = json!([{"record": "twice", "expr": "2 * answer"}]);
+    custom(
+        "PrometheusRule",
+        &json!({"groups": [{"name": "g", "interval": "1s", "rules": rules}]}),
+    )
+}
+
+/// The number of rules that are copies of PrometheusRules.
+fn count_rules(node: &Node) -> usize {
+    let groups = data(node.http(), "/api/v1/rules", &[])["groups"].take();
+    let copies = groups
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|group| group["file"].as_str().unwrap().starts_with("kubernetes:"));
+    copies.map(|group| group["rules"].as_array().unwrap().len()).sum()
+}
+
+#[test]
+fn monitors_are_scraped_with_rotated_secrets_and_copied_rules_are_read_only() {
+    static TOKEN: Mutex<&str> = Mutex::new("b2xk");
+    let monitor = custom(
+        "PodMonitor",
+        &json!({"podMetricsEndpoints": [endpoint(&target())]}),
+    );
+    let server = serve(move |path, head| {
+        let pod = json!({"metadata": {"namespace": "shop", "name": "p"}, "spec": {"containers": [{}]}, "status": {"podIP": "p.invalid"}});
+        let body = match path.rsplit('/').next().unwrap() {
+            _ if head.contains("watch=true") => return (200, "application/json", String::new()),
+            "login" => json!({"data": {"token": *TOKEN.lock()}}),
+            "podmonitors" => json!({"items": [monitor]}),
+            "prometheusrules" => json!({"items": [rule()]}),
+            "pods" => json!({"items": [pod]}),
+            _ => json!({"items": []}),
+        };
+        (200, "application/json", body.to_string())
+    });
+    let node = start(&json!({"server": format!("http://{server}")}), "t");
+    node.await_words("scrape targets --job podMonitor/shop/app/0", "401");
+    *TOKEN.lock() = "bmV3";
+    wait_for("the recorded series", || {
+        query(node.http(), "twice{job='shop/app', pod='p'}").pop()
+    });
+
+    node.write(
+        "own.yml",
+        "groups: [{name: own, rules: [{record: one, expr: '1'}]}]",
+    );
+    for words in [
+        "rules delete kubernetes:shop/app",
+        "rules apply own.yml --namespace kubernetes:shop/app",
+    ] {
+        let said = node.run(words).unwrap_err();
+        assert!(
+            said.contains("change or delete the PrometheusRule shop/app"),
+            "{said}"
+        );
+    }
+    let said = node.run("rules apply own.yml --prune").unwrap();
+    assert!(!said.contains("shop/app"), "{said}");
+    assert_eq!(count_rules(&node), 1);
+}
+
+#[test]
+#[ignore = "needs programs from conda-forge: make test-conda"]
+fn conda_objects_of_a_real_api_server_are_followed() {
+    let (server, target) = (ApiServer::start(), target());
+    let node = start_with(&server, "scraper");
+    server.add_pod("shop", "ground", "192.0.2.1");
+    server.create(
+        "/api/v1/namespaces/shop/services",
+        &json!({"metadata": {"name": "app"}, "spec": {"ports": [{"port": 80}]}}),
+    );
+    server.create(
+        "/api/v1/namespaces/shop/secrets",
+        &json!({"metadata": {"name": "login"}, "stringData": {"token": "new"}}),
+    );
+    node.await_words("scrape targets", "the account needs `list` and `watch`");
+
+    let rules = json!([
+        {"apiGroups": ["monitoring.coreos.com"], "resources": ["servicemonitors", "podmonitors", "prometheusrules"], "verbs": ["list", "watch"]},
+        {"apiGroups": [""], "resources": ["pods", "services", "endpoints", "nodes"], "verbs": ["list", "watch"]},
+        {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]},
+    ]);
+    let (rbac, metadata) = ("/apis/rbac.authorization.k8s.io/v1", json!({"name": "scraper"}));
+    server.create(
+        &format!("{rbac}/clusterroles"),
+        &json!({"metadata": metadata, "rules": rules}),
+    );
+    let (role, user) = (
+        json!({"kind": "ClusterRole", "name": "scraper"}),
+        json!({"kind": "User", "name": "scraper"}),
+    );
+    server.create(
+        &format!("{rbac}/clusterrolebindings"),
+        &json!({"metadata": metadata, "roleRef": role, "subjects": [user]}),
+    );
+    for kind in ["ServiceMonitor", "PrometheusRule"] {
+        let plural = format!("{}s", kind.to_lowercase());
+        let schema =
+            json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+        let spec = json!({
+            "group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"kind": kind, "plural": plural},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
+        });
+        server.create(
+            DEFINITIONS,
+            &json!({"metadata": {"name": format!("{plural}.monitoring.coreos.com")}, "spec": spec}),
+        );
+    }
+    await_problems(&node, &["doesn't know the kind PodMonitor"]);
+
+    let monitor = custom(
+        "ServiceMonitor",
+        &json!({"selector": {}, "endpoints": [endpoint(&target)]}),
+    );
+    server.create(&format!("{GROUP}/namespaces/shop/servicemonitors"), &monitor);
+    server.create(&format!("{GROUP}/namespaces/shop/prometheusrules"), &rule());
+    let series = "twice{job='app', namespace='shop', service='app', pod='app', container='c'}";
+    wait_for("the recorded series", || query(node.http(), series).pop());
+
+    let began = Instant::now();
+    server.send("DELETE", "/api/v1/namespaces/shop/endpoints/app", "");
+    server.send(
+        "DELETE",
+        &format!("{GROUP}/namespaces/shop/prometheusrules/app"),
+        "",
+    );
+    wait_for("the end of the target and the rule", || {
+        let targets = data(node.http(), "/api/v1/targets", &[]);
+        (targets["activeTargets"] == json!([]) && count_rules(&node) == 0).then_some(())
+    });
+    assert!(began.elapsed() < Duration::from_secs(5));
+}
+
+/// Waits until `quorate scrape targets` has these warnings and no others.
+fn await_problems(node: &Node, expected: &[&str]) {
+    wait_for(&format!("the warnings {expected:?}"), || {
+        std::thread::sleep(Duration::from_millis(200));
+        let said = node.run("scrape targets").ok()?;
+        (said.matches("warning:").count() == expected.len()
+            && expected.iter().all(|words| said.contains(words)))
+        .then_some(())
+    });
+}
+
+/// No Service with endpoints exists, so nothing is scraped.
+#[test]
+#[ignore = "needs programs from conda-forge, and the manifests of kube-prometheus in QUORATE_KUBE_PROMETHEUS_DIR"]
+fn manual_a_node_takes_the_objects_of_kube_prometheus() {
+    let folder = std::path::PathBuf::from(std::env::var("QUORATE_KUBE_PROMETHEUS_DIR").unwrap());
+    let files = |folder: &std::path::Path| {
+        let paths = std::fs::read_dir(folder)
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
+        paths
+            .filter(|path| path.is_file())
+            .map(|path| std::fs::read_to_string(path).unwrap())
+            .collect::<Vec<_>>()
+    };
+    let server = ApiServer::start();
+    server.create("/api/v1/namespaces", &json!({"metadata": {"name": "monitoring"}}));
+    for definition in files(&folder.join("setup")) {
+        server.send("POST", DEFINITIONS, &definition);
+    }
+    let (node, mut jobs, mut rules) = (start_with(&server, "admin"), 0, 0);
+    await_problems(&node, &[]);
+    for text in files(&folder) {
+        let object: Value = serde_saphyr::from_str(&text).unwrap();
+        let count = |list: &Value| list.as_array().map_or(0, Vec::len);
+        jobs += count(&object["spec"]["endpoints"]);
+        rules += object["spec"]["groups"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(|group| count(&group["rules"]))
+            .sum::<usize>();
+        let plural = format!("{}s", object["kind"].as_str().unwrap().to_lowercase());
+        server.send("POST", &format!("{GROUP}/namespaces/monitoring/{plural}"), &text);
+    }
+    assert!(jobs > 0 && rules > 0);
+    wait_for("all jobs and rules", || {
+        let pools = data(node.http(), "/api/v1/scrape_pools", &[]);
+        (pools["scrapePools"].as_array()?.len() == jobs && count_rules(&node) == rules).then_some(())
+    });
+    await_problems(&node, &[]);
+    println!("{jobs} jobs and {rules} rules");
+}
