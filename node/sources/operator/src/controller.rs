@@ -59,7 +59,7 @@ impl Operator {
         let controller = Controller {
             store: Store::new(config.clone(), connection.clone(), update_sender),
             secrets: Secrets::new(
-                connection,
+                connection.clone(),
                 config.operator.secret_refresh_interval,
                 fetched_sender,
             ),
@@ -75,6 +75,8 @@ impl Operator {
             outcome: outcome.subscribe(),
         };
         let copier = Copier {
+            config: controller.config.clone(),
+            connection,
             ruler: parts.ruler,
             leads: parts.leads,
             leadership_changes: parts.leadership_changes,

@@ -1,6 +1,7 @@
 //! Copies PrometheusRules to the ruler while this node leads the rules group.
 //!
-//! It compares with what the ruler has and writes the difference, so a new leader simply goes on.
+//! It compares with what the ruler has and writes the difference, so a new leader simply goes on. A watch may have died
+//! in silence while another node led, so the API server has to confirm each difference first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,12 +10,14 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_alerting::rules::RuleGroup;
 use quorate_api::ApiError;
+use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_ruler_api::{KUBERNETES_PREFIX, RulerApi, RulerRequest, RulerResponse};
+use quorate_scrape::kubernetes::Collection;
 use tokio::sync::watch;
 
-use crate::connection::RETRY;
-use crate::object::Name;
+use crate::connection::{Connection, RETRY, RequestError};
+use crate::object::{Kind, Name, Object};
 
 /// How often the copies are compared if nothing changes. That also undoes a late write of a former leader.
 const RESYNC: Duration = Duration::from_secs(60);
@@ -27,6 +30,8 @@ pub(crate) type Groups = Arc<[RuleGroup]>;
 pub(crate) struct Wanted {
     /// The objects of each tenant. One without groups has errors, so its copy stays as it is.
     pub tenants: BTreeMap<String, BTreeMap<Name, Option<Groups>>>,
+    /// The [digest](Object::digest) of each of those objects.
+    pub digests: BTreeMap<Name, u64>,
     /// The namespaces whose objects are not known for sure, so their copies stay as they are. An empty name stands for all.
     pub uncertain: BTreeSet<String>,
 }
@@ -41,6 +46,8 @@ pub(crate) struct Outcome {
 }
 
 pub(crate) struct Copier {
+    pub config: Arc<Config>,
+    pub connection: Arc<Connection>,
     pub ruler: Arc<dyn RulerApi>,
     pub leads: Box<dyn Fn() -> bool + Send + Sync>,
     pub leadership_changes: watch::Receiver<()>,
@@ -79,6 +86,14 @@ impl Copier {
     async fn copy(&self, tenant: &str, wanted: &Wanted) -> Result<Vec<(Name, String)>, ApiError> {
         let mut changes = self.differences(tenant, wanted).await?;
         changes.retain(|(name, _)| !wanted.uncertain.contains(&name.namespace));
+        self.keep_confirmed(tenant, wanted, &mut changes)
+            .await
+            .map_err(|error| {
+                ApiError::new(
+                    ErrorCode::TooStale,
+                    format!("can't list them in Kubernetes: {error}"),
+                )
+            })?;
         if changes.is_empty() || self.apply(tenant, &changes).await?.is_none() {
             return Ok(Vec::new());
         }
@@ -131,6 +146,40 @@ impl Copier {
             .map(|name| (name, Vec::new()))
             .chain(changed)
             .collect())
+    }
+
+    /// Drops the changes whose objects the API server has in another version. They return when the watch catches up.
+    async fn keep_confirmed(
+        &self,
+        tenant: &str,
+        wanted: &Wanted,
+        changes: &mut Vec<(Name, Vec<RuleGroup>)>,
+    ) -> Result<(), RequestError> {
+        let (config, kind) = (&self.config.operator, Kind::PrometheusRule);
+        let watched = &config.watched_namespaces.0;
+        let mut namespaces: BTreeSet<String> =
+            changes.iter().map(|(name, _)| name.namespace.clone()).collect();
+        // The copies of other namespaces go because of the configuration, whatever Kubernetes has.
+        namespaces.retain(|namespace| {
+            config.tenant_of(namespace) == Some(tenant) && (watched.is_empty() || watched.contains(namespace))
+        });
+        let mut digests = BTreeMap::new();
+        for namespace in &namespaces {
+            let collection = Collection {
+                path: kind.path(namespace),
+                selector: vec![("labelSelector", config.selector.clone())],
+                max_bytes: self.connection.max_bytes,
+            };
+            let digest = move |value| {
+                let (name, object) = Object::new(kind, value);
+                (name, object.digest())
+            };
+            digests.extend(self.connection.api().await?.list(&collection, digest).await?.0);
+        }
+        changes.retain(|(name, _)| {
+            !namespaces.contains(&name.namespace) || digests.get(name) == wanted.digests.get(name)
+        });
+        Ok(())
     }
 
     /// Makes all of these changes or none. Returns the reason if the ruler refuses them.

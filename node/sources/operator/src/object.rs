@@ -116,6 +116,11 @@ impl Object {
         (name, object)
     }
 
+    /// Tells the versions of an object apart, leaving out its labels.
+    pub(crate) fn digest(&self) -> u64 {
+        xxh3_64(self.json.as_bytes())
+    }
+
     /// Its tree. That of a monitor or a PrometheusRule has only `created` and `spec`.
     pub(crate) fn value(&self) -> Value {
         serde_json::from_str(&self.json).unwrap_or_default()

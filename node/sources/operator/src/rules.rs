@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_alerting::rules::{Reading, read_rule_file};
 use quorate_config::Config;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::copier::{Groups, Outcome, Wanted};
 use crate::object::{Kind, Name, Object, to_yaml};
@@ -18,6 +18,7 @@ pub(crate) struct Rules(BTreeMap<Name, Entry>);
 
 struct Entry {
     tenant: String,
+    digest: u64,
     /// `None` if it has errors.
     groups: Option<Groups>,
     findings: Findings,
@@ -25,14 +26,27 @@ struct Entry {
 
 impl Entry {
     fn read(name: &Name, object: &Object, tenant: &str, config: &Config) -> Entry {
-        let manifest = json!({"kind": KIND.to_string(), "metadata": {"name": name.name}, "spec": object.value()["spec"]});
-        let reading = Reading {
-            features: config.query_features(),
-            ignores_unknown_keys: false,
+        let mut spec = object.value()["spec"].take();
+        drop_empty_durations(&mut spec);
+        let manifest =
+            to_yaml(&json!({"kind": KIND.to_string(), "metadata": {"name": name.name}, "spec": spec}));
+        let read = |ignores_unknown_keys| {
+            let reading = Reading {
+                features: config.query_features(),
+                ignores_unknown_keys,
+            };
+            read_rule_file(&manifest, reading)
         };
+        // Unknown keys are only warnings: a newer definition may give every object a new field.
+        let file = read(false).or_else(|unknown| {
+            read(true).map(|mut file| {
+                file.warnings.extend(unknown);
+                file
+            })
+        });
         let (mut groups, mut findings) = (None, Findings::default());
         // The positions are left out, because nobody has seen this text.
-        match read_rule_file(&to_yaml(&manifest), reading) {
+        match file {
             Ok(file) => {
                 groups = Some(
                     file.documents
@@ -48,9 +62,30 @@ impl Entry {
         }
         Entry {
             tenant: tenant.to_owned(),
+            digest: object.digest(),
             groups,
             findings,
         }
+    }
+}
+
+/// The definition allows an empty `interval` and `for`, and the operator leaves them out.
+fn drop_empty_durations(spec: &mut Value) {
+    fn each<'a>(parent: &'a mut Value, key: &str) -> impl Iterator<Item = &'a mut Value> + use<'a> {
+        parent
+            .get_mut(key)
+            .and_then(Value::as_array_mut)
+            .into_iter()
+            .flatten()
+    }
+    let drop_empty = |parent: &mut Value, key: &str| {
+        if let Some(value) = parent.get_mut(key).filter(|value| **value == "") {
+            *value = Value::Null;
+        }
+    };
+    for group in each(spec, "groups") {
+        drop_empty(group, "interval");
+        each(group, "rules").for_each(|rule| drop_empty(rule, "for"));
     }
 }
 
@@ -77,6 +112,7 @@ impl Rules {
         for (name, entry) in &self.0 {
             let objects = wanted.tenants.entry(entry.tenant.clone()).or_default();
             objects.insert(name.clone(), entry.groups.clone());
+            wanted.digests.insert(name.clone(), entry.digest);
         }
         let uncertain = store.watches(KIND).filter(|(_, watch)| !watch.is_current);
         wanted

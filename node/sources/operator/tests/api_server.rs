@@ -18,6 +18,8 @@ struct State {
     events: Vec<(Key, bool, Arc<str>)>,
     /// The status of all requests for a plural, in place of 200.
     failures: BTreeMap<String, u16>,
+    /// The paths whose watches get no events, and below which a `get` gets no answer.
+    stalled: Vec<String>,
     /// The path of each list.
     lists: Vec<String>,
     /// The path of each open watch.
@@ -87,6 +89,16 @@ impl ApiServer {
         self.shared.1.notify_all();
     }
 
+    /// Lets the watches of a path, and each `get` below it, fall silent. Lists are still answered.
+    pub(crate) fn stall(&self, path: &str) {
+        self.shared.0.lock().stalled.push(path.to_owned());
+    }
+
+    pub(crate) fn resume(&self) {
+        self.shared.0.lock().stalled.clear();
+        self.shared.1.notify_all();
+    }
+
     pub(crate) fn lists(&self) -> Vec<String> {
         self.shared.0.lock().lists.clone()
     }
@@ -124,7 +136,9 @@ impl ApiServer {
         if let Some(status) = state.failures.get(plural) {
             return respond(*status, "");
         }
+        let is_stalled = |state: &mut State| state.stalled.iter().any(|it| path.starts_with(it));
         if !name.is_empty() {
+            self.shared.1.wait_while(&mut state, is_stalled);
             return match state.objects.get(&(plural.into(), namespace.into(), name.into())) {
                 Some(object) => respond(200, object),
                 None => respond(404, ""),
@@ -156,6 +170,7 @@ impl ApiServer {
             }
             seen = state.events.len();
             self.shared.1.wait(&mut state);
+            self.shared.1.wait_while(&mut state, is_stalled);
         }
         let at = state.watches.iter().position(|open| open == path)?;
         state.watches.remove(at);

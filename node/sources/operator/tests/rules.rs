@@ -111,3 +111,76 @@ fn large_objects_are_listed_in_smaller_pages() {
     node.lead();
     await_eq(|| stored(&node).len(), 60);
 }
+
+#[test]
+fn a_new_leader_with_a_silent_watch_undoes_nothing() {
+    let (server, path) = (
+        ApiServer::start(),
+        "/apis/monitoring.coreos.com/v1/prometheusrules",
+    );
+    server.put(&rule("shop/edited", "g", 1));
+    server.put(&rule("shop/same", "g", 1));
+    let [former, next] = [(); 2].map(|()| Node::start(&server, &[("*", "a")], |_| {}));
+    await_eq(|| server.watches().iter().filter(|it| *it == path).count(), 2);
+    server.stall(path);
+    former.lead();
+    await_eq(|| stored(&former).len(), 2);
+
+    // The former leader has copied an edit and a new object, which the next one hasn't heard of.
+    let mut groups = former.rules.0.lock().values().next().unwrap().clone();
+    drop(former);
+    groups[0].rules[0].expr = "2".into();
+    for name in ["shop/edited", "shop/new"] {
+        server.put(&rule(name, "g", 2));
+        next.rules
+            .0
+            .lock()
+            .insert(("a".into(), format!("kubernetes:{name}")), groups.clone());
+    }
+    next.lead();
+    // All changes of a round are one request, so the missing copy shows that the round is over.
+    let expected = [
+        "a kubernetes:shop/edited 2",
+        "a kubernetes:shop/new 2",
+        "a kubernetes:shop/same 1",
+    ];
+    await_eq(|| stored(&next), expected);
+
+    server.resume();
+    server.delete(&rule("shop/new", "g", 2));
+    await_eq(|| stored(&next), [expected[0], expected[2]]);
+}
+
+#[test]
+fn copies_of_namespaces_that_are_left_out_or_given_to_another_tenant_go() {
+    let server = ApiServer::start();
+    let node = Node::start(&server, &[("shop", "b"), ("*", "a")], |config| {
+        config.operator.watched_namespaces.0 = vec!["shop".into()];
+    });
+    let mut group = quorate_alerting::rules::RuleGroup::default();
+    group.rules.push(Default::default());
+    for name in ["shop/moved", "pay/unwatched"] {
+        server.put(&rule(name, "g", 1));
+        node.rules
+            .0
+            .lock()
+            .insert(("a".into(), format!("kubernetes:{name}")), vec![group.clone()]);
+    }
+    node.lead();
+    await_eq(|| stored(&node), ["b kubernetes:shop/moved 1"]);
+}
+
+#[test]
+fn empty_durations_and_unknown_keys_refuse_no_rule() {
+    let server = ApiServer::start();
+    let rules = json!([{"alert": "A", "expr": "up", "for": "", "future": 1}]);
+    let spec = json!({"groups": [{"name": "g", "interval": "", "rules": rules}]});
+    server.put(&custom("PrometheusRule", "shop/a", spec));
+    let node = Node::start(&server, &[("*", "a")], |_| {});
+    node.lead();
+    await_eq(|| stored(&node), ["a kubernetes:shop/a up"]);
+    await_eq(
+        || node.problems("a"),
+        ["PrometheusRule shop/a: unknown key `future`"],
+    );
+}
