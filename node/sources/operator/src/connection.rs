@@ -7,7 +7,7 @@ use quorate_config::Config;
 use quorate_scrape::kubernetes::{Api, ApiError, ApiServer, SetupError};
 use tokio::sync::Mutex;
 
-/// The time from one failed attempt to the next.
+/// The time from one failed read or copy to the next.
 pub(crate) const RETRY: Duration = Duration::from_secs(5);
 
 /// Why the API server gave no objects.

@@ -203,8 +203,13 @@ impl Store {
     /// Reports the watches that fail, and the objects of namespaces without a tenant.
     pub(crate) fn report(&self, report: &mut Report<'_>) {
         for (scope, watch) in &self.watches {
+            // Kubernetes deletes the objects before their definition. While some are known, a 404 has another cause.
+            let may_be_undefined =
+                Kind::CUSTOM.contains(&scope.kind) && self.all(scope.kind).next().is_none();
             match &watch.error {
-                Some(RequestError::Api(ApiError::NotFound)) => report.missing_kind(scope.kind),
+                Some(RequestError::Api(ApiError::NotFound)) if may_be_undefined => {
+                    report.missing_kind(scope.kind)
+                }
                 Some(error) => report.failed_watch(scope.kind, &scope.namespace, error),
                 None => {}
             }

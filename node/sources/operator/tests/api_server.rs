@@ -18,6 +18,8 @@ struct State {
     events: Vec<(Key, bool, Arc<str>)>,
     /// The status of all requests for a plural, in place of 200.
     failures: BTreeMap<String, u16>,
+    /// The code of the error event with which all watches of a plural end.
+    errors: BTreeMap<String, u16>,
     /// The paths whose watches get no events, and below which a `get` gets no answer.
     stalled: Vec<String>,
     /// The path of each list.
@@ -86,6 +88,12 @@ impl ApiServer {
             200 => failures.remove(plural),
             _ => failures.insert(plural.to_owned(), status),
         };
+        self.shared.1.notify_all();
+    }
+
+    /// From now on, ends all watches of a plural with an error event.
+    pub(crate) fn end_watches(&self, plural: &str, code: u16) {
+        self.shared.0.lock().errors.insert(plural.to_owned(), code);
         self.shared.1.notify_all();
     }
 
@@ -163,6 +171,10 @@ impl ApiServer {
         state.watches.push(path.to_owned());
         let (mut seen, mut is_open) = (number("resourceVersion"), true);
         while is_open && !state.failures.contains_key(plural) {
+            if let Some(code) = state.errors.get(plural) {
+                let _ = writeln!(stream, "{}", json!({"type": "ERROR", "object": {"code": code}}));
+                break;
+            }
             for (_, is_deleted, object) in state.events[seen..].iter().filter(|(key, ..)| is_meant(key)) {
                 // An event arrives in several pieces.
                 let kind = if *is_deleted { "DELETED" } else { "MODIFIED" };

@@ -9,3 +9,4 @@ mod node;
 mod objects;
 mod rules;
 mod scale;
+mod watches;

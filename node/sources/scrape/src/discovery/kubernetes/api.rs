@@ -44,6 +44,22 @@ pub enum ApiError {
     /// The server can't continue a watch, so the objects have to be listed again.
     #[error("the watch has expired")]
     Expired,
+    /// The server has ended a watch with an event that is neither a change nor an expiry.
+    #[error("the watch has ended with the error code {0}")]
+    Ended(u64),
+}
+
+impl ApiError {
+    /// Whether a watch that failed so can go on at its last version. Otherwise it could fail there for ever.
+    pub fn is_passing(&self) -> bool {
+        matches!(
+            self,
+            ApiError::Http(
+                HttpError::Client(_)
+                    | HttpError::Status(StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE)
+            ) | ApiError::Ended(429)
+        )
+    }
 }
 
 impl From<HttpError> for ApiError {
@@ -185,7 +201,8 @@ impl Watch {
                     Some("BOOKMARK") => continue,
                     Some("ADDED" | "MODIFIED") => false,
                     Some("DELETED") => true,
-                    _ => return Err(ApiError::Expired),
+                    _ if object["code"] == 410 => return Err(ApiError::Expired),
+                    _ => return Err(ApiError::Ended(object["code"].as_u64().unwrap_or_default())),
                 };
                 events.push(Event {
                     is_deleted,

@@ -1,0 +1,72 @@
+//! Watches that fail.
+
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+
+use crate::api_server::ApiServer;
+use crate::node::{Node, await_eq};
+use crate::objects::{pod, pod_monitor};
+
+/// A node that has found the pod `a`, and watches for more.
+fn start() -> (ApiServer, Node) {
+    let server = ApiServer::start();
+    server.put(&pod("shop/a", &json!({}), "192.0.2.1"));
+    server.put(&pod_monitor("shop/all", json!({}), json!({})));
+    let node = Node::start(&server, &[("*", "default")], |_| {});
+    await_eq(|| node.pods("default", ""), ["a"]);
+    await_eq(|| server.watches().len(), 4);
+    (server, node)
+}
+
+fn lists_of_pods(server: &ApiServer) -> usize {
+    server
+        .lists()
+        .iter()
+        .filter(|path| path.ends_with("/pods"))
+        .count()
+}
+
+#[test]
+fn a_watch_goes_on_after_a_passing_failure_without_a_list() {
+    let (server, node) = start();
+    server.answer("pods", 503);
+    node.await_problem("default", "can't watch /api/v1/pods");
+    server.put(&pod("shop/b", &json!({}), "192.0.2.2"));
+    server.answer("pods", 200);
+    await_eq(|| node.pods("default", ""), ["a", "b"]);
+    await_eq(|| node.metric("quorate_operator_failures"), Some(0));
+    assert_eq!(lists_of_pods(&server), 1);
+}
+
+#[test]
+fn watches_that_keep_ending_in_errors_are_reported_and_listed_ever_more_slowly() {
+    let run = |code, words| {
+        let ((server, node), began) = (start(), Instant::now());
+        server.end_watches("pods", code);
+        node.await_problem("default", words);
+        await_eq(|| lists_of_pods(&server) >= 4, true);
+        // The pauses are at least half of one, two and four seconds.
+        assert!(began.elapsed() >= Duration::from_millis(3_500));
+        assert_eq!(node.pods("default", ""), ["a"]);
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| run(410, "the watch has expired"));
+        scope.spawn(|| run(500, "the error code 500"));
+    });
+}
+
+#[test]
+fn a_404_is_a_failure_unless_a_definition_may_be_missing() {
+    let (server, node) = start();
+    for plural in ["pods", "podmonitors", "servicemonitors"] {
+        server.answer(plural, 404);
+    }
+    node.await_problem("default", "doesn't know the kind ServiceMonitor");
+    node.await_problem("default", "can't watch /api/v1/pods");
+    node.await_problem(
+        "default",
+        "can't watch /apis/monitoring.coreos.com/v1/podmonitors",
+    );
+    assert_eq!(node.metric("quorate_operator_failures"), Some(2));
+}
