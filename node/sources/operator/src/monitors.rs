@@ -8,9 +8,12 @@ use quorate_scrape::Scraper;
 use crate::monitor::Monitor;
 use crate::object::{Kind, Name, text};
 use crate::report::{Findings, Report};
-use crate::secrets::Secrets;
+use crate::secrets::{Secrets, Source};
 use crate::store::{Changes, Store};
 use crate::targets::Targets;
+
+/// The most Secrets and ConfigMaps of one tenant. Every node reads each of them again and again, also for refused monitors.
+const MAX_SOURCES_PER_TENANT: usize = 1024;
 
 #[derive(Default)]
 pub(crate) struct Monitors(BTreeMap<(Kind, Name), Entry>);
@@ -20,8 +23,14 @@ struct Entry {
     /// When the object was created. These texts sort by time.
     created: String,
     monitor: Monitor,
-    /// Whether its tenant has no room for its jobs.
-    is_over_limit: bool,
+    /// The limit of its tenant that leaves no room for it.
+    exceeds: Option<Limit>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Limit {
+    Sources,
+    Jobs,
 }
 
 impl Monitors {
@@ -62,12 +71,35 @@ impl Monitors {
                 tenant: tenant.to_owned(),
                 created: text(&value["created"]).to_owned(),
                 monitor,
-                is_over_limit: false,
+                exceeds: None,
             };
             self.0.insert((kind, name), entry);
         }
-        secrets.follow(&self.0.values().flat_map(|entry| &entry.monitor.sources).collect());
+        self.follow_sources(secrets);
         true
+    }
+
+    /// The oldest come first, so that a new monitor can't push another one over a limit.
+    fn by_age(&mut self) -> Vec<&mut Entry> {
+        let mut entries: Vec<&mut Entry> = self.0.values_mut().collect();
+        entries.sort_by(|one, other| one.created.cmp(&other.created));
+        entries
+    }
+
+    fn follow_sources(&mut self, secrets: &mut Secrets) {
+        let mut by_tenant: BTreeMap<&str, BTreeSet<&Source>> = BTreeMap::new();
+        for entry in self.by_age() {
+            let (all, own) = (
+                by_tenant.entry(&entry.tenant).or_default(),
+                &entry.monitor.sources,
+            );
+            let more = own.iter().filter(|source| !all.contains(source)).count();
+            entry.exceeds = (all.len() + more > MAX_SOURCES_PER_TENANT).then_some(Limit::Sources);
+            if entry.exceeds.is_none() {
+                all.extend(own);
+            }
+        }
+        secrets.follow(&by_tenant);
     }
 
     /// Gives each tenant its jobs, and makes `targets` follow their selections.
@@ -75,16 +107,17 @@ impl Monitors {
         let tenants = config.operator.tenants().into_iter();
         let mut by_tenant: BTreeMap<&str, Vec<_>> = tenants.map(|tenant| (tenant, Vec::new())).collect();
         let mut selections = BTreeSet::new();
-        // The oldest come first, so that a new monitor can't push another one over the limit.
-        let mut entries: Vec<&mut Entry> = self.0.values_mut().collect();
-        entries.sort_by(|one, other| one.created.cmp(&other.created));
-        for entry in entries {
+        for entry in self.by_age() {
+            if entry.exceeds == Some(Limit::Sources) {
+                continue;
+            }
             let (Some(own), Some(all)) = (&entry.monitor.jobs, by_tenant.get_mut(entry.tenant.as_str()))
             else {
                 continue;
             };
-            entry.is_over_limit = all.len() + own.jobs.len() > config.operator.max_jobs_per_tenant as usize;
-            if !entry.is_over_limit && !own.jobs.is_empty() {
+            let is_over = all.len() + own.jobs.len() > config.operator.max_jobs_per_tenant as usize;
+            entry.exceeds = is_over.then_some(Limit::Jobs);
+            if !is_over && !own.jobs.is_empty() {
                 let feed = targets.feed(&own.selection);
                 all.extend(own.jobs.iter().map(|job| (job.clone(), feed.clone())));
                 selections.insert(&own.selection);
@@ -98,17 +131,19 @@ impl Monitors {
 
     pub(crate) fn report(&self, report: &mut Report<'_>, config: &Config) {
         let max_jobs = config.operator.max_jobs_per_tenant;
-        let over_limit = Findings {
-            errors: vec![format!(
-                "the tenant would have more than operator.max_jobs_per_tenant={max_jobs} jobs"
-            )],
+        let over = |limit: String| Findings {
+            errors: vec![format!("the tenant would have more than {limit}")],
             warnings: Vec::new(),
         };
+        let jobs = over(format!("operator.max_jobs_per_tenant={max_jobs} jobs"));
+        let sources = over(format!(
+            "{MAX_SOURCES_PER_TENANT} Secrets and ConfigMaps in its monitors"
+        ));
         for ((kind, name), entry) in &self.0 {
-            let findings = if entry.is_over_limit {
-                &over_limit
-            } else {
-                &entry.monitor.findings
+            let findings = match entry.exceeds {
+                Some(Limit::Jobs) => &jobs,
+                Some(Limit::Sources) => &sources,
+                None => &entry.monitor.findings,
             };
             report.object(*kind, name, findings, "is not scraped");
         }

@@ -17,7 +17,7 @@ use crate::connection::{Connection, RETRY, RequestError};
 use crate::object::Name;
 use crate::report::Report;
 
-/// The most reads at a time.
+/// The most reads of one tenant at a time.
 const MAX_READS: usize = 8;
 /// Kubernetes's own bound.
 const MAX_NAME_BYTES: usize = 253;
@@ -82,17 +82,28 @@ pub(crate) struct Data(BTreeMap<String, String>);
 /// The outcome of one read.
 pub(crate) type Fetched = (Source, Result<Data, RequestError>);
 
+/// Whether the API server has said what it has, or that it won't. Then other nodes, and a retry, get the same answer.
+fn is_definite(read: &Result<Data, RequestError>) -> bool {
+    matches!(
+        read,
+        Ok(_) | Err(RequestError::Api(ApiError::NotFound | ApiError::Forbidden))
+    )
+}
+
 struct Entry {
     data: Option<Data>,
     /// Why the last read failed. It follows the name of the source.
     error: Option<String>,
+    /// Whether the last read had a [definite](is_definite) outcome.
+    is_definite: bool,
     _task: AbortOnDropHandle<()>,
 }
 
 pub(crate) struct Secrets {
     connection: Arc<Connection>,
     interval: Duration,
-    reads: Arc<Semaphore>,
+    /// By tenant, so that none waits for the reads of another.
+    reads: BTreeMap<String, Arc<Semaphore>>,
     fetched: mpsc::Sender<Fetched>,
     entries: BTreeMap<Source, Entry>,
     changes: BTreeSet<Source>,
@@ -108,37 +119,45 @@ impl Secrets {
         Secrets {
             connection,
             interval,
-            reads: Arc::new(Semaphore::new(MAX_READS)),
+            reads: BTreeMap::new(),
             fetched,
             entries: BTreeMap::new(),
             changes: BTreeSet::new(),
         }
     }
 
-    /// Follows these, and forgets the others.
-    pub(crate) fn follow(&mut self, sources: &BTreeSet<&Source>) {
-        self.entries.retain(|source, _| sources.contains(source));
-        for &source in sources {
-            if !self.entries.contains_key(source) {
-                let entry = Entry {
-                    data: None,
-                    error: None,
-                    _task: self.spawn(source.clone()),
-                };
-                self.entries.insert(source.clone(), entry);
+    /// Follows these sources of each tenant, and forgets the others.
+    pub(crate) fn follow(&mut self, by_tenant: &BTreeMap<&str, BTreeSet<&Source>>) {
+        let all: BTreeSet<&Source> = by_tenant.values().flatten().copied().collect();
+        self.entries.retain(|source, _| all.contains(source));
+        for (&tenant, sources) in by_tenant {
+            let reads = self.reads.entry(tenant.to_owned());
+            let reads = reads
+                .or_insert_with(|| Arc::new(Semaphore::new(MAX_READS)))
+                .clone();
+            for &source in sources {
+                if !self.entries.contains_key(source) {
+                    let entry = Entry {
+                        data: None,
+                        error: None,
+                        is_definite: false,
+                        _task: self.spawn(source.clone(), reads.clone()),
+                    };
+                    self.entries.insert(source.clone(), entry);
+                }
             }
         }
     }
 
-    fn spawn(&self, source: Source) -> AbortOnDropHandle<()> {
-        let (connection, reads) = (self.connection.clone(), self.reads.clone());
+    fn spawn(&self, source: Source, reads: Arc<Semaphore>) -> AbortOnDropHandle<()> {
+        let connection = self.connection.clone();
         let (fetched, interval) = (self.fetched.clone(), self.interval);
         AbortOnDropHandle::new(tokio::spawn(async move {
             loop {
                 let permit = reads.acquire().await;
                 let read = source.read(&connection).await;
                 drop(permit);
-                let pause = if read.is_ok() {
+                let pause = if is_definite(&read) {
                     interval
                 } else {
                     interval.min(RETRY)
@@ -162,7 +181,7 @@ impl Secrets {
             error => format!("can't be read: {error}"),
         });
         let mut has_changed = entry.error != error;
-        entry.error = error;
+        (entry.error, entry.is_definite) = (error, is_definite(&read));
         // After any other failure, the last data stays in use.
         if matches!(read, Ok(_) | Err(RequestError::Api(ApiError::NotFound))) {
             let data = read.ok();
@@ -179,7 +198,8 @@ impl Secrets {
         std::mem::take(&mut self.changes)
     }
 
-    /// The value of a key, or why there is none. `None`: the source hasn't been read yet.
+    /// The value of a key, or why there is none. `None`: the source hasn't been read yet, which a passing failure
+    /// doesn't change.
     pub(crate) fn get(&self, source: &Source, key: &str) -> Option<Result<&str, String>> {
         let entry = self.entries.get(source)?;
         Some(match &entry.data {
@@ -188,19 +208,20 @@ impl Secrets {
                 .get(key)
                 .map(String::as_str)
                 .ok_or_else(|| format!("{source} has no text under the key {key:?}")),
+            None if !entry.is_definite => return None,
             None => Err(format!("{source} {}", entry.error.as_ref()?)),
         })
     }
 
-    /// Reports the sources whose data may be out of date. Those without data are errors of their monitors.
+    /// Reports the reads that fail, unless they are errors of their monitors.
     pub(crate) fn report(&self, report: &mut Report<'_>) {
         for (source, entry) in &self.entries {
-            if let (Some(_), Some(error)) = (&entry.data, &entry.error) {
-                report.failure(
-                    &source.name.namespace,
-                    &format!("keeps the last values of {source}, which {error}"),
-                );
-            }
+            let what = match (&entry.data, &entry.error) {
+                (Some(_), Some(error)) => format!("keeps the last values of {source}, which {error}"),
+                (None, Some(error)) if !entry.is_definite => format!("waits for {source}, which {error}"),
+                _ => continue,
+            };
+            report.failure(&source.name.namespace, &what);
         }
     }
 }

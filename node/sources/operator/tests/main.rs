@@ -9,4 +9,5 @@ mod node;
 mod objects;
 mod rules;
 mod scale;
+mod secrets;
 mod watches;

@@ -58,6 +58,13 @@ impl<'a> Fields<'a> {
         self.take_exactly(key).filter(|value| *value != "")
     }
 
+    /// Whether [`Fields::take`] would give a value.
+    pub(super) fn has(&self, key: &str) -> bool {
+        self.entries
+            .get(key)
+            .is_some_and(|value| !value.is_null() && *value != "")
+    }
+
     fn typed<T>(&mut self, key: &str, expected: &str, read: impl FnOnce(Value) -> Option<T>) -> Option<T> {
         let value = read(self.take(key)?);
         if value.is_none() {

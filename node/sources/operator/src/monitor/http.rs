@@ -36,7 +36,7 @@ impl HttpReader<'_> {
         );
         self.connection(endpoint, job);
         put(job, "bearer_token_file", self.file(endpoint, "bearerTokenFile"));
-        put(job, "bearer_token", self.secret(endpoint, "bearerTokenSecret"));
+        put(job, "bearer_token", self.token(endpoint, "bearerTokenSecret"));
         if let Some(mut fields) = endpoint.section("basicAuth") {
             let mut keys = Keys::new();
             for key in ["username", "password"] {
@@ -48,7 +48,7 @@ impl HttpReader<'_> {
         if let Some(mut fields) = endpoint.section("authorization") {
             let mut keys = Keys::new();
             fields.rename(&[("type", "type")], &mut keys);
-            put(&mut keys, "credentials", self.secret(&mut fields, "credentials"));
+            put(&mut keys, "credentials", self.token(&mut fields, "credentials"));
             fields.finish();
             put(job, "authorization", Some(keys));
         }
@@ -144,6 +144,12 @@ impl HttpReader<'_> {
 
     fn secret(&mut self, fields: &mut Fields<'_>, key: &str) -> Option<String> {
         self.value(fields.section(key)?, SourceKind::Secret)
+    }
+
+    /// The operator takes a token without a name for none, even if it has a key.
+    fn token(&mut self, fields: &mut Fields<'_>, key: &str) -> Option<String> {
+        let reference = fields.section(key).filter(|reference| reference.has("name"))?;
+        self.value(reference, SourceKind::Secret)
     }
 
     fn secret_or_config_map(&mut self, fields: &mut Fields<'_>, key: &str) -> Option<String> {
