@@ -42,12 +42,27 @@ impl<'a> Candidate<'a> {
         }
     }
 
-    fn selected(&self, selection: &Selection, config: &OperatorConfig) -> Option<&'a Object> {
-        self.object.filter(|object| {
-            selection.covers(&self.name.namespace, config)
-                && selection.matches(&object.labels, self.service_labels)
-        })
+    /// The object, if the labels match. The caller checks the namespace.
+    fn selected(&self, selection: &Selection) -> Option<&'a Object> {
+        self.object
+            .filter(|object| selection.matches(&object.labels, self.service_labels))
     }
+}
+
+/// By namespace, so that a selection passes over those that it doesn't cover.
+type Candidates<'a> = BTreeMap<&'a str, Vec<Candidate<'a>>>;
+
+fn candidates<'a>(
+    store: &'a Store,
+    objects: impl Iterator<Item = (&'a Name, Option<&'a Object>)>,
+) -> Candidates<'a> {
+    let mut all = Candidates::new();
+    for (name, object) in objects {
+        all.entry(&name.namespace)
+            .or_default()
+            .push(Candidate::new(store, name, object));
+    }
+    all
 }
 
 impl Targets {
@@ -81,21 +96,22 @@ impl Targets {
             let (mut all, mut concerned) = (None, None);
             for (selection, set) in self.0.iter_mut().filter(|(selection, _)| selection.role == role) {
                 let is_new = set.by_object.is_none();
-                let candidates: &Vec<Candidate<'_>> = if !is_new {
+                let candidates: &Candidates<'_> = if !is_new {
                     concerned.get_or_insert_with(|| concerned_by(store, role, changes, &changed))
                 } else if is_listed(selection, store, config) {
                     all.get_or_insert_with(|| {
-                        store
-                            .all(Kind::Core(role))
-                            .map(|(name, object)| Candidate::new(store, name, Some(object)))
-                            .collect()
+                        let objects = store.all(Kind::Core(role));
+                        candidates(store, objects.map(|(name, object)| (name, Some(object))))
                     })
                 } else {
                     continue;
                 };
                 let (by_object, mut has_changed) = (set.by_object.get_or_insert_default(), is_new);
-                for candidate in candidates {
-                    match candidate.selected(selection, config) {
+                let covered = candidates
+                    .iter()
+                    .filter(|(namespace, _)| selection.covers(namespace, config));
+                for candidate in covered.flat_map(|(_, candidates)| candidates) {
+                    match candidate.selected(selection) {
                         Some(object) => {
                             let targets = targets(selection, store, candidate.name, object);
                             if by_object.get(candidate.name) != Some(&targets) {
@@ -121,9 +137,9 @@ fn concerned_by<'a>(
     role: Resource,
     changes: &'a Changes,
     changed: &HashSet<u64>,
-) -> Vec<Candidate<'a>> {
+) -> Candidates<'a> {
     if changed.is_empty() {
-        return Vec::new();
+        return Candidates::new();
     }
     let kind = Kind::Core(role);
     let own = changes.iter().filter(|(of, _)| *of == kind).map(|(_, name)| name);
@@ -131,10 +147,7 @@ fn concerned_by<'a>(
         .all(kind)
         .filter(|(_, object)| object.related.iter().any(|hash| changed.contains(hash)));
     let names: BTreeSet<&Name> = own.chain(others.map(|(name, _)| name)).collect();
-    names
-        .into_iter()
-        .map(|name| Candidate::new(store, name, store.get(kind, name)))
-        .collect()
+    candidates(store, names.into_iter().map(|name| (name, store.get(kind, name))))
 }
 
 /// The kinds that the targets of a selection are made of.
@@ -146,7 +159,7 @@ fn resources(selection: &Selection, store: &Store, config: &OperatorConfig) -> V
     let selects_kubelets = selection.role != Resource::Pod
         && store.kubelets.as_ref().is_some_and(|name| {
             let kubelets = Candidate::new(store, name, store.get(Kind::Core(selection.role), name));
-            kubelets.selected(selection, config).is_some()
+            selection.covers(&name.namespace, config) && kubelets.selected(selection).is_some()
         });
     if selection.attaches_nodes || selects_kubelets {
         resources.push(Resource::Node);

@@ -70,8 +70,19 @@ fn manual_a_change_shows_within_five_seconds() {
         put_service(&server, app, replicas);
         server.put(&monitor(&name(app), app));
     }
+    // Like Istio's, this monitor selects every pod and drops nearly all by relabelling.
+    let keep =
+        json!({"action": "keep", "sourceLabels": ["__meta_kubernetes_pod_container_name"], "regex": "proxy"});
+    let any = json!({"namespaceSelector": {"any": true}});
+    server.put(&pod_monitor("mesh/proxies", json!({"relabelings": [keep]}), any));
     let (before, began) = (resident_bytes(), Instant::now());
-    let node = Node::start(&server, &[("*", "default")], |_| {});
+    let unused: Vec<String> = (0..300).map(|at| format!("unused-{at}")).collect();
+    let tenants = unused.iter().map(|namespace| (namespace.as_str(), "other"));
+    let node = Node::start(
+        &server,
+        &tenants.chain([("*", "default")]).collect::<Vec<_>>(),
+        |_| {},
+    );
     let count = || {
         node.scraper
             .targets("default", false)
@@ -97,6 +108,11 @@ fn manual_a_change_shows_within_five_seconds() {
     };
     measure("a new pod", 1, &|| server.put(&replica(0, replicas)));
     measure("a deleted pod", -1, &|| server.delete(&replica(2, 0)));
+    measure("a new pod for the monitor of all pods", 1, &|| {
+        let mut proxy = pod("mesh/proxy", &json!({}), "2001:db8:1::1");
+        proxy["spec"]["containers"][0]["name"] = "proxy".into();
+        server.put(&proxy);
+    });
     measure("a new endpoint", 1, &|| {
         server.put(&replica(1, replicas));
         put_service(&server, 1, replicas + 1);

@@ -16,7 +16,7 @@ use crate::discovery::{Discovered, Discovery};
 use crate::error::TargetLimitExceeded;
 use crate::http_client::blocking;
 use crate::slots::{LoopConfig, Shared, Slots};
-use crate::target::{Target, before_relabelling, show_labels};
+use crate::target::{Target, TargetError, before_relabelling, show_labels};
 
 /// Dropped targets that are shown unless `keep_dropped_targets` says otherwise.
 const DROPPED_SHOWN: usize = 100;
@@ -48,12 +48,38 @@ pub(crate) struct Pool {
 
 #[derive(Default)]
 struct Members {
-    /// The job that has relabelled the targets.
-    job: Option<Arc<Job>>,
+    relabelled: Relabelled,
     active: BTreeMap<Arc<Target>, Member>,
     dropped: Vec<Labels>,
     dropped_count: u64,
     problems: Vec<String>,
+}
+
+/// What relabelling has made of each discovered target. Most changes concern few targets, and a job may drop most.
+#[derive(Default)]
+struct Relabelled {
+    job: Option<Arc<Job>>,
+    /// `None`: it is dropped.
+    targets: hashbrown::HashMap<Labels, Option<Arc<Target>>>,
+}
+
+impl Relabelled {
+    /// Notes and returns what becomes of a target. It is relabelled only if `old` doesn't know that for this job.
+    fn add(
+        &mut self,
+        job: &Arc<Job>,
+        found: &Labels,
+        old: &Relabelled,
+    ) -> Result<Option<Arc<Target>>, TargetError> {
+        let is_same_job = old.job.as_ref().is_some_and(|known| Arc::ptr_eq(known, job));
+        let target = match old.targets.get(found).filter(|_| is_same_job) {
+            Some(known) => known.clone(),
+            None => Target::new(job, found)?.map(Arc::new),
+        };
+        self.job.get_or_insert_with(|| job.clone());
+        self.targets.insert(found.clone(), target.clone());
+        Ok(target)
+    }
 }
 
 struct Member {
@@ -143,25 +169,14 @@ async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members
 impl LoopStarter {
     /// Computes the members from the discovered targets, and starts a scrape loop for each that isn't in `old`.
     fn members(&self, job: &Arc<Job>, updates: &[Arc<Discovered>], old: &Members) -> Members {
-        let mut new = Members {
-            job: Some(job.clone()),
-            ..Members::default()
-        };
-        // Most changes concern few targets, so the others aren't relabelled again.
-        let is_same_job = old.job.as_ref().is_some_and(|known| Arc::ptr_eq(known, job));
-        let known = old.active.iter().filter(|_| is_same_job);
-        let known: hashbrown::HashMap<_, _> = known.map(|(target, member)| (&member.found, target)).collect();
+        let mut new = Members::default();
         new.problems
             .extend(updates.iter().filter_map(|update| update.problem.clone()));
         let (mut targets, mut unusable) = (BTreeMap::new(), Vec::new());
         for found in updates.iter().flat_map(|update| &update.targets) {
-            if let Some(&target) = known.get(&found) {
-                targets.entry(target.clone()).or_insert(found);
-                continue;
-            }
-            match Target::new(job, found) {
+            match new.relabelled.add(job, found, &old.relabelled) {
                 Ok(Some(target)) => {
-                    targets.entry(Arc::new(target)).or_insert(found);
+                    targets.entry(target).or_insert(found);
                 }
                 Ok(None) => new.dropped.push(found.clone()),
                 Err(why) => unusable.push(why),
@@ -219,5 +234,30 @@ impl LoopStarter {
             );
         }
         new
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Reading, ScrapeConfig};
+
+    #[test]
+    fn a_dropped_target_is_relabelled_again_only_by_another_job() {
+        let job = || {
+            let config = ScrapeConfig::read("scrape_configs: [{job_name: j}]", &Reading::default());
+            config.unwrap().jobs[0].clone()
+        };
+        let (same, found) = (job(), Labels::from_pairs([("__address__", "a:1")]).unwrap());
+        // The job would keep the target, so it stays dropped only as long as that is remembered.
+        let mut old = Relabelled {
+            job: Some(same.clone()),
+            targets: [(found.clone(), None)].into_iter().collect(),
+        };
+        for (job, is_kept) in [(same.clone(), false), (same, false), (job(), true)] {
+            let mut new = Relabelled::default();
+            assert_eq!(new.add(&job, &found, &old).unwrap().is_some(), is_kept);
+            old = new;
+        }
     }
 }
