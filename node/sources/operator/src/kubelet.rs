@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use quorate_scrape::kubernetes::Resource;
 use serde_json::{Value, json};
 
-use crate::object::{Kind, Name, Object, items, text};
+use crate::object::{Kind, Name, Object, ObjectLabels, items, text};
 
 const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "prometheus-operator");
 const APP: (&str, &str) = ("k8s-app", "kubelet");
@@ -24,6 +24,14 @@ pub(crate) fn is_replaced(service: &Name, kind: Kind, name: &Name, object: &Obje
         kind,
         Kind::Core(Resource::Service | Resource::Endpoints | Resource::EndpointSlice)
     ) && (name == service || object.service.as_ref() == Some(service) || (has(MANAGED_BY) && has(APP)))
+}
+
+/// The labels of the Service.
+pub(crate) fn labels() -> ObjectLabels {
+    let labels = [APP, MANAGED_BY, ("app.kubernetes.io/name", APP.1)];
+    labels
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .into()
 }
 
 /// The Service, its Endpoints and its EndpointSlice, which all have the name `service`.
@@ -46,8 +54,7 @@ pub(crate) fn objects<'a>(service: &Name, nodes: impl Iterator<Item = &'a Object
         );
     }
     let ports = PORTS.map(|(name, port)| json!({"name": name, "port": port, "protocol": "TCP"}));
-    let labels = json!({(APP.0): APP.1, (MANAGED_BY.0): MANAGED_BY.1, "app.kubernetes.io/name": APP.1});
-    let metadata = json!({"namespace": service.namespace, "name": service.name, "labels": labels});
+    let metadata = json!({"namespace": service.namespace, "name": service.name, "labels": labels()});
     let mut slice = json!({"metadata": metadata, "endpoints": endpoints, "ports": ports});
     slice["metadata"]["labels"]["kubernetes.io/service-name"] = json!(service.name);
     [

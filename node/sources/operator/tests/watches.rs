@@ -1,4 +1,4 @@
-//! Watches that fail.
+//! Watches that fail, or are left out.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::api_server::ApiServer;
 use crate::node::{Node, await_eq};
-use crate::objects::{pod, pod_monitor};
+use crate::objects::{self, custom, pod, pod_monitor};
 
 /// A node that has found the pod `a`, and watches for more.
 fn start() -> (ApiServer, Node) {
@@ -69,4 +69,26 @@ fn a_404_is_a_failure_unless_a_definition_may_be_missing() {
         "can't watch /apis/monitoring.coreos.com/v1/podmonitors",
     );
     assert_eq!(node.metric("quorate_operator_failures"), Some(2));
+}
+
+#[test]
+fn only_the_kubelets_are_found_in_a_namespace_without_a_watch() {
+    let server = ApiServer::start();
+    server.put(&objects::node("n1", "192.0.2.1", "True"));
+    for app in ["kubelet", "kube-dns"] {
+        let spec = json!({
+            "selector": {"matchLabels": {"k8s-app": app}}, "namespaceSelector": {"matchNames": ["kube-system"]},
+            "endpoints": [{"port": "https-metrics"}],
+        });
+        server.put(&custom("ServiceMonitor", &format!("monitoring/{app}"), spec));
+    }
+    let node = Node::start(&server, &[("*", "default")], |config| {
+        config.operator.watched_namespaces.0 = vec!["monitoring".into()];
+    });
+    await_eq(|| node.targets("default", "").len(), 1);
+    node.await_problem(
+        "default",
+        "kube-dns: spec.namespaceSelector.matchNames: nothing is found",
+    );
+    assert_eq!(node.problems("default").len(), 1);
 }

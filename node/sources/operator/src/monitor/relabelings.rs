@@ -3,7 +3,7 @@
 //! The operator also generates rules for the label selector and for sharding. Here the selector is applied before a
 //! target gets labels, and the nodes divide the targets among themselves.
 
-use quorate_scrape::kubernetes::Resource;
+use quorate_scrape::kubernetes::{Resource, sanitized};
 use serde_json::{Value, json};
 
 use super::fields::{Fields, Keys};
@@ -151,10 +151,6 @@ pub(super) fn own_relabelings(endpoint: &mut Fields<'_>, key: &str) -> Vec<Value
 
 fn meta(name: &str) -> String {
     format!("__meta_kubernetes_{name}")
-}
-
-fn sanitized(label: &str) -> String {
-    label.replace(|sign: char| !sign.is_ascii_alphanumeric(), "_")
 }
 
 fn copy(source: &str, target: &str) -> Value {

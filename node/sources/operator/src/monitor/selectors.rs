@@ -7,6 +7,7 @@ use quorate_scrape::kubernetes::Resource;
 use serde_json::Value;
 
 use super::fields::Fields;
+use crate::kubelet;
 use crate::object::Kind;
 use crate::selection::{Namespaces, Requirement, Selection};
 
@@ -25,13 +26,21 @@ pub(super) fn read(spec: &mut Fields<'_>, kind: Kind, namespace: &str, config: &
         attaches_nodes = attach.flag("node") == Some(true);
         attach.finish();
     }
-    Selection {
+    let mut selection = Selection {
         role,
-        namespaces: namespaces(spec, namespace, config),
+        namespaces: Namespaces::Named(BTreeSet::new()),
         requirements: spec.section("selector").map(requirements).unwrap_or_default(),
         matches_own_labels: selects_role || role == Resource::Pod,
         attaches_nodes,
-    }
+    };
+    // The kubelets' Service is derived from the Nodes, so its namespace needs no watch.
+    let labels = kubelet::labels();
+    let is_for_kubelets = role != Resource::Pod
+        && !selection.requirements.is_empty()
+        && selection.matches(&labels, Some(&labels));
+    let kubelets = config.kubelet_service.split_once('/').filter(|_| is_for_kubelets);
+    selection.namespaces = namespaces(spec, namespace, kubelets.map(|(namespace, _)| namespace), config);
+    selection
 }
 
 /// Whether a field has the second of two values.
@@ -43,7 +52,12 @@ fn choice(fields: &mut Fields<'_>, key: &str, [first, second]: [&str; 2]) -> Opt
     Some(value == second)
 }
 
-fn namespaces(spec: &mut Fields<'_>, own: &str, config: &OperatorConfig) -> Namespaces {
+fn namespaces(
+    spec: &mut Fields<'_>,
+    own: &str,
+    needs_no_watch: Option<&str>,
+    config: &OperatorConfig,
+) -> Namespaces {
     let (tenant, is_trusted) = (config.tenant_of(own), config.trusts(own));
     let (mut names, mut is_any) = (Vec::new(), false);
     if let Some(mut selector) = spec.section("namespaceSelector") {
@@ -60,7 +74,7 @@ fn namespaces(spec: &mut Fields<'_>, own: &str, config: &OperatorConfig) -> Name
     for name in &names {
         if !is_trusted && config.tenant_of(name) != tenant {
             spec.error(key, &format!("{name:?} is no namespace of this tenant; only monitors in operator.trusted_namespaces may select it"));
-        } else if !watched.is_empty() && !watched.contains(name) {
+        } else if !watched.is_empty() && !watched.contains(name) && needs_no_watch != Some(name.as_str()) {
             spec.warn(
                 key,
                 &format!("nothing is found in {name:?}, because it is not in operator.watched_namespaces"),

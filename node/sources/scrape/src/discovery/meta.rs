@@ -7,6 +7,11 @@ use serde_json::Value;
 
 use super::address::ADDRESS;
 
+/// A name as it stands in a label `__meta_…`: characters other than letters and digits become `_`.
+pub fn sanitized(name: &str) -> String {
+    name.replace(|sign: char| !sign.is_ascii_alphanumeric(), "_")
+}
+
 /// Labels whose names begin alike.
 #[derive(Clone)]
 pub(super) struct Meta {
@@ -22,10 +27,10 @@ impl Meta {
         }
     }
 
-    /// Sets a label. Characters other than letters and digits in the name become `_`.
+    /// Sets a label. Its name is [`sanitized`].
     pub(super) fn set(&mut self, name: &str, value: &str) {
-        let name = name.replace(|sign: char| !sign.is_ascii_alphanumeric(), "_");
-        self.labels.set(&format!("{}{name}", self.prefix), value);
+        self.labels
+            .set(&format!("{}{}", self.prefix, sanitized(name)), value);
     }
 
     /// For each name, the value at its JSON pointer.

@@ -27,6 +27,7 @@ pub use self::server::{ACCOUNT, ApiServer, SetupError};
 pub use self::targets::targets_of;
 use super::discoverer::{Discoverer, RETRY};
 pub use super::json::JsonError;
+pub use super::meta::sanitized;
 use crate::http_client::{HttpClient, blocking};
 use crate::keys::{Keys as _, Reading, named};
 
