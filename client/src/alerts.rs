@@ -38,6 +38,8 @@ impl Client {
         apply_config_files(ApplyConfigFilesRequest) -> ApplyConfigResponse;
         find_routes(FindRoutesRequest) -> FindRoutesResponse;
         render_template(RenderTemplateRequest) -> RenderTemplateResponse;
+        acknowledge_alerts(AcknowledgeAlertsRequest) -> AcknowledgeAlertsResponse;
+        unacknowledge_alerts(UnacknowledgeAlertsRequest) -> AcknowledgeAlertsResponse;
     }
 
     /// The series that changed with an alert, with an expression, or at a time, as the JSON of the HTTP API's `data`.
@@ -160,6 +162,35 @@ impl Client {
     /// The firing alerts and their receivers.
     pub async fn alerts(&self) -> Result<Vec<v1::ToldAlert>, ClientError> {
         Ok(self.list_alerts(v1::ListAlertsRequest {}).await?.alerts)
+    }
+
+    /// Acknowledges firing alerts, which stops their repeats and their escalation. `by` is recorded only if the cluster
+    /// needs no login.
+    pub async fn acknowledge(
+        &self,
+        alerts: v1::AlertSelection,
+        by: &str,
+        comment: &str,
+    ) -> Result<v1::AcknowledgeAlertsResponse, ClientError> {
+        let message = v1::AcknowledgeAlertsRequest {
+            alerts: Some(alerts),
+            by: by.to_owned(),
+            comment: comment.to_owned(),
+        };
+        self.acknowledge_alerts(message).await
+    }
+
+    /// Takes the acknowledgements of firing alerts back.
+    pub async fn unacknowledge(
+        &self,
+        alerts: v1::AlertSelection,
+        by: &str,
+    ) -> Result<v1::AcknowledgeAlertsResponse, ClientError> {
+        let message = v1::UnacknowledgeAlertsRequest {
+            alerts: Some(alerts),
+            by: by.to_owned(),
+        };
+        self.unacknowledge_alerts(message).await
     }
 
     /// All silences, including those that expired in the last few days.

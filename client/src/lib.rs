@@ -50,9 +50,10 @@ pub use query::{Answer, LabelOptions, QueryOptions, RangeWindow, ReadLevel, Stri
 pub use quorate_outgoing::TlsConfig;
 pub use quorate_proto::ErrorCode;
 pub use quorate_proto::v1::{
-    AlertCounts, AlertStatus, ApplyRuleFilesRequest, ApplyRuleFilesResponse, Delivery, DiagnoseRequest,
-    ExampleAlert, FindRoutesRequest, FoundRoute, RenderTemplateRequest, RuleFile, RuleGroupChange,
-    SearchAlertsRequest, SearchRulesRequest, TemplateFile, rule_group_change,
+    AcknowledgeAlertsResponse, AlertCounts, AlertSelection, AlertStatus, ApplyRuleFilesRequest,
+    ApplyRuleFilesResponse, Delivery, DiagnoseRequest, ExampleAlert, FindRoutesRequest, FoundRoute,
+    RenderTemplateRequest, RuleFile, RuleGroupChange, SearchAlertsRequest, SearchRulesRequest, TemplateFile,
+    rule_group_change,
 };
 pub use quorate_proto::v1::{
     AlertEvent, BucketSpan, CardinalityResponse, Change, ChecksumResponse, ChunkStats, Churn, CodecStats,

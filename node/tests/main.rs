@@ -14,6 +14,7 @@ mod dashboards;
 mod deploy;
 mod diagnose;
 mod disk_space;
+mod escalation;
 mod extras;
 mod grpc;
 mod histograms;

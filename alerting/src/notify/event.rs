@@ -2,6 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+/// The longest text in an event, and the longest error of an intent, in characters.
+pub(super) const MAX_TEXT: usize = 1_000;
+
 /// An entry of the alert history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
@@ -30,9 +33,27 @@ pub enum EventKind {
     Failed,
     /// An alert is muted.
     Quiet,
+    /// Somebody acknowledged an alert. This kind and those below exist from format level 6 on.
+    Acknowledged,
+    /// Somebody took an acknowledgement back.
+    Unacknowledged,
+    /// An alert was escalated to a receiver.
+    Escalated,
 }
 
 impl EventKind {
+    /// All kinds.
+    pub const ALL: [EventKind; 8] = [
+        EventKind::Fired,
+        EventKind::Resolved,
+        EventKind::Notified,
+        EventKind::Failed,
+        EventKind::Quiet,
+        EventKind::Acknowledged,
+        EventKind::Unacknowledged,
+        EventKind::Escalated,
+    ];
+
     /// The name in APIs and in the output of commands.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -41,6 +62,9 @@ impl EventKind {
             EventKind::Notified => "notified",
             EventKind::Failed => "failed",
             EventKind::Quiet => "quiet",
+            EventKind::Acknowledged => "acknowledged",
+            EventKind::Unacknowledged => "unacknowledged",
+            EventKind::Escalated => "escalated",
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The sensitive parts of a configuration: secrets, and references to files on the nodes.
 
-use quorate_yaml::{Diagnostic, Node, Value, scalar};
+use quorate_yaml::{Diagnostic, Key, Node, Value, scalar};
 
 use super::receivers::is_secret_key;
 
@@ -40,6 +40,8 @@ const SECRETS: &[&str] = &[
 enum Hide {
     /// The part has names of labels as keys.
     Nothing,
+    /// The part is a route, or a list of routes.
+    Escalations,
     Secrets,
     /// The part has no effect here, and its `headers` are logins.
     SecretsAndHeaders,
@@ -47,9 +49,10 @@ enum Hide {
 }
 
 impl Hide {
-    fn at_root(key: &str) -> Hide {
+    fn at_root(key: &str, in_routes: Hide) -> Hide {
         match key {
-            "route" | "inhibit_rules" => Hide::Nothing,
+            "route" => in_routes,
+            "inhibit_rules" => Hide::Nothing,
             "tracing" | "event_recorder" => Hide::SecretsAndHeaders,
             _ => Hide::Secrets,
         }
@@ -58,7 +61,8 @@ impl Hide {
     fn below(self, key: &str, value: &Node) -> Hide {
         let may_hold_login = || value.text().is_some_and(|url| url.contains(['@', '?']));
         match (self, key) {
-            (Hide::Nothing | Hide::All(_), _) => self,
+            (Hide::Nothing | Hide::All(_), _) | (Hide::Escalations, "routes") => self,
+            (Hide::Escalations, _) => Hide::Nothing,
             (Hide::SecretsAndHeaders, "headers") => Hide::All(MASK),
             _ if SECRETS.contains(&key) || is_secret_key(key) => Hide::All(MASK),
             (_, "url" | "api_url") => Hide::All(MASKED_URL),
@@ -72,15 +76,24 @@ impl Hide {
     }
 }
 
-/// A configuration without its secrets, for people and for `amtool`. What can't be read isn't shown.
+/// A configuration without its secrets. What can't be read isn't shown.
 pub fn mask_secrets(text: &str) -> String {
+    mask(text, Hide::Nothing)
+}
+
+/// The same without the `escalations` of routes, because `amtool` refuses a key that it doesn't know.
+pub fn mask_for_amtool(text: &str) -> String {
+    mask(text, Hide::Escalations)
+}
+
+fn mask(text: &str, in_routes: Hide) -> String {
     let mut out = String::new();
     if let Ok(root) = Node::parse(text)
         && let Value::Mapping(sections) = &root.value
     {
         for (key, value) in sections {
             out += &format!("{}:", scalar(&key.name));
-            write(&mut out, value, 2, Hide::at_root(&key.name), false);
+            write(&mut out, value, 2, Hide::at_root(&key.name, in_routes), false);
         }
     }
     out
@@ -93,12 +106,13 @@ fn write(out: &mut String, node: &Node, indent: usize, hide: Hide, is_item: bool
         0 => *out += &format!("\n{:indent$}", ""),
         _ => *out += &format!("{:indent$}", ""),
     };
+    let is_shown = |key: &Key| !matches!(hide, Hide::Escalations) || key.name != "escalations";
     match (&node.value, hide) {
         (Value::Null, _) => *out += " null\n",
         (Value::Scalar(text), Hide::All(mask)) if !text.is_empty() => *out += &format!(" {}\n", scalar(mask)),
         (Value::Scalar(text), _) => *out += &format!(" {}\n", single(node.text().unwrap_or(text))),
         (Value::Sequence(items), _) if items.is_empty() => *out += " []\n",
-        (Value::Mapping(entries), _) if entries.is_empty() => *out += " {}\n",
+        (Value::Mapping(entries), _) if !entries.iter().any(|(key, _)| is_shown(key)) => *out += " {}\n",
         (Value::Sequence(items), _) => {
             for (at, item) in items.iter().enumerate() {
                 begin_line(out, at);
@@ -107,7 +121,7 @@ fn write(out: &mut String, node: &Node, indent: usize, hide: Hide, is_item: bool
             }
         }
         (Value::Mapping(entries), _) => {
-            for (at, (key, value)) in entries.iter().enumerate() {
+            for (at, (key, value)) in entries.iter().filter(|(key, _)| is_shown(key)).enumerate() {
                 begin_line(out, at);
                 *out += &format!("{}:", scalar(&key.name));
                 write(out, value, indent + 2, hide.below(&key.name, value), false);

@@ -14,6 +14,8 @@ use super::render::Text;
 const MAX_DEPTH: usize = 50;
 /// How many labels a route may have, with those that it inherits. Each is rendered for each notification.
 const MAX_LABELS: usize = 100;
+/// How many steps the escalation of a route may have.
+const MAX_ESCALATIONS: usize = 10;
 
 /// A route copies what it inherits, so a small file could take much memory. This is for all routes together.
 const MAX_TREE_BYTES: usize = 128 << 20;
@@ -22,6 +24,17 @@ const MAX_TREE_BYTES: usize = 128 << 20;
 pub(super) struct Names<'a> {
     pub(super) receivers: BTreeSet<&'a str>,
     pub(super) intervals: BTreeSet<&'a str>,
+}
+
+/// A step of a route's `escalations`.
+#[derive(Clone, Debug)]
+pub struct Escalation {
+    /// How long an alert waits for an acknowledgement before this step, in milliseconds.
+    pub after_ms: i64,
+    /// The name of the receiver.
+    pub receiver: String,
+    /// The number of the route that notifies for this step.
+    pub(super) route: usize,
 }
 
 /// A node of the routing tree, with all that it inherits.
@@ -43,6 +56,10 @@ pub struct Route {
     pub active_time_intervals: Vec<String>,
     /// The matchers of this route and of its ancestors, which are its part of a group key.
     pub key: String,
+    /// Who else is notified of alerts that nobody acknowledges, in order.
+    pub escalations: Vec<Escalation>,
+    /// Whether it stands for a step of another route's escalation. Such a route is not in the tree.
+    pub is_escalation: bool,
     /// What notifications see as `.RouteLabels`.
     pub(super) labels: Arc<BTreeMap<String, Text>>,
     matchers: Vec<Matcher>,
@@ -60,7 +77,7 @@ impl Routes {
         self.0.get(at)
     }
 
-    /// All routes.
+    /// All routes, with those of escalations.
     pub fn iter(&self) -> impl Iterator<Item = &Route> {
         self.0.iter()
     }
@@ -102,6 +119,8 @@ impl Routes {
             mute_time_intervals: Vec::new(),
             active_time_intervals: Vec::new(),
             key: String::new(),
+            escalations: Vec::new(),
+            is_escalation: false,
             labels: Arc::default(),
             matchers: Vec::new(),
             goes_on: false,
@@ -133,6 +152,28 @@ impl Routes {
         routes
     }
 
+    /// Adds a route, and behind it one for each step of its escalation. Returns its index.
+    fn push(&mut self, mut route: Route) -> usize {
+        let at = self.0.len();
+        for (number, step) in (at + 1..).zip(&mut route.escalations) {
+            step.route = number;
+        }
+        let steps = route.escalations.iter().map(|step| Route {
+            receiver: step.receiver.clone(),
+            group_wait_ms: 0,
+            // Every other key ends in a brace, so these groups are shared with no route of the tree.
+            key: format!("{}/escalation", route.key),
+            escalations: Vec::new(),
+            is_escalation: true,
+            matchers: Vec::new(),
+            ..route.clone()
+        });
+        let steps: Vec<Route> = steps.collect();
+        self.0.push(route);
+        self.0.extend(steps);
+        at
+    }
+
     /// Adds a route and its descendants, and returns its index.
     fn add(
         &mut self,
@@ -161,10 +202,13 @@ impl Routes {
         let matchers = read_matchers(&mut fields, "");
         let shown: Vec<String> = matchers.iter().map(show_matcher).collect();
         let own_key = format!("{{{}}}", shown.join(","));
+        let receiver = receiver
+            .map(|text| defined(text, "receiver", &names.receivers))
+            .unwrap_or_else(|| above.receiver.clone());
         let route = Route {
-            receiver: receiver
-                .map(|text| defined(text, "receiver", &names.receivers))
-                .unwrap_or_else(|| above.receiver.clone()),
+            escalations: read_escalations(&mut fields, &receiver, above, names),
+            is_escalation: false,
+            receiver,
             group_by: read_group_by(&mut fields).unwrap_or_else(|| above.group_by.clone()),
             group_wait_ms: interval(&mut fields, "group_wait").unwrap_or(above.group_wait_ms),
             group_interval_ms: interval(&mut fields, "group_interval").unwrap_or(above.group_interval_ms),
@@ -188,8 +232,7 @@ impl Routes {
                 diagnostics.at(node, format!("{name} cannot be zero"));
             }
         }
-        let at = self.0.len();
-        self.0.push(route.clone());
+        let at = self.push(route.clone());
         *tree_bytes += route.inherited_bytes();
         if *tree_bytes > MAX_TREE_BYTES {
             diagnostics.at(
@@ -213,6 +256,47 @@ impl Routes {
         fields.finish();
         at
     }
+}
+
+/// A route inherits the steps only together with the receiver. Otherwise alerts that a child route sends to a chat, or to
+/// nobody, would wake the people who stand behind the parent's receiver.
+fn read_escalations(fields: &mut Fields<'_>, own: &str, above: &Route, names: &Names<'_>) -> Vec<Escalation> {
+    let diagnostics = fields.diagnostics();
+    let is_given = fields.has_list("escalations");
+    let nodes = fields.list("escalations");
+    if !is_given && own == above.receiver {
+        return above.escalations.clone();
+    }
+    if let Some(node) = nodes.get(MAX_ESCALATIONS) {
+        diagnostics.at(node, format!("a route has at most {MAX_ESCALATIONS} escalations"));
+    }
+    let mut steps: Vec<Escalation> = Vec::new();
+    for node in nodes.iter().take(MAX_ESCALATIONS) {
+        let mut step = Fields::of(node, diagnostics);
+        let (after_ms, receiver) = (step.read("after", parse_duration), step.text("receiver"));
+        step.finish();
+        let after_ms = after_ms.unwrap_or_default();
+        let wrong = if after_ms <= 0 || receiver.is_empty() {
+            "an escalation needs `after`, above zero, and `receiver`, such as {after: 15m, receiver: NAME}"
+                .to_owned()
+        } else if !names.receivers.contains(receiver.as_str()) {
+            format!("undefined receiver {receiver:?} used in escalation")
+        } else if receiver == own || steps.iter().any(|earlier| earlier.receiver == receiver) {
+            format!("this route notifies receiver {receiver:?} already; `repeat_interval` notifies it again")
+        } else if steps.last().is_some_and(|last| last.after_ms > after_ms) {
+            "`after` counts from the first notification, so it can't be less than that of the step before"
+                .to_owned()
+        } else {
+            steps.push(Escalation {
+                after_ms,
+                receiver,
+                route: 0,
+            });
+            continue;
+        };
+        diagnostics.at(node, wrong);
+    }
+    steps
 }
 
 fn read_labels(fields: &mut Fields<'_>, above: &Arc<BTreeMap<String, Text>>) -> Arc<BTreeMap<String, Text>> {
@@ -263,7 +347,15 @@ impl Route {
     fn inherited_bytes(&self) -> usize {
         let names = self.group_by.iter().flatten().chain(self.labels.keys());
         let names: usize = names.map(|name| name.len() + size_of::<(String, Text)>()).sum();
-        self.key.len() + self.receiver.len() + names
+        let own = self.key.len() + self.receiver.len() + names;
+        let intervals = self.mute_time_intervals.iter().chain(&self.active_time_intervals);
+        let copy = size_of::<Route>()
+            + own
+            + intervals
+                .map(|name| name.len() + size_of::<String>())
+                .sum::<usize>();
+        let steps = self.escalations.iter().map(|step| copy + 2 * step.receiver.len());
+        own + steps.sum::<usize>()
     }
 
     /// The labels that an alert's group has here.

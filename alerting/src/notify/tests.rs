@@ -1,3 +1,5 @@
+mod escalation;
+
 use std::collections::BTreeMap;
 
 use quorate_series::Labels;

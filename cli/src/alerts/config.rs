@@ -60,11 +60,16 @@ pub(super) async fn run(command: ConfigCommand) -> anyhow::Result<()> {
 pub(crate) fn check(path: &Path) -> anyhow::Result<()> {
     let file = read_notify_file(path)?;
     print::warnings(&file.warnings);
+    let (steps, routes): (Vec<_>, Vec<_>) = file.config.routes.iter().partition(|route| route.is_escalation);
+    let steps = match steps.len() {
+        0 => String::new(),
+        count => format!(" with {}", counted(count as u64, "escalation")),
+    };
     print::line(format!(
-        "{}: {}, {}, {}, {}",
+        "{}: {}, {}{steps}, {}, {}",
         path.display(),
         counted(file.config.receivers.len() as u64, "receiver"),
-        counted(file.config.routes.iter().count() as u64, "route"),
+        counted(routes.len() as u64, "route"),
         counted(file.config.inhibit_rules.len() as u64, "inhibition rule"),
         counted(file.source.templates.len() as u64, "template file")
     ))

@@ -5,7 +5,7 @@ use std::str::Chars;
 use std::time::Duration;
 
 use clap::Args;
-use quorate_alerting::notify::{all_match, parse_matchers};
+use quorate_alerting::notify::{EventKind, all_match, parse_matchers};
 use quorate_client::AlertEvent;
 use quorate_series::{Labels, LabelsBuilder, Matcher};
 use serde_json::{Value, json};
@@ -28,7 +28,7 @@ pub(super) struct HistoryArgs {
     #[arg(long, value_name = "NAME")]
     receiver: Option<String>,
     /// Show only events of these comma-separated kinds.
-    #[arg(long, value_delimiter = ',', value_parser = ["fired", "resolved", "notified", "failed", "quiet"])]
+    #[arg(long, value_delimiter = ',', value_parser = EventKind::ALL.map(EventKind::as_str))]
     kind: Vec<String>,
     /// Show only events newer than this, such as 2h.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]

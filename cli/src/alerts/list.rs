@@ -1,7 +1,7 @@
 //! `quorate alerts list`: firing alerts and the state of their notifications.
 
 use clap::Args;
-use quorate_client::{AlertCounts, AlertStatus, Client, Delivery, SearchAlertsRequest};
+use quorate_client::{AlertCounts, AlertStatus, Client, Delivery, SearchAlertsRequest, ToldAlert};
 use serde_json::{Value, json};
 
 use super::matchers;
@@ -112,6 +112,7 @@ fn describe(alerts: Vec<AlertStatus>, counts: AlertCounts) -> String {
                 .collect::<Vec<_>>()
                 .join("\n"),
         };
+        let notifications = [notifications].into_iter().chain(describe_handling(&alert));
         let labels = alert
             .labels
             .iter()
@@ -120,7 +121,7 @@ fn describe(alerts: Vec<AlertStatus>, counts: AlertCounts) -> String {
             one_line(alert.labels.get("alertname").map_or("", String::as_str)),
             show_labels(labels.filter(|(name, _)| *name != "alertname")),
             show_second(alert.starts_at_ms),
-            notifications,
+            notifications.collect::<Vec<_>>().join("\n"),
         ]);
     }
     let mut summary = counted(counts.total.into(), "alert");
@@ -138,6 +139,24 @@ fn describe(alerts: Vec<AlertStatus>, counts: AlertCounts) -> String {
         shown if shown == counts.total as usize => format!("{rows}\n{summary}"),
         shown => format!("{rows}\n{summary}; the first {shown} are shown, and --limit shows more"),
     }
+}
+
+/// Who has acknowledged an alert, or who is notified next if nobody does.
+fn describe_handling(alert: &ToldAlert) -> Option<String> {
+    let text = match (&alert.acknowledgement, &alert.next_escalation) {
+        (Some(known), _) => {
+            let colon = if known.comment.is_empty() { "" } else { ": " };
+            format!(
+                "acknowledged by {} {}{colon}{}",
+                known.by,
+                show_second(known.time_ms),
+                known.comment
+            )
+        }
+        (None, Some(next)) => format!("escalates to {} {}", next.receiver, show_second(next.time_ms)),
+        (None, None) => return None,
+    };
+    Some(one_line(&text))
 }
 
 fn describe_delivery(delivery: &Delivery) -> String {
@@ -169,6 +188,12 @@ fn as_json(AlertStatus { alert, deliveries }: AlertStatus) -> Value {
             "timeMs": delivery.time_ms,
         })
     });
+    let acknowledgement = alert
+        .acknowledgement
+        .map(|known| json!({"by": known.by, "timeMs": known.time_ms, "comment": known.comment}));
+    let next_escalation = alert
+        .next_escalation
+        .map(|next| json!({"receiver": next.receiver, "timeMs": next.time_ms}));
     json!({
         "labels": alert.labels,
         "annotations": alert.annotations,
@@ -177,6 +202,9 @@ fn as_json(AlertStatus { alert, deliveries }: AlertStatus) -> Value {
         "silencedBy": alert.silenced_by,
         "inhibited": alert.is_inhibited,
         "deliveries": deliveries.collect::<Value>(),
+        "fingerprint": alert.fingerprint,
+        "acknowledgement": acknowledgement,
+        "nextEscalation": next_escalation,
     })
 }
 

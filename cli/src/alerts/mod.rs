@@ -1,5 +1,6 @@
 //! `quorate alerts` and `quorate silence`: alerts, notifications and silences.
 
+mod acknowledge;
 mod config;
 mod history;
 mod list;
@@ -32,6 +33,12 @@ pub struct AlertsArgs {
 enum AlertsCommand {
     /// List firing alerts and the state of their notifications. This is the default.
     List(list::ListArgs),
+    /// Acknowledge firing alerts. This stops their repeats and their escalation until they resolve.
+    #[command(alias = "acknowledge")]
+    Ack(acknowledge::AckArgs),
+    /// Take acknowledgements back. The alerts notify again, and their escalation continues.
+    #[command(alias = "unacknowledge")]
+    Unack(acknowledge::SelectionArgs),
     /// Manage routes and receivers, in Alertmanager's configuration format.
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -54,6 +61,8 @@ enum AlertsCommand {
 pub async fn run(args: AlertsArgs) -> anyhow::Result<()> {
     match args.command.unwrap_or(AlertsCommand::List(args.list)) {
         AlertsCommand::List(args) => list::run(args).await,
+        AlertsCommand::Ack(args) => acknowledge::ack(args).await,
+        AlertsCommand::Unack(args) => acknowledge::unack(args).await,
         AlertsCommand::Config(command) => config::run(command).await,
         AlertsCommand::Test { receiver, connect } => test(&receiver, &connect).await,
         AlertsCommand::History(args) => history::run(args).await,

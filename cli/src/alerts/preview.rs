@@ -154,6 +154,8 @@ fn describe_route(route: &FoundRoute) -> String {
         route.repeat_interval_ms,
     ]
     .map(format_duration);
+    let steps = route.escalations.iter();
+    let steps = steps.map(|step| format!("to {} after {}", step.receiver, format_duration(step.after_ms)));
     let lines = [
         ("receiver", format!("{} ({integrations})", route.receiver)),
         ("route", path.join(" > ")),
@@ -169,6 +171,7 @@ fn describe_route(route: &FoundRoute) -> String {
             "timing",
             format!("group_wait {wait}, group_interval {interval}, repeat_interval {repeat}"),
         ),
+        ("escalates", steps.collect::<Vec<_>>().join(", ")),
         ("muted", route.muted.clone()),
     ];
     let lines = lines.into_iter().filter(|(_, text)| !text.is_empty());
@@ -178,6 +181,8 @@ fn describe_route(route: &FoundRoute) -> String {
 }
 
 fn route_as_json(route: &FoundRoute) -> Value {
+    let steps = route.escalations.iter();
+    let steps = steps.map(|step| json!({"afterMs": step.after_ms, "receiver": step.receiver}));
     json!({
         "receiver": route.receiver,
         "integrations": route.integrations,
@@ -187,6 +192,7 @@ fn route_as_json(route: &FoundRoute) -> Value {
         "groupIntervalMs": route.group_interval_ms,
         "repeatIntervalMs": route.repeat_interval_ms,
         "muted": route.muted,
+        "escalations": steps.collect::<Value>(),
     })
 }
 

@@ -91,7 +91,11 @@ pub const SIMULATED: [Simulated; 25] = [
 ];
 
 /// The planted bugs of the rules group, which has a simulation of its own among the tests of its crate.
-pub const RULER_BUGS: [Simulated; 6] = [
+pub const RULER_BUGS: [Simulated; 8] = [
+    // An acknowledgement is confirmed before it is in the log.
+    bug("acknowledged_before_commit", &["escalated_after_acknowledgement"]),
+    // Under a new leader, alerts wait for their escalation from the start.
+    bug("escalation_wait_forgotten", &["not_escalated"]),
     // A new leader doesn't know which alerts fire, so it never says that they are over.
     bug("ends_forgotten_at_restart", &["untold"]),
     // A new leader sends what the old one is still sending.
@@ -146,8 +150,12 @@ pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
 /// `ruler-mutant` is the test program of `node/ruler`, with planted bugs.
 async fn simulate_ruler(bug: &Simulated) -> Result<Trial> {
     let began = Instant::now();
+    let test = match bug.name {
+        "acknowledged_before_commit" | "escalation_wait_forgotten" => "alerts_are_escalated_until",
+        _ => "everybody_is_told_once",
+    };
     let output = Command::new(super::program("ruler-mutant")?)
-        .arg("everybody_is_told_once")
+        .arg(test)
         .envs([("QUORATE_MUTANT", bug.name), ("QUORATE_TEST_ROUNDS", "1000000")])
         .stdin(Stdio::null())
         .kill_on_drop(true)

@@ -8,6 +8,7 @@ use std::sync::{Once, OnceLock};
 pub const MUTANTS: &[&str] = &[
     "ack_before_fsync",
     "ack_before_quorum",
+    "acknowledged_before_commit",
     "any_caller",
     "any_node_certificate",
     "any_role",
@@ -24,6 +25,7 @@ pub const MUTANTS: &[&str] = &[
     "ended_samples_not_compared",
     "ended_series_not_flushed",
     "ends_forgotten_at_restart",
+    "escalation_wait_forgotten",
     "founds_over_data",
     "grant_undoes_return",
     "histogram_sum_rounded",

@@ -38,6 +38,8 @@ pub const STAGED_CHANGES: u32 = 6;
 pub const ORIGIN: u32 = 6;
 /// From here on, stored files may have keys, and forms of YAML, that earlier releases refuse.
 pub const NEWER_FILES: u32 = 6;
+/// From here on, alerts can be acknowledged and escalated.
+pub const ACKNOWLEDGEMENTS: u32 = 6;
 /// From here on, shards count active series, move ended ones to disk, and take older samples after a raise of the retention.
 pub const ACTIVE_SERIES: u32 = 6;
 /// From here on, a part may be a backfill.

@@ -39,8 +39,18 @@ fn need(path: &str) -> Option<Need> {
         ) => Need::Tenant(Role::Read),
         (
             "quorate.v1.Alerts",
-            "ApplyRules" | "ApplyRuleFiles" | "PutSilence" | "ExpireSilence" | "GetConfig" | "ApplyConfig"
-            | "ApplyConfigFiles" | "TestReceiver" | "FindRoutes" | "RenderTemplate",
+            "ApplyRules"
+            | "ApplyRuleFiles"
+            | "PutSilence"
+            | "ExpireSilence"
+            | "GetConfig"
+            | "ApplyConfig"
+            | "ApplyConfigFiles"
+            | "TestReceiver"
+            | "FindRoutes"
+            | "RenderTemplate"
+            | "AcknowledgeAlerts"
+            | "UnacknowledgeAlerts",
         ) => Need::Tenant(Role::Rules),
         ("quorate.v1.Membership", "ListEndpoints") => Need::Login,
         ("quorate.v1.Membership", "GetMembership" | "PlanMoves") => Need::Cluster(Role::Read),

@@ -16,7 +16,7 @@ use quorate_cluster::level;
 use quorate_proto::ErrorCode;
 use quorate_query::ast::functions::FunctionSpec;
 use quorate_raft_log::GroupId;
-use quorate_ruler_api::{RulerApi, RulerRequest, RulerResponse};
+use quorate_ruler_api::{AlertCounts, RulerApi, RulerRequest, RulerResponse};
 use quorate_runtime::off_worker;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -24,8 +24,8 @@ use tokio::time::Instant;
 use crate::group::RULES_TABLE;
 use crate::message::{Call, Message, is_read};
 use crate::plan::may_call;
-use crate::questions;
 use crate::ruler::Ruler;
+use crate::{counts, questions};
 
 /// Longest wait for an answer, elections included.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -47,8 +47,21 @@ impl RulerApi for Ruler {
             if view.level < level::OWN_FUNCTIONS {
                 refuse_own_functions(&request)?;
             }
-            let tenant = tenant.to_string();
-            match request {
+            if view.level < level::ACKNOWLEDGEMENTS && matches!(request, RulerRequest::Acknowledge(_)) {
+                let what = "acknowledgements need the newest formats; run `quorate cluster finalize` first";
+                return Err(ApiError::new(ErrorCode::Disabled, what));
+            }
+            // Senders post their alerts all the time, and don't look at the counts.
+            let changes_counts = !is_read(&request) && !matches!(request, RulerRequest::PutAlerts(_));
+            let (name, tenant) = (tenant.clone(), tenant.to_string());
+            let answer = match request {
+                RulerRequest::Counts => {
+                    return self
+                        .counts
+                        .get(&name, self.count(&name))
+                        .await
+                        .map(RulerResponse::Counts);
+                }
                 request if view.level >= level::STAGED_CHANGES && is_read(&request) => {
                     self.call(Message::Packed { tenant, request }).await
                 }
@@ -61,7 +74,11 @@ impl RulerApi for Ruler {
                     self.call(Message::Request { tenant, request }).await
                 }
                 request => self.call(Message::Request { tenant, request }).await,
+            };
+            if changes_counts {
+                self.counts.forget(&name);
             }
+            answer
         }
         .boxed()
     }
@@ -93,6 +110,21 @@ pub(crate) fn refuse_own_functions(request: &RulerRequest) -> Result<(), ApiErro
 }
 
 impl Ruler {
+    async fn count(&self, tenant: &Arc<str>) -> Result<AlertCounts, ApiError> {
+        let ask = |request| self.ask(tenant.clone(), request);
+        match tokio::try_join!(ask(RulerRequest::Alerts), ask(RulerRequest::RuleGroups))? {
+            (RulerResponse::Alerts(alerts), RulerResponse::Rules(groups)) => {
+                Ok(off_worker(!alerts.is_empty(), move || {
+                    counts::count(&alerts, &groups)
+                }))
+            }
+            _ => Err(ApiError::new(
+                ErrorCode::Internal,
+                "an unexpected answer about alerts",
+            )),
+        }
+    }
+
     /// During an upgrade the leader may be of a release that takes only one namespace at a time.
     async fn apply_in_turn(
         &self,

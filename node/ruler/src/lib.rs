@@ -4,6 +4,7 @@
 mod api;
 mod backend;
 mod budget;
+mod counts;
 mod dashboards;
 mod diagnoses;
 mod evaluate;

@@ -1,6 +1,6 @@
 //! The requests that nodes send to each other, and the encoding of their responses.
 
-use quorate_alerting::notify::{Delivery, IntentState};
+use quorate_alerting::notify::IntentState;
 use quorate_api::ApiError;
 use quorate_ruler_api::{RulerRequest, RulerResponse};
 use serde::{Deserialize, Serialize};
@@ -25,7 +25,8 @@ pub(crate) enum Message {
     IsQuiet,
     /// From format level 6 on: the sender was the leader while these groups were evaluated, and is still alive.
     Survived { tenant: String, groups: Vec<GroupName> },
-    /// From format level 6 on: a read whose response includes the deliveries and is compressed.
+    /// From format level 6 on: a read whose response is compressed, and includes the deliveries, acknowledgements and
+    /// escalations of alerts.
     Packed { tenant: String, request: RulerRequest },
 }
 
@@ -56,11 +57,14 @@ impl Message {
         let Message::Packed { .. } = self else {
             return postcard::to_allocvec(answer).unwrap_or_default();
         };
-        let deliveries: Vec<&[Delivery]> = match answer {
-            RulerResponse::Alerts(alerts) => alerts.iter().map(|alert| alert.deliveries.as_slice()).collect(),
-            _ => Vec::new(),
+        let alerts = match answer {
+            RulerResponse::Alerts(alerts) => alerts.as_slice(),
+            _ => &[],
         };
-        let bytes = postcard::to_allocvec(&(answer, deliveries)).unwrap_or_default();
+        let apart = alerts
+            .iter()
+            .map(|alert| (&alert.deliveries, &alert.acknowledgement, &alert.next_escalation));
+        let bytes = postcard::to_allocvec(&(answer, apart.collect::<Vec<_>>())).unwrap_or_default();
         lz4_flex::block::compress_prepend_size(&bytes)
     }
 
@@ -69,10 +73,10 @@ impl Message {
             return Ok(postcard::from_bytes(bytes)?);
         };
         let bytes = lz4_flex::block::decompress_size_prepended(bytes)?;
-        let (mut answer, deliveries): (RulerResponse, Vec<Vec<Delivery>>) = postcard::from_bytes(&bytes)?;
+        let (mut answer, apart): (RulerResponse, Vec<(_, _, _)>) = postcard::from_bytes(&bytes)?;
         if let RulerResponse::Alerts(alerts) = &mut answer {
-            for (alert, deliveries) in alerts.iter_mut().zip(deliveries) {
-                alert.deliveries = deliveries;
+            for (alert, apart) in alerts.iter_mut().zip(apart) {
+                (alert.deliveries, alert.acknowledgement, alert.next_escalation) = apart;
             }
         }
         Ok(answer)

@@ -37,6 +37,7 @@ pub(crate) async fn look(
             Kind::Group,
             Kind::Silence,
             Kind::Intent,
+            Kind::Episode,
         ],
         RulerRequest::Silences => &[Kind::Silence],
         RulerRequest::Events => &[Kind::Event],
@@ -86,6 +87,8 @@ fn answer(
                     silenced_by: status.silenced_by,
                     inhibited_by: status.inhibited_by,
                     deliveries: status.deliveries,
+                    acknowledgement: status.acknowledgement,
+                    next_escalation: status.next_escalation,
                 });
             RulerResponse::Alerts(alerts.collect())
         }

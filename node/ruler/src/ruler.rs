@@ -17,6 +17,7 @@ use quorate_runtime::Clock;
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::backend::{LocalReplica, Notifier};
+use crate::counts::CountsCache;
 use crate::diagnoses::Diagnoses;
 use crate::group::RULES_TABLE;
 use crate::message::{Call, DashboardCall};
@@ -76,6 +77,7 @@ pub struct Ruler {
     /// The notifications that this node is sending, by tenant and id.
     pub(crate) sending: Mutex<HashSet<(Arc<str>, String)>>,
     pub(crate) large_answers: Semaphore,
+    pub(crate) counts: CountsCache,
     pub(crate) notifier: Arc<dyn Notifier>,
     pub(crate) diagnoses: Diagnoses,
     pub(crate) client: GroupClient,
@@ -105,6 +107,7 @@ impl Ruler {
             dashboard_inbox: Mutex::default(),
             sending: Mutex::default(),
             large_answers: Semaphore::new(MAX_LARGE_ANSWERS),
+            counts: CountsCache::default(),
             diagnoses: Diagnoses::default(),
             metrics: RulerMetrics::default(),
         }

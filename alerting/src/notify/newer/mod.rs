@@ -79,8 +79,8 @@ fn at(what: &str, line: u64) -> String {
 
 /// Also collects the receivers that routes use.
 fn in_route<'a>(route: &'a Node, used: &mut BTreeSet<&'a str>) -> Option<String> {
-    if let Some((key, _)) = entry(route, "labels") {
-        return Some(at("`labels` of a route", key.line));
+    if let Some((key, _)) = entry(route, "labels").or_else(|| entry(route, "escalations")) {
+        return Some(at(&format!("`{}` of a route", key.name), key.line));
     }
     used.extend(text(route, "receiver"));
     items(route, "routes")

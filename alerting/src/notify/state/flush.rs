@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::grouping::targets;
 use super::{Context, Notifications};
 use crate::notify::alert::{Alert, show_labels};
 use crate::notify::event::EventKind;
@@ -67,9 +66,10 @@ fn reason_in_doubt(last: &Intent, unmuted: &Unmuted, send_resolved: bool) -> Opt
 }
 
 impl Notifications {
-    /// When the next group is due, Unix milliseconds.
+    /// When the next flush or escalation is due, Unix milliseconds.
     pub fn next_flush_ms(&self) -> Option<i64> {
-        self.index.due.first().map(|(at_ms, _)| *at_ms)
+        let timers = [&self.index.due, &self.index.escalations].into_iter();
+        timers.filter_map(|timers| Some(timers.first()?.0)).min()
     }
 
     /// Flushes every group that is due. `new_id` makes ids of notifications.
@@ -77,24 +77,31 @@ impl Notifications {
         self.flush_some(usize::MAX, context, new_id);
     }
 
-    /// Flushes groups that are due, the oldest first, until they had `most` alerts in sum.
+    /// Flushes and escalates groups that are due, the oldest first, until they had `most` alerts in sum.
     pub fn flush_some(&mut self, most: usize, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
         self.route_waiting(most, context);
         let mut done = 0;
         while done < most
-            && let Some((_, id)) = self
-                .index
-                .due
-                .first()
-                .filter(|(at_ms, _)| *at_ms <= context.now_ms)
+            && let Some(at_ms) = self.next_flush_ms().filter(|at_ms| *at_ms <= context.now_ms)
         {
-            let id = id.clone();
+            let escalation = self
+                .index
+                .escalations
+                .first()
+                .filter(|(due_ms, _)| *due_ms == at_ms);
+            let is_flush = escalation.is_none();
+            let Some((_, id)) = escalation.or(self.index.due.first()).cloned() else {
+                return;
+            };
             done += self
                 .index
                 .members
                 .get(&id)
                 .map_or(1, |members| members.alerts.len());
-            self.flush_group(&id, context, new_id);
+            if is_flush {
+                self.flush_group(&id, context, new_id);
+            }
+            self.escalate(&id, is_flush, context);
         }
     }
 
@@ -140,9 +147,15 @@ impl Notifications {
         let resolved = alerts.iter().filter(|alert| alert.is_resolved(now_ms));
         let mut leaving: BTreeSet<u64> = resolved.map(|alert| alert.fingerprint()).collect();
         let (unmuted, quiet) = self.partition_muted(id, alerts, context);
+        let repeat_until_ms = self.repeat_until_ms(id, route, &unmuted, now_ms);
+        let handled = self.is_escalation(id).then(|| self.handled(id));
         let mut is_overdue = false;
         for place in (0..).take(context.integrations(&id.receiver).len()) {
-            is_overdue |= !self.decide(id, place, route, &unmuted, context, new_id);
+            let escalated = handled
+                .as_ref()
+                .map(|handled| self.escalated_to(id, place, &unmuted, handled));
+            let unmuted = escalated.as_ref().unwrap_or(&unmuted);
+            is_overdue |= !self.decide(id, place, repeat_until_ms, unmuted, context, new_id);
         }
         if is_overdue {
             // An integration has not yet been notified that they are resolved.
@@ -165,6 +178,65 @@ impl Notifications {
             });
         }
         self.forget_resolved(id, context);
+    }
+
+    /// A notification that was decided until this time is repeated. Acknowledged alerts are no reason for that.
+    fn repeat_until_ms(&self, id: &GroupId, route: &Route, unmuted: &Unmuted, now_ms: i64) -> i64 {
+        let firing = unmuted.alerts.iter().filter(|alert| !alert.is_resolved(now_ms));
+        let since = firing.filter_map(|alert| self.needs_attention_since_ms(&alert.labels, id));
+        since.max().map_or(i64::MIN, |since_ms| {
+            now_ms
+                .saturating_sub(route.repeat_interval_ms)
+                .max(since_ms.saturating_sub(1))
+        })
+    }
+
+    /// The alerts of an escalation's group for one integration. It hears of handled and of resolved alerts only if it
+    /// has heard of them before (ALR-7).
+    fn escalated_to(
+        &mut self,
+        id: &GroupId,
+        place: u32,
+        unmuted: &Unmuted,
+        handled: &BTreeSet<u64>,
+    ) -> Unmuted {
+        if let Some((name, _)) = self.last_intent(id, place) {
+            self.withdraw(&name, handled);
+        }
+        let notified = self.groups.get(id).and_then(|group| group.notified.get(place));
+        let doubted = self.last_intent(id, place).filter(|(_, last)| last.is_in_doubt);
+        let was_named = |print: &&u64| {
+            let notified = notified.iter().flat_map(|entry| [&entry.firing, &entry.resolved]);
+            let doubted = doubted
+                .iter()
+                .flat_map(|(_, last)| [&last.firing, &last.resolved]);
+            notified.chain(doubted).any(|prints| prints.contains(*print))
+        };
+        let is_sent = |print: &&u64| {
+            !handled.contains(*print) || notified.is_some_and(|notified| notified.firing.contains(*print))
+        };
+        let firing: BTreeSet<u64> = unmuted.firing.iter().filter(is_sent).copied().collect();
+        let resolved: BTreeSet<u64> = unmuted.resolved.iter().filter(was_named).copied().collect();
+        let alerts = unmuted.alerts.iter().filter(|alert| {
+            let print = alert.fingerprint();
+            firing.contains(&print) || resolved.contains(&print)
+        });
+        Unmuted {
+            alerts: alerts.cloned().collect(),
+            firing,
+            resolved,
+        }
+    }
+
+    /// The undelivered notification of a group to one integration, with its id.
+    fn last_intent(&self, id: &GroupId, place: u32) -> Option<(String, &Intent)> {
+        self.index.members.get(id)?.intents.iter().find_map(|name| {
+            let intent = self
+                .intents
+                .get(name)
+                .filter(|intent| intent.integration == place)?;
+            Some((name.clone(), intent))
+        })
     }
 
     /// Splits the alerts of a group into those that are sent and those that are muted, each with its reason.
@@ -194,7 +266,8 @@ impl Notifications {
         alerts.retain(|alert| {
             let print = alert.fingerprint();
             let has_open_route = || {
-                let mut own = targets(&alert.labels, context)
+                let mut own = self
+                    .all_targets(&alert.labels, context)
                     .into_iter()
                     .filter(|target| target.id == *id);
                 own.any(|target| target.routes.iter().any(|at| !muted.contains_key(at)))
@@ -237,7 +310,7 @@ impl Notifications {
         (unmuted, quiet)
     }
 
-    fn why_muted(&self, alert: &Alert, context: Context<'_>) -> Option<String> {
+    pub(super) fn why_muted(&self, alert: &Alert, context: Context<'_>) -> Option<String> {
         let rules = &context.config.inhibit_rules;
         let source = self
             .index
@@ -254,26 +327,14 @@ impl Notifications {
         &mut self,
         id: &GroupId,
         place: u32,
-        route: &Route,
+        repeat_until_ms: i64,
         unmuted: &Unmuted,
         context: Context<'_>,
         new_id: &mut dyn FnMut() -> String,
     ) -> bool {
         let now_ms = context.now_ms;
         let send_resolved = context.integrations(&id.receiver)[place as usize].send_resolved;
-        let mut names = self
-            .index
-            .members
-            .get(id)
-            .into_iter()
-            .flat_map(|members| &members.intents);
-        let last = names.find_map(|name| {
-            let intent = self
-                .intents
-                .get(name)
-                .filter(|intent| intent.integration == place)?;
-            Some((name.clone(), intent))
-        });
+        let last = self.last_intent(id, place);
         let is_same = |last: &Intent| last.firing == unmuted.firing && last.resolved == unmuted.resolved;
         if let Some((_, last)) = last.as_ref().filter(|(_, last)| last.state == IntentState::Open) {
             let is_queued = !last.was_tried && now_ms - last.created_at_ms < MAX_PENDING_MS;
@@ -287,7 +348,6 @@ impl Notifications {
             .filter(|last| last.is_in_doubt);
         let in_doubt = doubted.and_then(|last| reason_in_doubt(last, unmuted, send_resolved));
         let notified = self.groups.get(id).and_then(|group| group.notified.get(place));
-        let repeat_until_ms = now_ms.saturating_sub(route.repeat_interval_ms);
         let reason = LogEntry::reason(
             notified,
             (&unmuted.firing, &unmuted.resolved),

@@ -19,6 +19,7 @@ pub(super) struct Target {
     pub(super) labels: Labels,
     /// The routes that take it there.
     pub(super) routes: Vec<usize>,
+    pub(super) is_escalation: bool,
 }
 
 impl Target {
@@ -32,9 +33,28 @@ impl Target {
     }
 }
 
+/// The groups that the routing tree gives an alert.
 pub(super) fn targets(labels: &Labels, context: Context<'_>) -> Vec<Target> {
+    let routes = context.config.routes.of(labels).into_iter();
+    groups_at(routes.map(|at| (at, labels)), context)
+}
+
+/// The groups that an alert can be escalated to from these.
+pub(super) fn escalation_targets(targets: &[Target], context: Context<'_>) -> Vec<Target> {
+    let steps = targets.iter().flat_map(|target| {
+        let routes = target
+            .routes
+            .iter()
+            .filter_map(|at| context.config.routes.get(*at));
+        let steps = routes.flat_map(|route| &route.escalations);
+        steps.map(|step| (step.route, &target.labels))
+    });
+    groups_at(steps, context)
+}
+
+fn groups_at<'a>(routes: impl Iterator<Item = (usize, &'a Labels)>, context: Context<'_>) -> Vec<Target> {
     let mut targets: Vec<Target> = Vec::new();
-    for at in context.config.routes.of(labels) {
+    for (at, labels) in routes {
         let Some(route) = context.config.routes.get(at) else {
             continue;
         };
@@ -46,6 +66,7 @@ pub(super) fn targets(labels: &Labels, context: Context<'_>) -> Vec<Target> {
                 id,
                 labels,
                 routes: vec![at],
+                is_escalation: route.is_escalation,
             }),
         }
     }
@@ -55,6 +76,12 @@ pub(super) fn targets(labels: &Labels, context: Context<'_>) -> Vec<Target> {
 /// The weight of an alert in this group for `max_routed`.
 pub(super) fn weight(id: &GroupId, context: Context<'_>) -> usize {
     context.integrations(&id.receiver).len().max(1)
+}
+
+/// The weight of all escalations of an alert in these groups.
+pub(super) fn escalation_weight(targets: &[Target], context: Context<'_>) -> usize {
+    let groups = escalation_targets(targets, context);
+    groups.iter().map(|target| weight(&target.id, context)).sum()
 }
 
 pub(super) fn not_routed_error(max_routed: usize) -> String {
@@ -116,6 +143,21 @@ impl Notifications {
         for name in orphans {
             self.intents.remove(&name);
         }
+        self.resume_escalations(context);
+    }
+
+    /// The groups that the routing tree gives an alert, and those that it was escalated to.
+    pub(super) fn all_targets(&self, labels: &Labels, context: Context<'_>) -> Vec<Target> {
+        let mut targets = targets(labels, context);
+        if let Some(episode) = self
+            .episodes
+            .get(labels)
+            .filter(|episode| !episode.escalated.is_empty())
+        {
+            let escalations = escalation_targets(&targets, context).into_iter();
+            targets.extend(escalations.filter(|target| episode.is_in(&target.id)));
+        }
+        targets
     }
 
     /// Follows a change of the configuration. What was delivered stays with the second webhook of a receiver, say,
@@ -194,6 +236,7 @@ impl Notifications {
         self.alerts.put(alert.labels.clone(), alert.clone());
         if is_news {
             let kind = if fires {
+                self.begin_episode(&alert.labels, context.now_ms);
                 EventKind::Fired
             } else {
                 EventKind::Resolved
@@ -225,7 +268,7 @@ impl Notifications {
     }
 
     fn try_route(&mut self, alert: &Alert, context: Context<'_>) -> bool {
-        let mut targets = targets(&alert.labels, context);
+        let mut targets = self.all_targets(&alert.labels, context);
         if alert.is_resolved(context.now_ms) {
             targets.retain(|target| {
                 self.is_member(&target.id, &alert.labels) || !self.has_left(alert, &target.id, context)
@@ -234,16 +277,29 @@ impl Notifications {
                 return false;
             }
         }
-        let is_new = |target: &&Target| !self.is_member(&target.id, &alert.labels);
+        let is_new = |target: &&Target| !target.is_escalation && !self.is_member(&target.id, &alert.labels);
         let more: usize = targets
             .iter()
             .filter(is_new)
             .map(|target| weight(&target.id, context))
             .sum();
+        let reserved = self
+            .index
+            .reserved
+            .get(&alert.labels)
+            .copied()
+            .unwrap_or_default();
+        let to_reserve = escalation_weight(&targets, context).saturating_sub(reserved);
+        let more = more + to_reserve;
         if more > 0 && self.index.routed + more > self.limits.max_routed {
             return false;
         }
         self.index.routed += more;
+        if to_reserve > 0 {
+            self.index
+                .reserved
+                .insert(alert.labels.clone(), reserved + to_reserve);
+        }
         for target in targets {
             self.join(alert, target, context);
         }
@@ -278,12 +334,18 @@ impl Notifications {
         }
     }
 
-    fn is_member(&self, id: &GroupId, labels: &Labels) -> bool {
+    pub(super) fn is_member(&self, id: &GroupId, labels: &Labels) -> bool {
         let members = self.index.members.get(id);
         members.is_some_and(|members| members.alerts.contains(labels))
     }
 
-    fn join(&mut self, alert: &Alert, Target { id, labels, routes }: Target, context: Context<'_>) {
+    pub(super) fn join(&mut self, alert: &Alert, target: Target, context: Context<'_>) {
+        let Target {
+            id,
+            labels,
+            routes,
+            is_escalation,
+        } = target;
         let waits = routes.iter().filter_map(|at| context.config.routes.get(*at));
         let wait_ms = waits.map(|route| route.group_wait_ms).min().unwrap_or_default();
         let first_flush_ms = match alert.starts_at_ms.saturating_add(wait_ms) {
@@ -292,6 +354,7 @@ impl Notifications {
             _ => context.now_ms.saturating_add(wait_ms),
         };
         let members = self.index.members.entry(id.clone()).or_default();
+        members.is_escalation = is_escalation;
         members.alerts.insert(alert.labels.clone());
         for route in routes {
             if let Err(place) = members.routes.binary_search(&route) {
@@ -358,12 +421,21 @@ impl Notifications {
         };
         let leaves = |labels: &Labels| self.alerts.get(labels).is_none_or(|alert| leaves(alert));
         let gone: Vec<Labels> = members.alerts.extract_if(.., leaves).collect();
-        self.index.routed -= gone.len() * weight(id, context);
+        let is_escalation = members.is_escalation;
+        if !is_escalation {
+            self.index.routed -= gone.len() * weight(id, context);
+        }
         if members.alerts.is_empty() {
             self.remove_group(id);
         }
         for labels in gone {
-            if !targets(&labels, context)
+            if is_escalation {
+                self.change_episode(&labels, |episode| {
+                    episode.escalated.retain(|(group, _)| group != id)
+                });
+            }
+            if !self
+                .all_targets(&labels, context)
                 .iter()
                 .any(|target| self.is_member(&target.id, &labels))
             {
@@ -373,6 +445,7 @@ impl Notifications {
     }
 
     pub(super) fn remove_group(&mut self, id: &GroupId) {
+        self.set_escalation_timer(id, None);
         if let Some(group) = self.groups.remove(id) {
             self.index.due.remove(&(group.next_flush_ms, id.clone()));
         }
@@ -383,6 +456,8 @@ impl Notifications {
 
     fn remove_alert(&mut self, labels: &Labels, context: Context<'_>) {
         self.index.unrouted.remove(labels);
+        self.index.routed -= self.index.reserved.remove(labels).unwrap_or_default();
+        self.episodes.remove(labels);
         if let Some(alert) = self.alerts.remove(labels) {
             self.index.remove(&alert, context);
         }

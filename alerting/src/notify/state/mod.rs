@@ -3,6 +3,8 @@
 //! Nothing here sends. A flush of a group creates [`Intent`]s, and the caller sends them and reports their outcomes. No
 //! step looks at more than the alerts that it is about.
 
+mod acknowledgements;
+mod escalations;
 mod flush;
 mod grouping;
 mod outcomes;
@@ -16,7 +18,8 @@ pub use status::AlertStatus;
 
 use super::alert::{Alert, show_labels};
 use super::config::NotifyConfig;
-use super::event::{Event, EventKind};
+use super::episode::Episode;
+use super::event::{Event, EventKind, MAX_TEXT};
 use super::group::{Group, GroupId};
 use super::inhibit::Inhibitions;
 use super::intent::Intent;
@@ -25,9 +28,6 @@ use super::receivers::Integration;
 use super::silences::Silences;
 use crate::rows::Rows;
 use crate::text::cut;
-
-/// The longest text in an event, and the longest error of an intent, in characters.
-const MAX_TEXT: usize = 1_000;
 
 /// What decisions depend on besides the state.
 #[derive(Clone, Copy, Debug)]
@@ -71,6 +71,8 @@ impl Default for Limits {
 pub struct Notifications {
     /// Alerts that fire, or whose end is not delivered yet.
     pub alerts: Rows<Labels, Arc<Alert>>,
+    /// The acknowledgements and escalations of alerts.
+    pub episodes: Rows<Labels, Episode>,
     /// Groups.
     pub groups: Rows<GroupId, Group>,
     /// Silences.
@@ -94,6 +96,10 @@ struct Index {
     members: HashMap<GroupId, Members>,
     /// The groups by their next flush.
     due: BTreeSet<(i64, GroupId)>,
+    /// The groups by their next escalation.
+    escalations: BTreeSet<(i64, GroupId)>,
+    /// What alerts count in `routed` for their escalations, from the start: the limit must not keep one from happening.
+    reserved: HashMap<Labels, usize>,
     inhibitions: Inhibitions,
     /// Alerts that are in no group, because of [`Limits::max_routed`].
     unrouted: BTreeSet<Labels>,
@@ -114,12 +120,17 @@ struct Members {
     is_overdue: bool,
     /// The last flush changed only the timer, which is stored with the group's next real change.
     is_timer_unsaved: bool,
+    /// Its alerts were escalated to it.
+    is_escalation: bool,
+    /// Its entry in [`Index::escalations`].
+    escalates_at_ms: Option<i64>,
 }
 
 impl Notifications {
     /// Builds the state from stored rows. Call [`Notifications::regroup`] before any change.
     pub fn stored(
         alerts: Vec<(Labels, Arc<Alert>)>,
+        episodes: Vec<(Labels, Episode)>,
         groups: Vec<(GroupId, Group)>,
         silences: Silences,
         intents: Vec<(String, Intent)>,
@@ -127,6 +138,7 @@ impl Notifications {
     ) -> Notifications {
         Notifications {
             alerts: Rows::stored(alerts),
+            episodes: Rows::stored(episodes),
             groups: Rows::stored(groups),
             silences,
             intents: Rows::stored(intents),

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{Context, MAX_TEXT, Notifications};
+use super::{Context, Notifications};
 use crate::notify::alert::Alert;
-use crate::notify::event::EventKind;
+use crate::notify::event::{EventKind, MAX_TEXT};
 use crate::notify::group::{DeliveryDetails, LogEntry};
 use crate::notify::intent::{Intent, IntentState};
 use crate::notify::notification::Notification;
@@ -62,8 +62,17 @@ impl Notifications {
     /// Takes an intent for an attempt. `None`: there is nothing to send under this id.
     pub fn claim(&mut self, name: &String, context: Context<'_>) -> Option<Notification> {
         let intent = self.intents.get(name);
-        let intent = intent.filter(|intent| intent.state == IntentState::Open && !intent.is_claimed)?;
-        let (id, integration) = (intent.group.clone(), integration_of(intent, context));
+        let id = intent
+            .filter(|intent| intent.state == IntentState::Open && !intent.is_claimed)?
+            .group
+            .clone();
+        if self.withdraw(name, &self.handled(&id)) {
+            // The group's other alerts must not wait for `group_interval`.
+            self.set_timer(&id, context.now_ms);
+            return None;
+        }
+        let intent = self.intents.get(name)?;
+        let integration = integration_of(intent, context);
         let mut alerts = intent
             .alerts
             .as_deref()

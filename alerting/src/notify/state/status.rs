@@ -6,10 +6,11 @@ use std::sync::Arc;
 use quorate_series::Labels;
 
 use super::flush::{inhibited_by, muted_by};
-use super::grouping::{Target, not_routed_error, targets, weight};
+use super::grouping::{Target, escalation_weight, not_routed_error, targets, weight};
 use super::{Context, Notifications};
 use crate::notify::alert::{Alert, fingerprint};
 use crate::notify::delivery::{Delivery, DeliveryState};
+use crate::notify::episode::{Acknowledgement, NextEscalation};
 use crate::notify::group::{Group, GroupId};
 use crate::notify::inhibit::Inhibitions;
 
@@ -18,7 +19,7 @@ use crate::notify::inhibit::Inhibitions;
 pub struct AlertStatus {
     /// The alert.
     pub alert: Arc<Alert>,
-    /// The receivers that its routes name, each with the labels of its group there.
+    /// The receivers that its routes name or that it was escalated to, each with the labels of its group there.
     pub receivers: Vec<(String, BTreeMap<String, String>)>,
     /// The ids of the silences that match it.
     pub silenced_by: Vec<String>,
@@ -26,6 +27,10 @@ pub struct AlertStatus {
     pub inhibited_by: Option<u64>,
     /// One for each integration of each receiver.
     pub deliveries: Vec<Delivery>,
+    /// Who handles it.
+    pub acknowledgement: Option<Arc<Acknowledgement>>,
+    /// Who is notified next unless it is acknowledged or muted before.
+    pub next_escalation: Option<NextEscalation>,
 }
 
 /// The last errors, by group and integration.
@@ -59,11 +64,19 @@ impl Notifications {
             let muted = source
                 .map(inhibited_by)
                 .or_else(|| Some(format!("silenced by {}", silenced_by.first()?)));
-            let targets = targets(&alert.labels, context);
+            let episode = self.episodes.get(&alert.labels);
+            let acknowledgement = episode.and_then(|episode| episode.acknowledgement.clone());
+            let mut targets = self.all_targets(&alert.labels, context);
+            targets.retain(|target| {
+                !target.is_escalation
+                    || episode.is_some_and(|episode| episode.escalated_at_ms(&target.id).is_some())
+            });
+            let next_escalation = (acknowledgement.is_none() && muted.is_none())
+                .then(|| self.next_escalation(&alert.labels, &targets, context));
             let deliveries = targets.iter().flat_map(|target| {
                 let is_routed = !unrouted.contains(&alert.labels);
                 self.deliveries(
-                    (alert.fingerprint(), is_routed),
+                    (alert.fingerprint(), is_routed, acknowledgement.as_deref()),
                     target,
                     muted.as_deref(),
                     &errors,
@@ -76,6 +89,8 @@ impl Notifications {
                 inhibited_by: source.map(fingerprint),
                 deliveries: deliveries.collect(),
                 silenced_by,
+                acknowledgement,
+                next_escalation: next_escalation.flatten(),
             }
         })
     }
@@ -93,10 +108,9 @@ impl Notifications {
         alerts.sort_by_key(|alert| alert.starts_at_ms);
         let mut room = self.limits.max_routed;
         let unrouted = alerts.into_iter().map(|alert| &alert.labels).filter(|labels| {
-            let needed = targets(labels, context)
-                .iter()
-                .map(|target| weight(&target.id, context))
-                .sum();
+            let targets = targets(labels, context);
+            let own: usize = targets.iter().map(|target| weight(&target.id, context)).sum();
+            let needed = own + escalation_weight(&targets, context);
             room.checked_sub(needed).inspect(|left| room = *left).is_none()
         });
         unrouted.collect()
@@ -104,7 +118,7 @@ impl Notifications {
 
     fn deliveries(
         &self,
-        (print, is_routed): (u64, bool),
+        (print, is_routed, acknowledgement): (u64, bool, Option<&Acknowledgement>),
         target: &Target,
         muted: Option<&str>,
         errors: &Errors<'_>,
@@ -168,6 +182,9 @@ impl Notifications {
                     warning.unwrap_or_default(),
                     notified.at_ms,
                 );
+            }
+            if let Some(Acknowledgement { by, .. }) = acknowledgement.filter(|_| target.is_escalation) {
+                return delivery(kind, DeliveryState::Muted, &format!("acknowledged by {by}"), 0);
             }
             match errors.get(&(&target.id, place)) {
                 Some(error) => delivery(kind, DeliveryState::Retrying, error, 0),

@@ -495,6 +495,11 @@ impl RulerApi for Fake {
             Silences => RulerResponse::Silences(BTreeMap::new()),
             Events => RulerResponse::Events(Vec::new()),
             Config => RulerResponse::Config(None),
+            RulerRequest::Counts => RulerResponse::Counts(Default::default()),
+            RulerRequest::Acknowledge(_) => RulerResponse::Acknowledged {
+                matched: 1,
+                changed: 1,
+            },
             _ => RulerResponse::Done,
         };
         let given = self.watch_answers.lock();

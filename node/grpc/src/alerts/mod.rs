@@ -1,5 +1,6 @@
 //! `quorate.v1.Alerts`: rules, alerts, silences and the notification configuration.
 
+mod acknowledge;
 mod diagnose;
 mod rules;
 mod search;
@@ -248,6 +249,25 @@ impl Alerts for AlertsService {
             v1::SearchAlertsResponse { alerts, counts: None }
         });
         Ok(Response::new(stream::iter([Ok(first)]).chain(rest).boxed()))
+    }
+
+    async fn acknowledge_alerts(
+        &self,
+        request: Request<v1::AcknowledgeAlertsRequest>,
+    ) -> Result<Response<v1::AcknowledgeAlertsResponse>, Status> {
+        let v1::AcknowledgeAlertsRequest { alerts, by, comment } = request.get_ref();
+        let response = self.acknowledge(&request, alerts.as_ref(), by, Some(comment.clone()));
+        Ok(Response::new(response.await?))
+    }
+
+    async fn unacknowledge_alerts(
+        &self,
+        request: Request<v1::UnacknowledgeAlertsRequest>,
+    ) -> Result<Response<v1::AcknowledgeAlertsResponse>, Status> {
+        let v1::UnacknowledgeAlertsRequest { alerts, by } = request.get_ref();
+        Ok(Response::new(
+            self.acknowledge(&request, alerts.as_ref(), by, None).await?,
+        ))
     }
 
     async fn list_silences(

@@ -100,6 +100,16 @@ pub(super) fn message(told: ToldAlert) -> v1::ToldAlert {
         receivers: told.receivers.into_iter().map(|(name, _)| name).collect(),
         silenced_by: told.silenced_by,
         is_inhibited: told.inhibited_by.is_some(),
+        fingerprint: format!("{:016x}", told.alert.fingerprint()),
+        acknowledgement: told.acknowledgement.map(|acknowledgement| v1::Acknowledgement {
+            by: acknowledgement.by.clone(),
+            time_ms: acknowledgement.at_ms,
+            comment: acknowledgement.comment.clone(),
+        }),
+        next_escalation: told.next_escalation.map(|next| v1::NextEscalation {
+            receiver: next.receiver,
+            time_ms: next.at_ms,
+        }),
     }
 }
 
@@ -138,6 +148,8 @@ mod tests {
                 .collect(),
             silenced_by: Vec::new(),
             inhibited_by: None,
+            acknowledgement: None,
+            next_escalation: None,
             deliveries: deliveries.iter().map(delivery).collect(),
         }
     }

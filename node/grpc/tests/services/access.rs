@@ -58,6 +58,8 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Alerts/ListSilences", Scope("read@a")),
     ("/quorate.v1.Alerts/PutSilence", Scope("rules@a")),
     ("/quorate.v1.Alerts/ExpireSilence", Scope("rules@a")),
+    ("/quorate.v1.Alerts/AcknowledgeAlerts", Scope("rules@a")),
+    ("/quorate.v1.Alerts/UnacknowledgeAlerts", Scope("rules@a")),
     ("/quorate.v1.Alerts/GetConfig", Scope("rules@a")),
     ("/quorate.v1.Alerts/ApplyConfig", Scope("rules@a")),
     ("/quorate.v1.Alerts/ListAlertEvents", Scope("read@a")),

@@ -2,25 +2,18 @@
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_alerting::notify::{Event, EventKind};
+use quorate_alerting::notify::{Event, EventKind, NotifyConfig, keep_history_of};
 use quorate_api::ApiError;
 use quorate_ruler_api::{RulerRequest, RulerResponse};
 use quorate_runtime::off_worker;
+use quorate_series::{Labels, MatchOp};
 use serde::Serialize;
 
-use super::filters::{ReceiverPattern, Search};
+use super::filters::{ReceiverPattern, Search, matchers};
 use super::json::{self, List, Time};
 use super::{RulerCall, success, unexpected};
 use crate::app::App;
 use crate::params::{Params, invalid};
-
-const KINDS: [EventKind; 5] = [
-    EventKind::Fired,
-    EventKind::Resolved,
-    EventKind::Notified,
-    EventKind::Failed,
-    EventKind::Quiet,
-];
 
 #[derive(Serialize)]
 struct EventJson<'a> {
@@ -36,12 +29,35 @@ pub(crate) async fn events(State(app): State<App>, request: Request) -> Response
     let events = async {
         let call = RulerCall::read(&app, request).await?;
         let params = call.params()?;
-        match call.ask(&app, RulerRequest::Events).await? {
-            RulerResponse::Events(events) => off_worker(true, move || show(&params, &events)),
-            other => Err(unexpected(&other)),
+        let mut events = match call.ask(&app, RulerRequest::Events).await? {
+            RulerResponse::Events(events) => events,
+            other => return Err(unexpected(&other)),
+        };
+        if let Some(labels) = one_alert(&params)? {
+            let source = call.config(&app).await?;
+            off_worker(true, || {
+                let config =
+                    source.and_then(|source| NotifyConfig::read_stored(&source.text, &source.templates).ok());
+                keep_history_of(&mut events, &labels, config.as_ref());
+            });
         }
+        off_worker(true, move || show(&params, &events))
     };
     success(events.await)
+}
+
+/// The labels in the parameter `alert`.
+fn one_alert(params: &Params) -> Result<Option<Labels>, ApiError> {
+    let matchers = matchers(params, "alert")?;
+    if matchers.iter().any(|matcher| matcher.op() != MatchOp::Eq) {
+        return Err(invalid(
+            "alert",
+            "expected all labels of one alert, such as {alertname=\"DiskFull\",job=\"node\"}",
+        ));
+    }
+    let labels = Labels::from_pairs(matchers.iter().map(|matcher| (matcher.name(), matcher.value())));
+    let labels = labels.map_err(|error| invalid("alert", &error.to_string()))?;
+    Ok(Some(labels).filter(|labels| !labels.is_empty()))
 }
 
 fn show(params: &Params, events: &[Event]) -> Result<String, ApiError> {
@@ -70,11 +86,11 @@ fn show(params: &Params, events: &[Event]) -> Result<String, ApiError> {
 
 fn kinds(params: &Params) -> Result<Vec<EventKind>, ApiError> {
     let kind = |name: &String| {
-        KINDS
+        EventKind::ALL
             .into_iter()
             .find(|kind| kind.as_str() == name)
             .ok_or_else(|| {
-                let known = KINDS.map(EventKind::as_str).join(", ");
+                let known = EventKind::ALL.map(EventKind::as_str).join(", ");
                 invalid("kind", &format!("expected one of {known}, found {name:?}"))
             })
     };

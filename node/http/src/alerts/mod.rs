@@ -1,6 +1,8 @@
 //! Rules, alerts and notifications: Prometheus's pages about them, the ruler's API, and Alertmanager's.
 
+pub(crate) mod acknowledge;
 pub(crate) mod alertmanager;
+mod entries;
 pub(crate) mod events;
 mod filters;
 mod json;

@@ -1,22 +1,22 @@
-//! `/api/v1/alert_summary`: counts of a tenant's alerts, the most urgent ones, and the rules that fail.
+//! `/api/v1/alert_counts` and `/api/v1/alert_summary`: counts of a tenant's alerts, the most urgent ones, and the rules
+//! that fail.
 //!
-//! The response has the same size in a storm, so the web UI can ask for it every few seconds.
+//! The responses have the same size in a storm, so the web UI can ask for them every few seconds.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_alerting::notify::{DeliveryState, all_match};
-use quorate_alerting::rules::{ActiveAlert, AlertState, Rule};
+use quorate_alerting::notify::{all_match, fingerprint};
 use quorate_api::ApiError;
-use quorate_ruler_api::{LoadedGroup, ToldAlert};
+use quorate_ruler_api::{LoadedGroup, RulerRequest, RulerResponse, Severity, ToldAlert, parse_fingerprint};
 use quorate_runtime::off_worker;
-use quorate_series::Labels;
 use serde::Serialize;
 
+use super::entries::{Entry, Urgency, entries, most_urgent, sort_by_severity};
 use super::filters::{ReceiverPattern, Search, matchers};
 use super::json::{self, DeliveryJson, LabelSet, Time, exponent};
-use super::{RulerCall, success};
+use super::{RulerCall, success, unexpected};
 use crate::app::App;
 use crate::params::{Params, invalid};
 
@@ -24,6 +24,36 @@ use crate::params::{Params, invalid};
 const DEFAULT_LISTED: usize = 100;
 /// The highest `limit_alerts`.
 const MAX_LISTED: usize = 1_000;
+/// How many alerts of each group are listed without `limit_per_group`.
+const DEFAULT_PER_GROUP: usize = 5;
+
+type StateTest = fn(&Entry<'_>) -> bool;
+
+/// The values of the parameter `state`.
+const STATES: [(&str, StateTest); 7] = [
+    ("firing", |entry| !entry.is_pending()),
+    ("pending", |entry| entry.is_pending()),
+    ("unhandled", |entry| entry.is_unhandled()),
+    ("acknowledged", |entry| entry.acknowledgement().is_some()),
+    ("silenced", |entry| {
+        entry.routed.is_some_and(|told| !told.silenced_by.is_empty())
+    }),
+    ("inhibited", |entry| {
+        entry.routed.is_some_and(|told| told.inhibited_by.is_some())
+    }),
+    ("retrying", |entry| entry.is_retrying()),
+];
+
+pub(crate) async fn counts(State(app): State<App>, request: Request) -> Response {
+    let counts = async {
+        let call = RulerCall::read(&app, request).await?;
+        match call.ask(&app, RulerRequest::Counts).await? {
+            RulerResponse::Counts(counts) => json::text(&counts),
+            other => Err(unexpected(&other)),
+        }
+    };
+    success(counts.await)
+}
 
 pub(crate) async fn summary(State(app): State<App>, request: Request) -> Response {
     let summary = async {
@@ -35,140 +65,6 @@ pub(crate) async fn summary(State(app): State<App>, request: Request) -> Respons
     success(summary.await)
 }
 
-/// How much attention an alert needs, the most first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(rename_all = "camelCase")]
-enum Urgency {
-    /// It fires with the severity `critical`, `page` or `error`.
-    Critical,
-    Firing,
-    /// It is silenced or inhibited.
-    Suppressed,
-    Pending,
-    /// It has the severity `none`, as a Watchdog has: it is meant to fire.
-    Expected,
-}
-
-/// An alert, with what its rule and what the routing know of it.
-struct Entry<'a> {
-    labels: &'a Labels,
-    annotations: &'a BTreeMap<String, String>,
-    since_ms: i64,
-    /// Alerts that others post have none.
-    rule: Option<(&'a Rule, &'a ActiveAlert)>,
-    /// Pending alerts have none.
-    routed: Option<&'a ToldAlert>,
-}
-
-impl Entry<'_> {
-    fn urgency(&self) -> Urgency {
-        if self
-            .rule
-            .is_some_and(|(_, alert)| alert.state == AlertState::Pending)
-        {
-            return Urgency::Pending;
-        }
-        let is_suppressed = |told: &ToldAlert| !told.silenced_by.is_empty() || told.inhibited_by.is_some();
-        let severity = self.labels.get("severity").unwrap_or_default();
-        let is = |wanted: &str| severity.eq_ignore_ascii_case(wanted);
-        if is("none") {
-            Urgency::Expected
-        } else if self.routed.is_some_and(is_suppressed) {
-            Urgency::Suppressed
-        } else if ["critical", "page", "error"].into_iter().any(is) {
-            Urgency::Critical
-        } else {
-            Urgency::Firing
-        }
-    }
-
-    fn is_retrying(&self) -> bool {
-        let mut deliveries = self.routed.iter().flat_map(|told| &told.deliveries);
-        deliveries.any(|delivery| delivery.state == DeliveryState::Retrying)
-    }
-
-    fn receivers(&self) -> impl Iterator<Item = &str> {
-        let receivers = self.routed.iter().flat_map(|told| &told.receivers);
-        receivers.map(|(name, _)| name.as_str())
-    }
-
-    /// The labels as a search sees them: `a=b, c=d`.
-    fn text(&self) -> String {
-        let pairs = self.labels.iter().map(|(name, value)| format!("{name}={value}"));
-        pairs.collect::<Vec<_>>().join(", ")
-    }
-}
-
-fn name_of(labels: &Labels) -> &str {
-    labels.get("alertname").unwrap_or_default()
-}
-
-/// Each alert once. A routed alert has the external labels besides those of its rule's alert.
-fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [ToldAlert]) -> Vec<Entry<'a>> {
-    let mut entries = Vec::new();
-    let mut firing: HashMap<&Labels, usize> = HashMap::new();
-    let mut label_names: HashMap<&str, BTreeSet<&str>> = HashMap::new();
-    for (rule, state) in groups
-        .iter()
-        .flat_map(|group| group.group.rules.iter().zip(&group.rules))
-    {
-        for alert in &state.alerts {
-            if alert.state == AlertState::Firing {
-                firing.insert(&alert.labels, entries.len());
-                let names = label_names.entry(name_of(&alert.labels)).or_default();
-                names.extend(alert.labels.iter().map(|(name, _)| name));
-            }
-            entries.push(Entry {
-                labels: &alert.labels,
-                annotations: &alert.annotations,
-                since_ms: alert.active_at_ms,
-                rule: Some((rule, alert)),
-                routed: None,
-            });
-        }
-    }
-    let exact: Vec<Option<usize>> = routed
-        .iter()
-        .map(|told| firing.get(&told.alert.labels).copied())
-        .collect();
-    let mut taken: BTreeSet<usize> = exact.iter().flatten().copied().collect();
-    for (told, exact) in routed.iter().zip(exact) {
-        let labels = &told.alert.labels;
-        let at = exact.or_else(|| {
-            let names = label_names.get(name_of(labels))?;
-            let own = Labels::from_pairs(labels.iter().filter(|(name, _)| names.contains(name))).ok()?;
-            firing.get(&own).copied().filter(|at| taken.insert(*at))
-        });
-        match at.and_then(|at| entries.get_mut(at)) {
-            Some(entry) => (entry.labels, entry.routed) = (labels, Some(told)),
-            None => entries.push(Entry {
-                labels,
-                annotations: &told.alert.annotations,
-                since_ms: told.alert.starts_at_ms,
-                rule: None,
-                routed: Some(told),
-            }),
-        }
-    }
-    entries
-}
-
-/// The most urgent alerts, the oldest first. Among equally urgent ones the names take turns, so that the storm of
-/// one rule hides no other.
-fn most_urgent(mut entries: Vec<Entry<'_>>, limit: usize) -> Vec<Entry<'_>> {
-    entries.sort_by_key(|entry| entry.since_ms);
-    let mut turns: HashMap<(Urgency, &str), usize> = HashMap::new();
-    let mut ranked = Vec::with_capacity(entries.len());
-    for entry in entries {
-        let urgency = entry.urgency();
-        let turn = turns.entry((urgency, name_of(entry.labels))).or_default();
-        *turn += 1;
-        ranked.push(((urgency, *turn), entry));
-    }
-    ranked.sort_by_key(|(rank, _)| *rank);
-    ranked.into_iter().take(limit).map(|(_, entry)| entry).collect()
-}
-
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct SummaryJson<'a> {
@@ -177,6 +73,21 @@ struct SummaryJson<'a> {
     matched: usize,
     alerts: Vec<AlertJson<'a>>,
     failing_rules: Vec<FailingRuleJson<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    matched_groups: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    groups: Option<Vec<GroupJson<'a>>>,
+}
+
+/// The alerts that pass the filters and have one value of the label `group_by`.
+#[derive(Serialize)]
+struct GroupJson<'a> {
+    value: &'a str,
+    matched: usize,
+    unhandled: usize,
+    critical: usize,
+    pending: usize,
+    alerts: Vec<AlertJson<'a>>,
 }
 
 /// Counts of all alerts and rules, regardless of the filters.
@@ -209,6 +120,11 @@ struct AlertJson<'a> {
     annotations: &'a BTreeMap<String, String>,
     urgency: Urgency,
     active_at: Time,
+    fingerprint: String,
+    #[serde(rename = "generatorURL", skip_serializing_if = "str::is_empty")]
+    generator_url: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    acknowledgement: Option<AcknowledgementJson<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     rule: Option<RuleJson<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -224,11 +140,28 @@ struct RuleJson<'a> {
 }
 
 #[derive(Serialize)]
+struct AcknowledgementJson<'a> {
+    by: &'a str,
+    at: Time,
+    comment: &'a str,
+}
+
+#[derive(Serialize)]
+struct EscalationJson<'a> {
+    receiver: &'a str,
+    at: Time,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 struct RoutingJson<'a> {
     silenced: bool,
+    silenced_by: &'a [String],
     inhibited: bool,
     receivers: BTreeSet<&'a str>,
     deliveries: Vec<DeliveryJson<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_escalation: Option<EscalationJson<'a>>,
 }
 
 fn show_alert<'a>(entry: &'a Entry<'_>) -> AlertJson<'a> {
@@ -237,6 +170,13 @@ fn show_alert<'a>(entry: &'a Entry<'_>) -> AlertJson<'a> {
         annotations: entry.annotations,
         urgency: entry.urgency(),
         active_at: Time(entry.since_ms),
+        fingerprint: format!("{:016x}", fingerprint(entry.labels)),
+        generator_url: entry.routed.map_or("", |told| &told.alert.generator_url),
+        acknowledgement: entry.acknowledgement().map(|known| AcknowledgementJson {
+            by: &known.by,
+            at: Time(known.at_ms),
+            comment: &known.comment,
+        }),
         rule: entry.rule.map(|(rule, alert)| RuleJson {
             query: rule.expr.trim(),
             labels: &rule.labels,
@@ -244,9 +184,14 @@ fn show_alert<'a>(entry: &'a Entry<'_>) -> AlertJson<'a> {
         }),
         routing: entry.routed.map(|told| RoutingJson {
             silenced: !told.silenced_by.is_empty(),
+            silenced_by: &told.silenced_by,
             inhibited: told.inhibited_by.is_some(),
             receivers: entry.receivers().collect(),
             deliveries: told.deliveries.iter().map(DeliveryJson::from).collect(),
+            next_escalation: told.next_escalation.as_ref().map(|next| EscalationJson {
+                receiver: &next.receiver,
+                at: Time(next.at_ms),
+            }),
         }),
     }
 }
@@ -264,14 +209,84 @@ fn failing_rules(groups: &[LoadedGroup]) -> impl Iterator<Item = FailingRuleJson
     })
 }
 
+/// Keeps the alerts that pass the filters.
+fn filter(params: &Params, entries: &mut Vec<Entry<'_>>) -> Result<(), ApiError> {
+    let (filter, receiver) = (matchers(params, "filter")?, ReceiverPattern::of(params)?);
+    let search = Search::of(params);
+    let prints = params
+        .all("fingerprint")
+        .into_iter()
+        .map(|text| parse_fingerprint(&text));
+    let prints: BTreeSet<u64> = prints.collect::<Result<_, _>>()?;
+    let names: BTreeSet<String> = params.all("state").into_iter().collect();
+    let states = names.iter().map(|name| {
+        let state = STATES.iter().find(|(known, _)| known == name);
+        state.map(|(_, test)| *test).ok_or_else(|| {
+            let known = STATES.map(|(name, _)| name).join(", ");
+            invalid("state", &format!("expected one of {known}, found {name:?}"))
+        })
+    });
+    let states: Vec<StateTest> = states.collect::<Result<_, _>>()?;
+    entries.retain(|entry| {
+        all_match(&filter, entry.labels)
+            && (states.is_empty() || states.iter().any(|is_in| is_in(entry)))
+            && (prints.is_empty() || prints.contains(&fingerprint(entry.labels)))
+            && receiver
+                .as_ref()
+                .is_none_or(|wanted| entry.receivers().any(|name| wanted.matches(name)))
+            && search.as_ref().is_none_or(|search| {
+                search.is_in(&entry.text()) || entry.annotations.values().any(|text| search.is_in(text))
+            })
+    });
+    Ok(())
+}
+
+/// The first `limit` groups in the order of their first alerts, and how many there are.
+fn show_groups<'a>(
+    entries: &'a [Entry<'_>],
+    label: &str,
+    limit: usize,
+    per_group: usize,
+) -> (usize, Vec<GroupJson<'a>>) {
+    let (mut places, mut groups) = (HashMap::new(), Vec::<Vec<&Entry<'_>>>::new());
+    let value_of = |entry: &'a Entry<'_>| entry.labels.get(label).unwrap_or_default();
+    for entry in entries {
+        let next = places.len();
+        let place = *places.entry(value_of(entry)).or_insert(next);
+        match groups.get_mut(place) {
+            Some(members) => members.push(entry),
+            None if place < limit => groups.push(vec![entry]),
+            None => {}
+        }
+    }
+    let mut room = MAX_LISTED;
+    let groups = groups.into_iter().map(|members| {
+        let count = |test: StateTest| members.iter().filter(|entry| test(entry)).count();
+        let listed = members.len().min(per_group).min(room);
+        room -= listed;
+        GroupJson {
+            value: members.first().map_or("", |entry| value_of(entry)),
+            matched: members.len(),
+            unhandled: count(|entry| entry.is_unhandled()),
+            critical: count(|entry| !entry.is_pending() && Severity::of(entry.labels) == Severity::Critical),
+            pending: count(|entry| entry.is_pending()),
+            alerts: members.into_iter().take(listed).map(show_alert).collect(),
+        }
+    });
+    (places.len(), groups.collect())
+}
+
 fn show(params: &Params, groups: &[LoadedGroup], routed: &[ToldAlert]) -> Result<String, ApiError> {
     let limit = params.count("limit_alerts")?.unwrap_or(DEFAULT_LISTED);
     if limit > MAX_LISTED {
         let what = format!("expected at most {MAX_LISTED}; /alertmanager/api/v2/alerts lists all");
         return Err(invalid("limit_alerts", &what));
     }
-    let (filter, receiver) = (matchers(params, "filter")?, ReceiverPattern::of(params)?);
-    let search = Search::of(params);
+    let per_group = params.count("limit_per_group")?.unwrap_or(DEFAULT_PER_GROUP);
+    let (sort, group_by) = (params.get("sort"), params.get("group_by"));
+    if let Some(other) = sort.filter(|sort| *sort != "severity") {
+        return Err(invalid("sort", &format!("expected severity, found {other:?}")));
+    }
     let mut entries = entries(groups, routed);
     let count = |wanted: &[Urgency]| {
         entries
@@ -287,19 +302,22 @@ fn show(params: &Params, groups: &[LoadedGroup], routed: &[ToldAlert]) -> Result
         rules: groups.iter().map(|group| group.rules.len()).sum(),
         failing_rules: failing_rules(groups).count(),
     };
-    entries.retain(|entry| {
-        all_match(&filter, entry.labels)
-            && receiver
-                .as_ref()
-                .is_none_or(|wanted| entry.receivers().any(|name| wanted.matches(name)))
-            && search.as_ref().is_none_or(|search| search.is_in(&entry.text()))
-    });
+    filter(params, &mut entries)?;
     let matched = entries.len();
-    let listed = most_urgent(entries, limit);
+    if sort.is_some() || group_by.is_some() {
+        sort_by_severity(&mut entries);
+    } else {
+        entries = most_urgent(entries, limit);
+    }
+    let grouped = group_by.map(|label| show_groups(&entries, label, limit, per_group));
+    let listed = if grouped.is_some() { 0 } else { limit };
+    let (matched_groups, alert_groups) = grouped.unzip();
     json::text(&SummaryJson {
         counts,
         matched,
-        alerts: listed.iter().map(show_alert).collect(),
+        matched_groups,
+        groups: alert_groups,
+        alerts: entries.iter().take(listed).map(show_alert).collect(),
         failing_rules: failing_rules(groups).take(limit).collect(),
     })
 }

@@ -1,13 +1,13 @@
 //! Routes of the ruler: rules, their alerts, and what happened to them.
 
-use super::description::Body::{Data, Media};
+use super::description::Body::{Data, Json, Media};
 use super::description::{Body, ErrorFormat, Parameter, optional, required};
 use super::parameters::{END, LIMIT, START};
 use super::route::Method::{Delete, Get, Post};
 use super::route::{READ, RULES, Section, route};
 use super::schema::Schema::{Array, Boolean, Enum, Integer, Named, Null, Number, Object, Text, Time};
 use super::schema::{LABELS, Schema, TEXTS};
-use crate::alerts::{events, prometheus, ruler, summary};
+use crate::alerts::{acknowledge, events, prometheus, ruler, summary};
 
 pub(super) const FILTER: Parameter = optional(
     "filter",
@@ -96,7 +96,16 @@ const GROUP: Schema = Named(
         ("lastEvaluation", Time),
     ]),
 );
-const EVENT_KIND: Schema = Enum(&["fired", "resolved", "notified", "failed", "quiet"]);
+const EVENT_KIND: Schema = Enum(&[
+    "fired",
+    "resolved",
+    "notified",
+    "failed",
+    "quiet",
+    "acknowledged",
+    "unacknowledged",
+    "escalated",
+]);
 const EVENT: Schema = Named(
     "AlertEvent",
     &Object(&[
@@ -128,6 +137,12 @@ const SUMMARY_ALERT: Schema = Named(
             Enum(&["critical", "firing", "suppressed", "pending", "expected"]),
         ),
         ("activeAt", Time),
+        ("fingerprint", Text),
+        ("generatorURL?", Text),
+        (
+            "acknowledgement?",
+            Object(&[("by", Text), ("at", Time), ("comment", Text)]),
+        ),
         (
             "rule?",
             Object(&[("query", Text), ("labels", LABELS), ("value", Text)]),
@@ -136,9 +151,11 @@ const SUMMARY_ALERT: Schema = Named(
             "routing?",
             Object(&[
                 ("silenced", Boolean),
+                ("silencedBy", TEXTS),
                 ("inhibited", Boolean),
                 ("receivers", TEXTS),
                 ("deliveries", Array(&DELIVERY)),
+                ("nextEscalation?", Object(&[("receiver", Text), ("at", Time)])),
             ]),
         ),
     ]),
@@ -168,8 +185,94 @@ const SUMMARY: Schema = Named(
                 ("lastError", Text),
             ])),
         ),
+        ("matchedGroups?", Integer),
+        (
+            "groups?",
+            Array(&Object(&[
+                ("value", Text),
+                ("matched", Integer),
+                ("unhandled", Integer),
+                ("critical", Integer),
+                ("pending", Integer),
+                ("alerts", Array(&SUMMARY_ALERT)),
+            ])),
+        ),
     ]),
 );
+const SUMMARY_PARAMETERS: &[Parameter] = &[
+    FILTER,
+    RECEIVER,
+    SEARCH,
+    optional(
+        "state",
+        Array(&Enum(&[
+            "firing",
+            "pending",
+            "unhandled",
+            "acknowledged",
+            "silenced",
+            "inhibited",
+            "retrying",
+        ])),
+        "Return only alerts in one of these states. An unhandled alert fires, and is not acknowledged, silenced or inhibited.",
+    ),
+    optional(
+        "fingerprint",
+        TEXTS,
+        "Return only the alerts with these fingerprints.",
+    ),
+    optional(
+        "sort",
+        Enum(&["severity"]),
+        "Sort by severity, then unhandled alerts first, then the newest first. Default: by urgency, the oldest first.",
+    ),
+    optional(
+        "group_by",
+        Text,
+        "A label. The alerts are sorted by severity, and listed in `groups`, at most 1,000 in all.",
+    ),
+    optional(
+        "limit_per_group",
+        Integer,
+        "How many alerts of each group to list. Default: 5.",
+    ),
+    optional(
+        "limit_alerts",
+        Integer,
+        "How many alerts, groups and failing rules to list. Default: 100. Maximum: 1,000.",
+    ),
+];
+const COUNTS: Schema = Named(
+    "AlertCounts",
+    &Object(&[
+        ("firing", Integer),
+        ("unhandled", Integer),
+        ("acknowledged", Integer),
+        ("suppressed", Integer),
+        ("critical", Integer),
+        ("unhandledCritical", Integer),
+        (
+            "severities",
+            Array(&Object(&[
+                ("severity", Text),
+                ("firing", Integer),
+                ("unhandled", Integer),
+            ])),
+        ),
+        (
+            "failingReceivers",
+            Array(&Object(&[
+                ("receiver", Text),
+                ("integration", Text),
+                ("alerts", Integer),
+                ("lastError", Text),
+            ])),
+        ),
+        ("rules", Integer),
+        ("failingRules", Integer),
+    ]),
+);
+const ACKNOWLEDGED: Schema = Object(&[("matched", Integer), ("changed", Integer)]);
 
 pub(super) fn alerts() -> Section {
     const GROUPS: Schema = Object(&[("groups", Array(&GROUP)), ("groupNextToken?", Text)]);
@@ -187,21 +290,35 @@ pub(super) fn alerts() -> Section {
             .guard(READ, "alerts")
             .describe("Count alerts and list the most urgent ones", 200, Data(SUMMARY))
             .details("`counts` covers all alerts and rules. `matched` is the number of alerts that pass the filters.")
-            .parameters(&[
-                FILTER,
-                RECEIVER,
-                SEARCH,
-                optional("limit_alerts", Integer, "How many alerts and failing rules to list. Default: 100. Maximum: 1,000."),
-            ]),
+            .parameters(SUMMARY_PARAMETERS),
+        route(&[Get], "/api/v1/alert_counts", summary::counts)
+            .guard(READ, "alerts")
+            .describe("Count firing alerts, failing receivers and failing rules", 200, Data(COUNTS))
+            .details("Alerts with the severity `none` are not counted. In a storm, a node reuses its response for up to 5 seconds."),
+        route(&[Post], "/api/v1/alerts/acknowledge", acknowledge::acknowledge)
+            .guard(RULES, "alerts")
+            .describe("Acknowledge firing alerts", 200, Data(ACKNOWLEDGED))
+            .details(
+                "An alert must have one of the `fingerprints` and match all of `filter`; at least one of the two is needed. \
+                 The login is recorded, or `by` if the cluster needs none.",
+            )
+            .request(Json(Object(&[("fingerprints?", TEXTS), ("filter?", TEXTS), ("by?", Text), ("comment?", Text)])))
+            .errors(&[404]),
+        route(&[Post], "/api/v1/alerts/unacknowledge", acknowledge::unacknowledge)
+            .guard(RULES, "alerts")
+            .describe("Take acknowledgements back", 200, Data(ACKNOWLEDGED))
+            .request(Json(Object(&[("fingerprints?", TEXTS), ("filter?", TEXTS), ("by?", Text)])))
+            .errors(&[404]),
         route(&[Get], "/api/v1/alert_events", events::events)
             .guard(READ, "alert_events")
             .describe("List the history of alerts and notifications", 200, Data(Array(&EVENT)))
             .details("The newest event comes first.")
-            .parameters(&[START, END, optional("kind", Array(&EVENT_KIND), "Return only events of these kinds."), RECEIVER, SEARCH, LIMIT]),
+            .parameters(&[START, END, optional("kind", Array(&EVENT_KIND), "Return only events of these kinds."), RECEIVER, SEARCH, LIMIT])
+            .parameters(&[optional("alert", Text, "All labels of one alert, such as `{alertname=\"DiskFull\",job=\"node\"}`. Return only its events, and those of its groups while it fired.")]),
     ];
     Section {
         title: "Rules and alerts",
-        introduction: "`/api/v1/rules` and `/api/v1/alerts` follow Prometheus's API. The other two are Quorate's own.",
+        introduction: "`/api/v1/rules` and `/api/v1/alerts` follow Prometheus's API. The others are Quorate's own.",
         error_format: ErrorFormat::Prometheus,
         routes,
     }

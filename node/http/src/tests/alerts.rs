@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_alerting::notify::{Alert, Delivery, DeliveryState, Event, EventKind, Silence, SilenceMatcher};
+use quorate_alerting::notify::{
+    Acknowledgement, Alert, Delivery, DeliveryState, Event, EventKind, Silence, SilenceMatcher,
+};
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup, RuleKind};
 use quorate_ruler_api::{LoadedGroup, LoadedRule, NotifySource, RulerResponse, ToldAlert};
 use quorate_series::Labels;
@@ -66,6 +68,8 @@ fn routed(labels: &[(&str, &str)], deliveries: &[(&str, DeliveryState)]) -> Told
             .collect(),
         silenced_by: Vec::new(),
         inhibited_by: None,
+        acknowledgement: None,
+        next_escalation: None,
         deliveries: deliveries.iter().map(delivery).collect(),
     }
 }
@@ -357,6 +361,154 @@ fn the_summary_counts_each_alert_once_and_a_storm_hides_no_other() {
             .status
     };
     assert_eq!([1_000, 1_001].map(status), [200, 400]);
+}
+
+#[test]
+fn the_summary_sorts_by_severity_and_groups_by_a_label() {
+    let alert = |(age_ms, (name, severity)): (i64, (&str, &str))| {
+        let host = age_ms.to_string();
+        let mut told = routed(
+            &[("alertname", name), ("severity", severity), ("host", &host)],
+            &[],
+        );
+        told.alert.starts_at_ms -= age_ms;
+        told
+    };
+    let kinds = [
+        ("Note", "info"),
+        ("Down", "critical"),
+        ("Slow", "warning"),
+        ("Down", "PAGE"),
+        ("Down", "critical"),
+    ];
+    let mut alerts: Vec<ToldAlert> = (0..).zip(kinds).map(alert).collect();
+    let (by, comment) = ("ana".into(), "mine".into());
+    alerts[1].acknowledgement = Some(Arc::new(Acknowledgement {
+        by,
+        at_ms: NOW_MS,
+        comment,
+    }));
+    alerts[2].silenced_by = vec!["s".into()];
+    alerts[2].alert.annotations = Arc::new([("summary".into(), "Replies lag".into())].into());
+    let by_fingerprint = format!("fingerprint={:016x}", alerts[4].alert.fingerprint());
+    let server = answering([RulerResponse::Alerts(alerts)]);
+    let summary = |query: &str| server.json(&format!("/api/v1/alert_summary?{query}"))["data"].take();
+    for (query, expected) in [
+        ("sort=severity", &["3", "4", "1", "2", "0"][..]),
+        ("sort=severity&state=unhandled&limit_alerts=2", &["3", "4"]),
+        ("sort=severity&state=silenced&state=acknowledged", &["1", "2"]),
+        ("search=lag", &["2"]),
+        (&by_fingerprint, &["4"]),
+    ] {
+        assert_eq!(
+            each(&summary(query)["alerts"], "/labels/host"),
+            expected,
+            "{query}"
+        );
+    }
+    assert_eq!(
+        each(&summary("state=acknowledged")["alerts"], "/acknowledgement/by"),
+        ["ana"]
+    );
+    let grouped = summary("group_by=alertname&limit_alerts=2&limit_per_group=1");
+    let first = &grouped["groups"][0];
+    assert_eq!(each(&grouped["groups"], "/value"), ["Down", "Slow"]);
+    assert_eq!(each(&first["alerts"], "/labels/host"), ["3"]);
+    assert_eq!(
+        [
+            &grouped["matchedGroups"],
+            &first["matched"],
+            &first["unhandled"],
+            &first["critical"]
+        ],
+        [3, 3, 2, 3]
+    );
+    for query in [
+        "alert_summary?sort=age",
+        "alert_summary?state=calm",
+        "alert_summary?fingerprint=1",
+        "alert_events?alert=a%3D~b",
+    ] {
+        assert_eq!(server.get(&format!("/api/v1/{query}")).status, 400, "{query}");
+    }
+    let groups =
+        storm().json("/api/v1/alert_summary?group_by=alertname&limit_per_group=5000")["data"]["groups"]
+            .take();
+    let listed = groups
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|group| group["alerts"].as_array().unwrap().len());
+    assert_eq!(listed.sum::<usize>(), 1_000);
+}
+
+#[test]
+fn an_acknowledgement_needs_a_selection_and_is_bounded() {
+    let server = server();
+    let status = |verb: &str, body: Value| {
+        server
+            .post(
+                &format!("/api/v1/alerts/{verb}"),
+                &[],
+                body.to_string().as_bytes(),
+            )
+            .status
+    };
+    let prints = |count: usize| json!({"fingerprints": vec!["00000000000000ff"; count]});
+    let filters = |count: usize| json!({"filter": vec!["a=b"; count]});
+    let text = |key: &str, bytes: usize| json!({"filter": ["a=b"], key: "x".repeat(bytes)});
+    for body in [
+        prints(10_000),
+        filters(100),
+        text("by", 200),
+        text("comment", 1_000),
+    ] {
+        assert_eq!(status("acknowledge", body), 200);
+    }
+    let unselective = [
+        json!({}),
+        json!({"filter": ["{}"]}),
+        json!({"fingerprints": ["ff"]}),
+        text("matchers", 1),
+    ];
+    for body in [
+        prints(10_001),
+        filters(101),
+        text("by", 201),
+        text("comment", 1_001),
+    ]
+    .into_iter()
+    .chain(unselective)
+    {
+        assert_eq!(status("acknowledge", body), 400);
+    }
+    assert_eq!(
+        [filters(1), text("comment", 1)].map(|body| status("unacknowledge", body)),
+        [200, 400]
+    );
+}
+
+#[test]
+fn only_a_request_without_a_login_names_who_acknowledges() {
+    use quorate_ruler_api::{AcknowledgeChange, AlertSelection};
+    for (who, name, expected) in [
+        ("anybody", "ana", "ana"),
+        ("anybody", " ", "anybody"),
+        ("user bo", "ana", "user bo"),
+    ] {
+        let grant = quorate_api::Grant {
+            who: who.into(),
+            is_admin: false,
+            reads_all: false,
+            from: None,
+            tenant: "a".into(),
+        };
+        let alerts = AlertSelection::parse(&[], &["a=b".into()]).unwrap();
+        assert_eq!(
+            AcknowledgeChange::new(alerts, &grant, name, None).unwrap().by,
+            expected
+        );
+    }
 }
 
 #[test]

@@ -40,7 +40,12 @@ pub fn routes(
         let group = group
             .iter()
             .map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let escalations = route.escalations.iter().map(|step| v1::Escalation {
+            after_ms: step.after_ms,
+            receiver: step.receiver.clone(),
+        });
         v1::FoundRoute {
+            escalations: escalations.collect(),
             key: route.key.clone(),
             receiver: route.receiver.clone(),
             integrations: integrations

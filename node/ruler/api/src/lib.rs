@@ -2,12 +2,16 @@
 //!
 //! It is separate from `quorate_api` so that the write path and the read path don't depend on `quorate_alerting`.
 
+mod acknowledge;
 pub mod alert_preview;
+mod counts;
 mod diagnoser;
 mod external_alerting;
 mod kubernetes;
 mod requests;
 
+pub use acknowledge::{AcknowledgeChange, AlertSelection, parse_fingerprint};
+pub use counts::{AlertCounts, FailingReceiver, Severity, SeverityCount};
 pub use diagnoser::AlertDiagnoser;
 pub use external_alerting::{AlertLabeling, ExternalAlerting, NoExternalAlerting, RuleAlerts};
 pub use kubernetes::{KUBERNETES_PREFIX, is_prunable};

@@ -4,10 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use quorate_alerting::notify::{Alert, Delivery, Event, Silence, TemplateFile};
+use quorate_alerting::notify::{
+    Acknowledgement, Alert, Delivery, Event, NextEscalation, Silence, TemplateFile,
+};
 use quorate_alerting::rules::{ActiveAlert, RuleGroup};
 use quorate_api::ApiError;
 use serde::{Deserialize, Serialize};
+
+use crate::acknowledge::AcknowledgeChange;
+use crate::counts::AlertCounts;
 
 /// A question or a change, of one tenant.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -63,6 +68,10 @@ pub enum RulerRequest {
     },
     /// As `Rules`, but the rules need not have their alerts, which can be many.
     RuleGroups,
+    /// Acknowledges firing alerts, or takes that back.
+    Acknowledge(AcknowledgeChange),
+    /// How many alerts fire. The answer may be a few seconds old. It is never sent to another node.
+    Counts,
 }
 
 /// Alertmanager's configuration with its templates.
@@ -93,6 +102,15 @@ pub enum RulerResponse {
     Events(Vec<Event>),
     /// To `Test`: what came of each integration.
     Tested(Vec<Tested>),
+    /// To `Acknowledge`.
+    Acknowledged {
+        /// How many firing alerts were selected.
+        matched: usize,
+        /// How many of them weren't already as the request wants them.
+        changed: usize,
+    },
+    /// To `Counts`.
+    Counts(AlertCounts),
 }
 
 /// A rule group and how it is.
@@ -135,6 +153,19 @@ pub struct ToldAlert {
     /// How far the notification of each integration is. Earlier releases know no such field, so it travels apart.
     #[serde(skip)]
     pub deliveries: Vec<Delivery>,
+    /// Who handles it. It travels apart too.
+    #[serde(skip)]
+    pub acknowledgement: Option<Arc<Acknowledgement>>,
+    /// Who is notified next unless it is acknowledged or muted before. It travels apart too.
+    #[serde(skip)]
+    pub next_escalation: Option<NextEscalation>,
+}
+
+impl ToldAlert {
+    /// Whether it is silenced or inhibited.
+    pub fn is_suppressed(&self) -> bool {
+        !self.silenced_by.is_empty() || self.inhibited_by.is_some()
+    }
 }
 
 /// What came of a test.

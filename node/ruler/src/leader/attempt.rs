@@ -10,6 +10,7 @@ use quorate_alerting::notify::{Notification, NotifyConfig, Verdict};
 use quorate_notifier::Outcome;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio_util::sync::CancellationToken;
 
 use super::Leadership;
 use super::outbox::{AttemptResult, QueuedNotification};
@@ -57,6 +58,8 @@ pub(super) struct Sending {
     pub(super) threads: [Arc<Semaphore>; 2],
     pub(super) config: Arc<NotifyConfig>,
     pub(super) notification: Notification,
+    /// Cancelled by an acknowledgement that makes the notification needless.
+    pub(super) needless: CancellationToken,
 }
 
 /// Begins attempts. The leadership is confirmed after their guards were taken, so a new leader that has found this node
@@ -126,7 +129,11 @@ impl Sending {
                 .fill_in(tenant, &self.notification, &ruler.metrics)
                 .await;
             let notification = diagnosed.as_ref().unwrap_or(&self.notification);
-            once(ruler, &self.config, integration, notification, timeout).await
+            // The confirmation of the lead and a diagnosis take time, in which somebody may have acknowledged.
+            if self.needless.is_cancelled() {
+                return None;
+            }
+            Some(once(ruler, &self.config, integration, notification, timeout).await)
         };
         tokio::select! {
             biased;
@@ -135,7 +142,7 @@ impl Sending {
                 receipt: None,
                 warning: None,
             }),
-            outcome = with_permits(&self.threads, attempt) => Some(outcome),
+            outcome = with_permits(&self.threads, attempt) => outcome,
         }
     }
 

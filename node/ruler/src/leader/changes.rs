@@ -68,6 +68,7 @@ impl Worker {
             RulerRequest::PutAlerts(alerts) => off_worker(alerts.len() > FEW, || self.put_alerts(alerts)),
             RulerRequest::PutSilence { id, silence } => self.put_silence(id, silence),
             RulerRequest::ExpireSilence(id) => self.expire_silence(id),
+            RulerRequest::Acknowledge(change) => off_worker(true, || self.acknowledge(&change)),
             RulerRequest::PutConfig(source) => off_worker(true, || self.put_config(source)),
             _ => Err(not_a_change()),
         }

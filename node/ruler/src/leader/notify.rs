@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_alerting::notify::{DeliveryDetails, IntentState, Notifications, Verdict};
+use tokio_util::sync::CancellationToken;
 
 use super::attempt::{self, SendGuard, Sending};
 use super::outbox::{AttemptResult, QueuedNotification};
@@ -71,9 +72,14 @@ impl Worker {
                 threads,
                 config: tenant.config.clone(),
                 notification,
+                needless: CancellationToken::new(),
             });
             true
         });
+        let claimed = attempts
+            .iter()
+            .map(|sending| (sending.ticket.id.clone(), sending.needless.clone()));
+        self.outbox.claimed.extend(claimed);
         // This node is still sending these, from before its worker restarted.
         for ticket in taken {
             self.outbox.push_later(ticket, context.now_ms);
@@ -94,6 +100,7 @@ impl Worker {
         }: AttemptResult,
     ) {
         self.uncommitted.noted.push(noted);
+        self.outbox.claimed.remove(&old.id);
         let (now_ms, id) = (self.now_ms(), &old.id);
         let attempts = old.attempts + u32::from(outcome.is_some());
         let (mut is_up, mut pause) = (true, Duration::ZERO);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_notifier::Outcome;
 use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio_util::sync::CancellationToken;
 
 /// Most attempts that are under way to one integration.
 const MAX_OF_QUEUE: usize = 64;
@@ -33,7 +34,7 @@ pub(super) struct QueuedNotification {
 /// The result of an attempt, for the tenant's worker.
 pub(super) struct AttemptResult {
     pub(super) ticket: QueuedNotification,
-    /// `None`: nothing was sent, since the lead wasn't confirmed.
+    /// `None`: nothing was sent, since the lead wasn't confirmed or the attempt was cancelled.
     pub(super) outcome: Option<Outcome>,
     /// Signalled when the outcome is committed.
     pub(super) noted: oneshot::Sender<()>,
@@ -86,6 +87,8 @@ pub(super) struct Outbox {
     pub(super) held: Vec<String>,
     pub(super) results: mpsc::UnboundedReceiver<AttemptResult>,
     pub(super) reporter: mpsc::UnboundedSender<AttemptResult>,
+    /// The attempts that are claimed, by the id of their notification. A cancelled one doesn't begin to send.
+    pub(super) claimed: HashMap<String, CancellationToken>,
     queues: HashMap<IntegrationId, Queue>,
     /// By the time of their next attempt.
     later: BTreeSet<(i64, QueuedNotification)>,
@@ -100,6 +103,7 @@ impl Outbox {
             held,
             results,
             reporter,
+            claimed: HashMap::new(),
             queues: HashMap::new(),
             later: BTreeSet::new(),
             running: 0,
@@ -120,6 +124,13 @@ impl Outbox {
     pub(super) fn push_later(&mut self, ticket: QueuedNotification, now_ms: i64) {
         let wait_ms = BACKOFF_MS.0 << ticket.attempts.saturating_sub(1).min(10);
         self.later.insert((now_ms + wait_ms.min(BACKOFF_MS.1), ticket));
+    }
+
+    /// Keeps claimed attempts from sending, unless they have begun to (ALR-7).
+    pub(super) fn cancel(&self, is_needless: impl Fn(&String) -> bool) {
+        for (_, attempt) in self.claimed.iter().filter(|(id, _)| is_needless(id)) {
+            attempt.cancel();
+        }
     }
 
     /// Forgets all that waits, and all that is known of receivers: the configuration has changed.

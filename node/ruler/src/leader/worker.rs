@@ -257,6 +257,12 @@ impl Worker {
         match input {
             Input::Call(Call { message, reply }) => {
                 let answer = self.answer(message);
+                if matches!(answer, Ok(RulerResponse::Acknowledged { .. }))
+                    && mutant!("acknowledged_before_commit")
+                {
+                    let _ = reply.send(answer);
+                    return Ok(());
+                }
                 self.uncommitted.answers.push((reply, answer));
             }
             Input::Evaluated(evaluated) => {

@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_alerting::notify::{Alert, Group, GroupId, Intent, IntentState, Notifications, Reason, Silences};
+use quorate_alerting::notify::{
+    Alert, Episode, Group, GroupId, Intent, IntentState, Notifications, Reason, Silences,
+};
 use quorate_alerting::rules::ActiveAlert;
 use quorate_alerting::{Annotations, Rows};
 use quorate_cluster::table::{self, Blob, Row, STAGED, Table};
 use quorate_fault::mutant;
-use quorate_series::Labels;
+use quorate_series::{LabelError, Labels};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +29,8 @@ const OPEN: &str = "open";
 pub(crate) enum LoadError {
     #[error("a key: {0}")]
     Key(postcard::Error),
+    #[error("the labels in a key: {0}")]
+    Labels(LabelError),
     #[error("a value has another version")]
     Version,
     #[error(transparent)]
@@ -59,6 +63,8 @@ enum RowKey {
     Event(u64),
     /// From format level 6 on.
     Unfinished(GroupName),
+    /// From format level 6 on. The key has the labels of the alert.
+    Episode(Blob),
 }
 
 /// The number of each kind of [`RowKey`], which follows the tenant in a key.
@@ -73,6 +79,7 @@ pub(crate) enum Kind {
     Silence = 6,
     Intent = 7,
     Event = 8,
+    Episode = 10,
 }
 
 /// An intent as format level 3 has it. An earlier release would send its texts, which this one doesn't store. So an open
@@ -218,7 +225,7 @@ pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
     let (mut rules, mut progress, mut active, mut source) = (vec![], vec![], vec![], vec![]);
     let (mut alerts, mut groups, mut silences) = (vec![], vec![], vec![]);
     let (mut intents, mut events, mut unfinished) = (vec![], vec![], vec![]);
-    let mut shared = Shared::default();
+    let (mut shared, mut episodes) = (Shared::default(), vec![]);
     for (key, value) in &rows {
         let (_, about): (&str, RowKey) = postcard::from_bytes(key).map_err(LoadError::Key)?;
         match about {
@@ -245,6 +252,16 @@ pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
             RowKey::Intent(id) => intents.push((id, decode(SECOND, value)?)),
             RowKey::Event(number) => events.push((number, decode(FIRST, value)?)),
             RowKey::Unfinished(name) => unfinished.push((name, decode(FIRST, value)?)),
+            RowKey::Episode(Blob(labels)) => {
+                let mut episode: Episode = decode(FIRST, value)?;
+                if mutant!("escalation_wait_forgotten") {
+                    episode.waits.clear();
+                }
+                episodes.push((
+                    Labels::from_canonical(&labels).map_err(LoadError::Labels)?,
+                    episode,
+                ));
+            }
         }
     }
     let (source, silences) = (Rows::stored(source), Silences::stored(silences, now_ms));
@@ -255,7 +272,7 @@ pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
         active: Rows::stored(active),
         unfinished: Rows::stored(unfinished),
         source,
-        notifications: Notifications::stored(alerts, groups, silences, intents, events),
+        notifications: Notifications::stored(alerts, episodes, groups, silences, intents, events),
     })
 }
 
@@ -279,8 +296,18 @@ pub(crate) fn take_changes(tenant: &mut Tenant, name: &str, formats: Formats) ->
         out.add(unfinished, RowKey::Unfinished, first);
     }
     let notifications = &mut tenant.notifications;
-    let alert = |labels: Labels| RowKey::Alert(Blob(Bytes::copy_from_slice(labels.as_bytes())));
-    out.add(notifications.alerts.take_changes(), alert, first);
+    let blob = |labels: Labels| Blob(Bytes::copy_from_slice(labels.as_bytes()));
+    out.add(
+        notifications.alerts.take_changes(),
+        |labels| RowKey::Alert(blob(labels)),
+        first,
+    );
+    // Below level 6 there are none, because acknowledgements and routes with escalations are refused.
+    out.add(
+        notifications.episodes.take_changes(),
+        |labels| RowKey::Episode(blob(labels)),
+        first,
+    );
     out.add(notifications.groups.take_changes(), RowKey::Group, |group| {
         if is_level_6 && !group.details.is_empty() {
             encode(SECOND, &(group, &group.details))

@@ -1,4 +1,6 @@
-use quorate_alerting::notify::{ByIntegration, DeliveryDetails, Event, EventKind, LogEntry};
+use quorate_alerting::notify::{
+    Acknowledgement, ByIntegration, DeliveryDetails, Event, EventKind, LogEntry, Wait,
+};
 use quorate_alerting::rules::RuleGroup;
 
 use super::*;
@@ -61,6 +63,7 @@ fn kinds_are_the_numbers_in_keys() {
         (Kind::Silence, RowKey::Silence(String::new())),
         (Kind::Intent, RowKey::Intent(String::new())),
         (Kind::Event, RowKey::Event(0)),
+        (Kind::Episode, RowKey::Episode(Blob(Bytes::new()))),
     ] {
         assert_eq!(postcard::to_allocvec(&about).unwrap()[0], kind as u8);
     }
@@ -149,6 +152,50 @@ fn rows_of_level_6_have_the_same_bytes_for_ever() {
     );
 }
 
+fn acknowledged_tenant() -> Tenant {
+    let mut tenant = Tenant::default();
+    let (by, comment) = ("b".into(), "c".into());
+    let episode = Episode {
+        acknowledgement: Some(Arc::new(Acknowledgement {
+            by,
+            at_ms: 1,
+            comment,
+        })),
+        reopened_at_ms: 2,
+        waits: vec![(
+            group_id(),
+            Wait {
+                earlier_ms: 3,
+                since_ms: Some(4),
+            },
+        )],
+        escalated: vec![(group_id(), Some(5))],
+    };
+    tenant.notifications.episodes.put(Labels::empty(), episode);
+    tenant
+}
+
+#[test]
+fn an_episode_has_the_same_bytes_for_ever() {
+    let rows = saved(&mut acknowledged_tenant(), Formats::Level6);
+    let value = b"\x01\x01\x01b\x02\x01c\x04\x01\x01k\x01r\x06\x01\x08\x01\x01k\x01r\x01\x0a";
+    assert_eq!(rows, [row(b"\x0a\0", value)]);
+    let (loaded, expected) = (load(rows, 0).unwrap(), acknowledged_tenant());
+    assert!(
+        loaded
+            .notifications
+            .episodes
+            .iter()
+            .eq(expected.notifications.episodes.iter())
+    );
+    let kinds = [
+        EventKind::Acknowledged,
+        EventKind::Unacknowledged,
+        EventKind::Escalated,
+    ];
+    assert_eq!(postcard::to_allocvec(&kinds).unwrap(), [5, 6, 7]);
+}
+
 #[test]
 fn below_level_6_only_rows_of_level_3_are_written() {
     let rows = saved(&mut notified_tenant(), Formats::Level3);
@@ -186,6 +233,7 @@ proptest::proptest! {
     #[test]
     fn no_damage_makes_the_reader_panic(at: proptest::sample::Index, byte: u8) {
         let mut rows = saved(&mut notified_tenant(), Formats::Level6);
+        rows.extend(saved(&mut acknowledged_tenant(), Formats::Level6));
         let (_, value) = at.get_mut(&mut rows);
         let mut damaged = value.to_vec();
         *at.get_mut(&mut damaged) = byte;

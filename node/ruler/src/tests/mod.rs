@@ -3,6 +3,7 @@
 //! (ALR-1, ALR-2, ALR-3).
 
 mod dashboards;
+mod escalation;
 mod limits;
 mod moves;
 mod schedule;
@@ -30,10 +31,15 @@ pub(crate) fn group(text: &str) -> RuleGroup {
     read_rule_group(text, reading).unwrap()
 }
 
-fn worlds(trouble: Trouble) -> impl Iterator<Item = (u64, World)> {
+/// How many worlds a test runs, with 50 failures each.
+fn rounds() -> u64 {
     let asked = std::env::var("QUORATE_TEST_ROUNDS").ok();
     let failures = asked.and_then(|text| text.parse().ok()).unwrap_or(FAILURES);
-    (1..=failures.div_ceil(50)).map(move |seed| {
+    failures.div_ceil(50)
+}
+
+fn worlds(trouble: Trouble) -> impl Iterator<Item = (u64, World)> {
+    (1..=rounds()).map(move |seed| {
         let usual = Setting {
             trouble,
             ..Setting::USUAL

@@ -199,6 +199,8 @@ impl World {
             receivers: Vec::new(),
             silenced_by: Vec::new(),
             inhibited_by: None,
+            acknowledgement: None,
+            next_escalation: None,
             deliveries: Vec::new(),
         });
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_alerting::notify::{mask_secrets, show_time};
+use quorate_alerting::notify::{mask_for_amtool, show_time};
 use quorate_api::ApiError;
 use quorate_runtime::off_worker;
 use quorate_series::Matcher;
@@ -27,7 +27,7 @@ pub(crate) async fn status(State(app): State<App>, request: Request) -> Response
     let status = async {
         let call = RulerCall::read(&app, request).await?;
         let text = call.config(&app).await?.unwrap_or_default().text;
-        let masked = off_worker(text.len() > SLOW_TO_PARSE_BYTES, || mask_secrets(&text));
+        let masked = off_worker(text.len() > SLOW_TO_PARSE_BYTES, || mask_for_amtool(&text));
         json::text(&json!({
             "cluster": {"name": "quorate", "status": "ready", "peers": []},
             // `amtool config routes` reads this text, and older ones insist that a webhook's URL is one.

@@ -255,6 +255,7 @@ impl Notifier for Body {
     fn attempt<'a>(&'a self, attempt: Attempt<'a>) -> BoxFuture<'a, Outcome> {
         let notification = attempt.notification;
         async move {
+            let began_ms = self.world.now_ms();
             self.step().await;
             let has_troubles = self.world.setting.trouble == Trouble::Any;
             let takes_ms = {
@@ -289,7 +290,9 @@ impl Notifier for Body {
                 let is_unanswered = has_troubles && state.dice.random_ratio(1, 20);
                 state.deliveries.push(Delivery {
                     id: notification.id.clone(),
+                    receiver: notification.receiver.clone(),
                     node: self.node,
+                    began_ms,
                     at_ms: self.world.clock.now_ms(),
                     is_unanswered,
                     alerts: alerts.collect(),

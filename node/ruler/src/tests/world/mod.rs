@@ -35,13 +35,15 @@ use crate::rows::Formats;
 use crate::{RULES_TABLE, Ruler, RulerOptions};
 
 const NODES: usize = 3;
+/// A leader fails within so many steps after the last one has recovered.
+const MAX_STEPS: u32 = 150;
 /// Divisible by every interval.
 const BEGIN_MS: i64 = 1_800_000_000_000;
 const INTERVAL_MS: i64 = 15_000;
 /// Each instance is down for a part of each period.
 const PERIOD_MS: i64 = 240_000;
-const DOWN_MS: i64 = 90_000;
-const INSTANCES: i64 = 4;
+pub(super) const DOWN_MS: i64 = 90_000;
+pub(super) const INSTANCES: i64 = 4;
 
 /// So many alerts of a second tenant begin at once, and their change takes several entries.
 const STORM: usize = 150;
@@ -58,7 +60,10 @@ receivers: [{name: phone, webhook_configs: [{url: 'http://phone.test'}]}]
 #[derive(Debug, Clone)]
 pub(super) struct Delivery {
     pub(super) id: String,
+    pub(super) receiver: String,
     pub(super) node: usize,
+    /// When the node began to send it.
+    pub(super) began_ms: i64,
     pub(super) at_ms: i64,
     /// The receiver's answer was lost.
     pub(super) is_unanswered: bool,
@@ -210,17 +215,33 @@ impl World {
             if setting.has_storm {
                 world.set_up("storm", CONFIG, STORM_RULES).await;
             }
-            world.state.lock().steps_left = 20;
-            let (began, mut failed) = (Instant::now(), 0);
-            // A storm uses up the steps of many leaders.
-            while failed < failures || began.elapsed().as_millis() < u128::from(2 * PERIOD_MS.unsigned_abs())
-            {
-                sleep(Duration::from_secs(1)).await;
-                failed = world.state.lock().failures.len();
-            }
-            world.state.lock().is_calm = true;
-            sleep(Duration::from_secs(120)).await;
+            world.fail_leaders(failures).await;
         })
+    }
+
+    /// Lets leaders fail so often, and waits until everything has calmed down.
+    pub(super) async fn fail_leaders(&self, failures: usize) {
+        self.state.lock().steps_left = 20;
+        let (began, mut failed) = (Instant::now(), 0);
+        // A storm uses up the steps of many leaders.
+        while failed < failures || began.elapsed().as_millis() < u128::from(2 * PERIOD_MS.unsigned_abs()) {
+            sleep(Duration::from_secs(1)).await;
+            failed = self.state.lock().failures.len();
+        }
+        self.state.lock().is_calm = true;
+        sleep(Duration::from_secs(120)).await;
+    }
+
+    /// Makes the leader fail within so many steps, unless the last one has yet to recover.
+    pub(super) fn fail_within(&self, steps: u32) {
+        let mut state = self.state.lock();
+        if state.steps_left < MAX_STEPS {
+            state.steps_left = state.steps_left.min(steps);
+        }
+    }
+
+    pub(super) fn now_ms(&self) -> i64 {
+        self.clock.now_ms()
     }
 
     /// Plays a story in a world whose leaders fail only when it says so.
@@ -294,6 +315,25 @@ impl World {
         };
         let tenant = tenant.to_owned();
         ruler.call(Message::Request { tenant, request }).await
+    }
+
+    /// Sends a request of the default tenant to a node that runs now. It may fail before it answers.
+    pub(super) async fn message_to_any_node(&self, request: RulerRequest) -> Result<RulerResponse, ApiError> {
+        let (ruler, _) = {
+            let mut state = self.state.lock();
+            let mut running: Vec<_> = state
+                .nodes
+                .iter()
+                .filter_map(|node| node.running.clone())
+                .collect();
+            running.swap_remove(state.dice.random_range(0..running.len()))
+        };
+        let tenant = "default".to_owned();
+        let answer = tokio::time::timeout(
+            Duration::from_secs(15),
+            ruler.call(Message::Request { tenant, request }),
+        );
+        answer.await.unwrap_or_else(|_| Err(error(ErrorCode::Timeout)))
     }
 
     /// Kills the leader, and waits until it runs again.
@@ -466,7 +506,7 @@ impl World {
             sleep(Duration::from_millis(10)).await;
             let mut state = world.state.lock();
             state.learn(node);
-            state.steps_left = state.dice.random_range(1..150);
+            state.steps_left = state.dice.random_range(1..MAX_STEPS);
         });
     }
 }

@@ -1,0 +1,114 @@
+//! What has been done about an alert since it began to fire: its acknowledgement and its escalations.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::group::GroupId;
+
+/// Somebody has said that they handle an alert.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Acknowledgement {
+    /// Who.
+    pub by: String,
+    /// When, Unix milliseconds.
+    pub at_ms: i64,
+    /// It may be empty.
+    pub comment: String,
+}
+
+/// The next step of an alert's escalation.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct NextEscalation {
+    /// When it is due, Unix milliseconds.
+    pub at_ms: i64,
+    /// Who is notified then.
+    pub receiver: String,
+}
+
+/// How long an alert has waited for an acknowledgement. Time in which it is muted or acknowledged doesn't count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Wait {
+    /// The time that has counted before `since_ms`, in milliseconds.
+    pub earlier_ms: i64,
+    /// Since when the time counts, Unix milliseconds; `None` while it doesn't.
+    pub since_ms: Option<i64>,
+}
+
+impl Wait {
+    pub(super) fn total_ms(self, now_ms: i64) -> i64 {
+        // The clock of a new leader may be behind that of the last one.
+        let running_ms = self
+            .since_ms
+            .map_or(0, |since_ms| now_ms.saturating_sub(since_ms).max(0));
+        self.earlier_ms.saturating_add(running_ms)
+    }
+
+    pub(super) fn paused(self, now_ms: i64) -> Wait {
+        Wait {
+            earlier_ms: self.total_ms(now_ms),
+            since_ms: None,
+        }
+    }
+
+    pub(super) fn resumed(self, now_ms: i64) -> Wait {
+        Wait {
+            since_ms: self.since_ms.or(Some(now_ms)),
+            ..self
+        }
+    }
+
+    /// When it reaches `after_ms`, if it counts from `now_ms` at the latest.
+    pub(super) fn reaches_ms(self, after_ms: i64, now_ms: i64) -> i64 {
+        let since_ms = self.since_ms.unwrap_or(now_ms);
+        since_ms.saturating_add(after_ms.saturating_sub(self.earlier_ms))
+    }
+}
+
+/// The acknowledgement and the escalations of an alert. An alert that has neither has no such row. The row outlasts the
+/// firing until the end is delivered.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Episode {
+    /// Who handles it.
+    pub acknowledgement: Option<Arc<Acknowledgement>>,
+    /// When an acknowledgement last ended, Unix milliseconds; else 0. Earlier notifications are repeated.
+    pub reopened_at_ms: i64,
+    /// Its wait in each group whose route has escalations.
+    pub waits: Vec<(GroupId, Wait)>,
+    /// The groups of escalations that it is in, each with the time when it was escalated there. `None`: that was before
+    /// it last resolved, and it stays only so that the receiver hears of its end.
+    pub escalated: Vec<(GroupId, Option<i64>)>,
+}
+
+impl Episode {
+    pub(super) fn wait(&self, id: &GroupId) -> Option<Wait> {
+        let mut waits = self.waits.iter();
+        waits.find(|(group, _)| group == id).map(|(_, wait)| *wait)
+    }
+
+    pub(super) fn set_wait(&mut self, id: &GroupId, wait: Wait) {
+        self.waits.retain(|(group, _)| group != id);
+        self.waits.push((id.clone(), wait));
+    }
+
+    pub(super) fn is_in(&self, id: &GroupId) -> bool {
+        self.escalated.iter().any(|(group, _)| group == id)
+    }
+
+    pub(super) fn escalated_at_ms(&self, id: &GroupId) -> Option<i64> {
+        self.escalated.iter().find(|(group, _)| group == id)?.1
+    }
+
+    /// Since when the receiver of a group has to attend to the alert. `None`: it doesn't have to, so the alert is no
+    /// reason for a repeat or for an escalation.
+    pub(super) fn needs_attention_since_ms(&self, id: &GroupId) -> Option<i64> {
+        let escalated_at_ms = if self.is_in(id) {
+            self.escalated_at_ms(id)?
+        } else {
+            0
+        };
+        self.acknowledgement
+            .is_none()
+            .then(|| self.reopened_at_ms.max(escalated_at_ms))
+    }
+}

@@ -1,0 +1,88 @@
+//! The part of a tenant's history that is about one alert.
+
+use quorate_series::Labels;
+
+use super::alert::show_labels;
+use super::config::NotifyConfig;
+use super::event::{Event, EventKind, MAX_TEXT};
+use super::group::GroupId;
+use crate::text::cut;
+
+/// A group that the alert is in, or may be escalated to.
+struct Followed {
+    subject: String,
+    receiver: String,
+    is_escalation: bool,
+    /// How many notifications report the end of an alert.
+    ends: usize,
+    /// How many more of the group's notifications are about the alert.
+    left: usize,
+}
+
+fn groups_of(labels: &Labels, config: &NotifyConfig) -> Vec<Followed> {
+    let taking = config.routes.of(labels).into_iter();
+    let numbers = taking.flat_map(|at| {
+        let steps = config
+            .routes
+            .get(at)
+            .into_iter()
+            .flat_map(|route| &route.escalations);
+        steps.map(|step| step.route).chain([at])
+    });
+    let routes = numbers.filter_map(|at| config.routes.get(at));
+    let groups = routes.map(|route| {
+        let integrations = config.receivers.get(&route.receiver).into_iter().flatten();
+        Followed {
+            subject: cut(&GroupId::new(route, &route.group_labels(labels)).key, MAX_TEXT),
+            receiver: cut(&route.receiver, MAX_TEXT),
+            is_escalation: route.is_escalation,
+            ends: integrations
+                .filter(|integration| integration.send_resolved)
+                .count(),
+            left: 0,
+        }
+    });
+    groups.collect()
+}
+
+/// Keeps the events of an alert, and those of its groups from when it fired until its end was delivered. `events` begin
+/// with the oldest. The groups are those that `config` gives the alert.
+pub fn keep_history_of(events: &mut Vec<Event>, labels: &Labels, config: Option<&NotifyConfig>) {
+    let subject = cut(&show_labels(labels), MAX_TEXT);
+    let mut groups = config.map(|config| groups_of(labels, config)).unwrap_or_default();
+    let fire = |groups: &mut [Followed]| {
+        for group in groups.iter_mut().filter(|group| !group.is_escalation) {
+            group.left = usize::MAX;
+        }
+    };
+    let first = events.iter().find(|event| event.subject == subject);
+    // The event of its start may have been dropped.
+    if first.is_none_or(|event| event.kind != EventKind::Fired) {
+        fire(&mut groups);
+    }
+    events.retain(|event| {
+        if event.subject != subject {
+            let mut groups = groups.iter_mut().filter(|group| group.left > 0);
+            let group =
+                groups.find(|group| group.subject == event.subject && group.receiver == event.receiver);
+            return group
+                .map(|group| group.left -= usize::from(event.kind == EventKind::Notified))
+                .is_some();
+        }
+        match event.kind {
+            EventKind::Fired => fire(&mut groups),
+            EventKind::Resolved => {
+                for group in &mut groups {
+                    group.left = group.left.min(group.ends);
+                }
+            }
+            EventKind::Escalated => {
+                for group in groups.iter_mut().filter(|group| group.receiver == event.receiver) {
+                    group.left = usize::MAX;
+                }
+            }
+            _ => {}
+        }
+        true
+    });
+}

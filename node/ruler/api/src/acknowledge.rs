@@ -1,0 +1,138 @@
+//! Builds the requests that acknowledge alerts, alike for HTTP and gRPC.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use quorate_alerting::notify::{SilenceMatcher, parse_matchers, show_matcher};
+use quorate_api::{ApiError, Grant};
+use quorate_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+
+const MAX_FINGERPRINTS: usize = 10_000;
+/// Each matcher is tried on every alert of the tenant.
+const MAX_MATCHERS: usize = 100;
+/// The name and the comment are stored with each alert.
+const MAX_NAME_BYTES: usize = 200;
+const MAX_COMMENT_BYTES: usize = 1_000;
+/// How many fingerprints the audit log names.
+const NAMED_FINGERPRINTS: usize = 10;
+
+fn bad(what: impl Into<String>) -> ApiError {
+    ApiError::new(ErrorCode::BadData, what)
+}
+
+/// Some of a tenant's firing alerts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AlertSelection {
+    /// An alert must have one of these, unless there is none.
+    pub fingerprints: BTreeSet<u64>,
+    /// An alert must match all of these.
+    pub matchers: Vec<SilenceMatcher>,
+}
+
+impl AlertSelection {
+    /// Reads hexadecimal fingerprints, and matchers in Alertmanager's syntax. At least one of either is needed.
+    pub fn parse(fingerprints: &[String], filters: &[String]) -> Result<AlertSelection, ApiError> {
+        if fingerprints.len() > MAX_FINGERPRINTS {
+            return Err(bad(format!(
+                "a request names at most {MAX_FINGERPRINTS} fingerprints; select more alerts by matchers"
+            )));
+        }
+        let mut matchers = Vec::new();
+        for text in filters {
+            let parsed = parse_matchers(text).map_err(|error| bad(error.to_string()))?;
+            matchers.extend(parsed.iter().map(SilenceMatcher::from));
+            if matchers.len() > MAX_MATCHERS {
+                return Err(bad(format!("a request has at most {MAX_MATCHERS} matchers")));
+            }
+        }
+        if fingerprints.is_empty() && matchers.is_empty() {
+            return Err(bad("name the alerts by at least one fingerprint or matcher"));
+        }
+        let fingerprints = fingerprints.iter().map(|text| parse_fingerprint(text));
+        Ok(AlertSelection {
+            fingerprints: fingerprints.collect::<Result<_, _>>()?,
+            matchers,
+        })
+    }
+}
+
+/// Reads the fingerprint of an alert.
+pub fn parse_fingerprint(text: &str) -> Result<u64, ApiError> {
+    let print = u64::from_str_radix(text, 16).ok();
+    print
+        .filter(|_| text.len() == 16 && !text.starts_with('+'))
+        .ok_or_else(|| {
+            let found: String = text.chars().take(40).collect();
+            bad(format!(
+                "a fingerprint has 16 hexadecimal digits, found {found:?}"
+            ))
+        })
+}
+
+impl fmt::Display for AlertSelection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let matchers = self.matchers.iter().filter_map(|matcher| matcher.compile().ok());
+        let named = self.fingerprints.iter().take(NAMED_FINGERPRINTS);
+        let parts: Vec<String> = matchers
+            .map(|matcher| show_matcher(&matcher))
+            .chain(named.map(|print| format!("{print:016x}")))
+            .collect();
+        f.write_str(&parts.join(","))?;
+        match self.fingerprints.len().saturating_sub(NAMED_FINGERPRINTS) {
+            0 => Ok(()),
+            more => write!(f, " and {more} more"),
+        }
+    }
+}
+
+/// Acknowledges alerts, or takes that back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AcknowledgeChange {
+    /// Which ones.
+    pub alerts: AlertSelection,
+    /// Who asks.
+    pub by: String,
+    /// The comment of the acknowledgement, which may be empty. `None` takes the acknowledgement back.
+    pub comment: Option<String>,
+}
+
+impl AcknowledgeChange {
+    /// The change is made in the name of the login. `name` counts only where none is needed.
+    pub fn new(
+        alerts: AlertSelection,
+        grant: &Grant,
+        name: &str,
+        comment: Option<String>,
+    ) -> Result<AcknowledgeChange, ApiError> {
+        if name.len() > MAX_NAME_BYTES {
+            return Err(bad(format!("a name has at most {MAX_NAME_BYTES} bytes")));
+        }
+        if comment
+            .as_ref()
+            .is_some_and(|text| text.len() > MAX_COMMENT_BYTES)
+        {
+            return Err(bad(format!("a comment has at most {MAX_COMMENT_BYTES} bytes")));
+        }
+        let by = match (&*grant.who, name.trim()) {
+            (login, "") => login,
+            (Grant::ANYBODY, name) => name,
+            (login, _) => login,
+        };
+        Ok(AcknowledgeChange {
+            alerts,
+            by: by.to_owned(),
+            comment,
+        })
+    }
+
+    /// Describes the change for the audit log.
+    pub fn words(&self) -> String {
+        let verb = if self.comment.is_some() {
+            "acknowledge"
+        } else {
+            "unacknowledge"
+        };
+        format!("{verb} the alerts {}", self.alerts)
+    }
+}

@@ -1,0 +1,86 @@
+//! How many alerts of a tenant fire, and how many of them still need somebody.
+
+use quorate_series::Labels;
+use serde::{Deserialize, Serialize};
+
+/// The rank of an alert's label `severity`, the highest first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    /// `critical`, `page` or `error`.
+    Critical,
+    /// `warning` or `warn`.
+    Warning,
+    /// Any other value, or no such label.
+    Unknown,
+    /// `info`, `informational` or `debug`.
+    Info,
+    /// `none`, as a Watchdog has: the alert is meant to fire.
+    Expected,
+}
+
+impl Severity {
+    /// The rank of an alert.
+    pub fn of(labels: &Labels) -> Severity {
+        let severity = labels.get("severity").unwrap_or_default();
+        let is_in = |names: &[&str]| names.iter().any(|name| severity.eq_ignore_ascii_case(name));
+        match () {
+            () if is_in(&["critical", "page", "error"]) => Severity::Critical,
+            () if is_in(&["warning", "warn"]) => Severity::Warning,
+            () if is_in(&["info", "informational", "debug"]) => Severity::Info,
+            () if is_in(&["none"]) => Severity::Expected,
+            () => Severity::Unknown,
+        }
+    }
+}
+
+/// Counts of firing alerts and of rules. Its size doesn't grow with their number. Alerts that are
+/// [expected](Severity::Expected) count only for failing receivers.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AlertCounts {
+    /// The sum of `unhandled`, `acknowledged` and `suppressed`.
+    pub firing: usize,
+    /// Alerts that are neither acknowledged nor suppressed.
+    pub unhandled: usize,
+    /// Alerts that are acknowledged and not suppressed.
+    pub acknowledged: usize,
+    /// Alerts that are silenced or inhibited.
+    pub suppressed: usize,
+    /// Alerts of the rank [`Severity::Critical`].
+    pub critical: usize,
+    /// Those of them that are unhandled.
+    pub unhandled_critical: usize,
+    /// The highest severities.
+    pub severities: Vec<SeverityCount>,
+    /// The integrations whose last attempt to deliver a firing alert has failed.
+    pub failing_receivers: Vec<FailingReceiver>,
+    /// All rules.
+    pub rules: usize,
+    /// Rules whose last evaluation has failed.
+    pub failing_rules: usize,
+}
+
+/// The alerts of one severity.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeverityCount {
+    /// The label's value in lower case; empty if it is absent.
+    pub severity: String,
+    /// How many fire.
+    pub firing: usize,
+    /// How many of them are unhandled.
+    pub unhandled: usize,
+}
+
+/// An integration that fails.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FailingReceiver {
+    /// The name of the receiver.
+    pub receiver: String,
+    /// The kind of the integration, such as `slack`.
+    pub integration: String,
+    /// How many deliveries of alerts wait for it.
+    pub alerts: usize,
+    /// The last error for one of them.
+    pub last_error: String,
+}

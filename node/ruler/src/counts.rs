@@ -1,0 +1,215 @@
+//! Counts a tenant's alerts. Every open page asks for that every few seconds, so in a storm they share the answer.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use quorate_alerting::notify::DeliveryState;
+use quorate_api::ApiError;
+use quorate_ruler_api::{AlertCounts, FailingReceiver, LoadedGroup, Severity, SeverityCount, ToldAlert};
+use tokio::time::Instant;
+
+/// How many severities and failing receivers are listed.
+const MAX_LISTED: usize = 20;
+/// The longest severity that is shown, in characters.
+const MAX_SEVERITY: usize = 64;
+/// An answer is reused for this many times as long as it took, up to [`MAX_REUSE`].
+const REUSE_FACTOR: u32 = 10;
+const MAX_REUSE: Duration = Duration::from_secs(5);
+
+/// An answer and its end. Whoever computes it holds the lock.
+type Slot = Arc<tokio::sync::Mutex<Option<(AlertCounts, Instant)>>>;
+
+/// The last counts of each tenant.
+#[derive(Default)]
+pub(crate) struct CountsCache(Mutex<HashMap<Arc<str>, Slot>>);
+
+impl CountsCache {
+    /// The last counts if they are recent enough, or else the result of `fresh`.
+    pub(crate) async fn get(
+        &self,
+        tenant: &Arc<str>,
+        fresh: impl Future<Output = Result<AlertCounts, ApiError>>,
+    ) -> Result<AlertCounts, ApiError> {
+        let is_recent = |(_, until): &&(AlertCounts, Instant)| Instant::now() < *until;
+        let slot = {
+            let mut slots = self.0.lock();
+            slots.retain(|_, slot| {
+                Arc::strong_count(slot) > 1
+                    || slot
+                        .try_lock()
+                        .is_ok_and(|last| last.as_ref().filter(is_recent).is_some())
+            });
+            slots.entry(tenant.clone()).or_default().clone()
+        };
+        let mut last = slot.lock().await;
+        if let Some((counts, _)) = last.as_ref().filter(is_recent) {
+            return Ok(counts.clone());
+        }
+        let began = Instant::now();
+        let counts = fresh.await?;
+        *last = Some((
+            counts.clone(),
+            Instant::now() + MAX_REUSE.min(began.elapsed() * REUSE_FACTOR),
+        ));
+        Ok(counts)
+    }
+
+    /// Whoever has made a change expects to see it.
+    pub(crate) fn forget(&self, tenant: &str) {
+        self.0.lock().remove(tenant);
+    }
+}
+
+pub(crate) fn count(alerts: &[ToldAlert], groups: &[LoadedGroup]) -> AlertCounts {
+    let rules = || groups.iter().flat_map(|group| &group.rules);
+    let mut counts = AlertCounts {
+        failing_receivers: failing_receivers(alerts),
+        rules: rules().count(),
+        failing_rules: rules().filter(|rule| !rule.last_error.is_empty()).count(),
+        ..AlertCounts::default()
+    };
+    let mut severities: BTreeMap<(Severity, String), (usize, usize)> = BTreeMap::new();
+    for told in alerts {
+        let rank = Severity::of(&told.alert.labels);
+        if rank == Severity::Expected {
+            continue;
+        }
+        let unhandled = usize::from(!told.is_suppressed() && told.acknowledgement.is_none());
+        counts.firing += 1;
+        counts.unhandled += unhandled;
+        counts.suppressed += usize::from(told.is_suppressed());
+        if rank == Severity::Critical {
+            counts.critical += 1;
+            counts.unhandled_critical += unhandled;
+        }
+        let name = told.alert.labels.get("severity").unwrap_or_default().chars();
+        let name = name.take(MAX_SEVERITY).flat_map(char::to_lowercase).collect();
+        let (all, open) = severities.entry((rank, name)).or_default();
+        *all += 1;
+        *open += unhandled;
+    }
+    counts.acknowledged = counts.firing - counts.unhandled - counts.suppressed;
+    let listed = severities.into_iter().take(MAX_LISTED);
+    let listed = listed.map(|((_, severity), (firing, unhandled))| SeverityCount {
+        severity,
+        firing,
+        unhandled,
+    });
+    counts.severities = listed.collect();
+    counts
+}
+
+fn failing_receivers(alerts: &[ToldAlert]) -> Vec<FailingReceiver> {
+    let mut failing: BTreeMap<(&str, &str), (usize, &str)> = BTreeMap::new();
+    let deliveries = alerts.iter().flat_map(|told| &told.deliveries);
+    for delivery in deliveries.filter(|delivery| delivery.state == DeliveryState::Retrying) {
+        let key = (delivery.receiver.as_str(), delivery.integration.as_str());
+        failing.entry(key).or_insert((0, &delivery.detail)).0 += 1;
+    }
+    let listed = failing.into_iter().take(MAX_LISTED);
+    let listed = listed.map(|((receiver, integration), (alerts, error))| FailingReceiver {
+        receiver: receiver.to_owned(),
+        integration: integration.to_owned(),
+        alerts,
+        last_error: error.to_owned(),
+    });
+    listed.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_alerting::notify::{Acknowledgement, Alert, Delivery};
+    use quorate_series::Labels;
+    use tokio::time::sleep;
+
+    use super::*;
+
+    fn alert(severity: &str) -> ToldAlert {
+        ToldAlert {
+            alert: Alert {
+                labels: Labels::from_pairs([("severity", severity)]).unwrap(),
+                annotations: Arc::default(),
+                starts_at_ms: 1,
+                ends_at_ms: 0,
+                updated_at_ms: 1,
+                generator_url: "".into(),
+            },
+            receivers: Vec::new(),
+            silenced_by: Vec::new(),
+            inhibited_by: None,
+            deliveries: Vec::new(),
+            acknowledgement: None,
+            next_escalation: None,
+        }
+    }
+
+    #[test]
+    fn each_alert_counts_once_and_the_lists_are_bounded() {
+        let mut alerts = ["none", "critical", "Critical", "page", "warning"]
+            .map(alert)
+            .to_vec();
+        alerts.extend((0..100).map(|number| alert(&number.to_string())));
+        alerts[0].deliveries.push(Delivery {
+            receiver: "ops".into(),
+            integration: "slack".into(),
+            state: DeliveryState::Retrying,
+            detail: "503".into(),
+            at_ms: 0,
+            muted_by: Vec::new(),
+        });
+        for told in &mut alerts[2..4] {
+            let (by, comment) = ("ana".into(), String::new());
+            told.acknowledgement = Some(Arc::new(Acknowledgement {
+                by,
+                at_ms: 1,
+                comment,
+            }));
+        }
+        alerts[3].inhibited_by = Some(1);
+        let counts = count(&alerts, &[]);
+        assert_eq!(
+            [
+                counts.firing,
+                counts.unhandled,
+                counts.acknowledged,
+                counts.suppressed
+            ],
+            [104, 102, 1, 1]
+        );
+        assert_eq!(
+            [
+                counts.critical,
+                counts.unhandled_critical,
+                counts.severities.len()
+            ],
+            [3, 1, MAX_LISTED]
+        );
+        let first = counts.severities[..3]
+            .iter()
+            .map(|one| (one.severity.as_str(), one.firing, one.unhandled));
+        assert!(first.eq([("critical", 2, 1), ("page", 1, 0), ("warning", 1, 1)]));
+        assert_eq!(counts.failing_receivers[0].last_error, "503");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_counts_are_shared_for_a_while_or_until_a_change() {
+        let (cache, tenant) = (CountsCache::default(), Arc::from("t"));
+        let get = async |firing| {
+            let fresh = async {
+                sleep(Duration::from_secs(1)).await;
+                Ok(AlertCounts {
+                    firing,
+                    ..AlertCounts::default()
+                })
+            };
+            cache.get(&tenant, fresh).await.unwrap().firing
+        };
+        assert_eq!(tokio::join!(get(1), get(2)), (1, 1));
+        sleep(MAX_REUSE).await;
+        assert_eq!((get(3).await, get(4).await), (3, 3));
+        cache.forget("t");
+        assert_eq!(get(5).await, 5);
+    }
+}
