@@ -32,6 +32,11 @@ impl Alert {
         self.ends_at_ms != 0 && self.ends_at_ms <= now_ms
     }
 
+    /// Whether it has ended only because its sender hasn't posted it again.
+    pub(super) fn has_timed_out(&self, now_ms: i64) -> bool {
+        self.is_resolved(now_ms) && self.updated_at_ms < self.ends_at_ms
+    }
+
     /// Its size for `alerting.max_alerts_bytes`.
     pub fn bytes(&self) -> usize {
         crate::alert_bytes(&self.labels, &self.annotations) + self.generator_url.len()

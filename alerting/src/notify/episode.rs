@@ -65,6 +65,19 @@ impl Wait {
     }
 }
 
+/// An alert is in the group of an escalation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Escalated {
+    /// The group.
+    pub group: GroupId,
+    /// When it was escalated there, Unix milliseconds. `None`: that was before it last resolved, and it stays only so
+    /// that the receiver hears of its end.
+    pub at_ms: Option<i64>,
+    /// Whether a notification of it was withdrawn that may have arrived. The receiver then hears of its end, but never
+    /// that it fires: that could be its first page.
+    pub is_in_doubt: bool,
+}
+
 /// The acknowledgement and the escalations of an alert. An alert that has neither has no such row. The row outlasts the
 /// firing until the end is delivered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,12 +88,23 @@ pub struct Episode {
     pub reopened_at_ms: i64,
     /// Its wait in each group whose route has escalations.
     pub waits: Vec<(GroupId, Wait)>,
-    /// The groups of escalations that it is in, each with the time when it was escalated there. `None`: that was before
-    /// it last resolved, and it stays only so that the receiver hears of its end.
-    pub escalated: Vec<(GroupId, Option<i64>)>,
+    /// The groups of escalations that it is in.
+    pub escalated: Vec<Escalated>,
 }
 
 impl Episode {
+    /// Its size for `alerting.max_alerts_bytes`, without the labels in its key.
+    pub(super) fn bytes(&self) -> usize {
+        let texts = self
+            .acknowledgement
+            .iter()
+            .map(|one| one.by.len() + one.comment.len());
+        let waits = self.waits.iter().map(|(id, _)| id);
+        let groups = waits.chain(self.escalated.iter().map(|step| &step.group));
+        let groups = groups.map(|id| size_of::<Escalated>() + id.key.len() + id.receiver.len());
+        size_of::<Episode>() + texts.chain(groups).sum::<usize>()
+    }
+
     pub(super) fn wait(&self, id: &GroupId) -> Option<Wait> {
         let mut waits = self.waits.iter();
         waits.find(|(group, _)| group == id).map(|(_, wait)| *wait)
@@ -91,22 +115,18 @@ impl Episode {
         self.waits.push((id.clone(), wait));
     }
 
-    pub(super) fn is_in(&self, id: &GroupId) -> bool {
-        self.escalated.iter().any(|(group, _)| group == id)
+    pub(super) fn escalated_to(&self, id: &GroupId) -> Option<&Escalated> {
+        self.escalated.iter().find(|step| step.group == *id)
     }
 
     pub(super) fn escalated_at_ms(&self, id: &GroupId) -> Option<i64> {
-        self.escalated.iter().find(|(group, _)| group == id)?.1
+        self.escalated_to(id)?.at_ms
     }
 
     /// Since when the receiver of a group has to attend to the alert. `None`: it doesn't have to, so the alert is no
     /// reason for a repeat or for an escalation.
     pub(super) fn needs_attention_since_ms(&self, id: &GroupId) -> Option<i64> {
-        let escalated_at_ms = if self.is_in(id) {
-            self.escalated_at_ms(id)?
-        } else {
-            0
-        };
+        let escalated_at_ms = self.escalated_to(id).map_or(Some(0), |step| step.at_ms)?;
         self.acknowledgement
             .is_none()
             .then(|| self.reopened_at_ms.max(escalated_at_ms))

@@ -100,6 +100,10 @@ impl<T> ByIntegration<T> {
         self.0.is_empty()
     }
 
+    pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.0.iter_mut().map(|(_, value)| value)
+    }
+
     pub(super) fn remove(&mut self, place: u32) -> Option<T> {
         self.find(place).ok().map(|at| self.0.remove(at).1)
     }

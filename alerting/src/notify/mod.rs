@@ -29,7 +29,7 @@ mod state;
 pub use alert::{Alert, fingerprint, show_time};
 pub use config::{NotifyConfig, TemplateFile};
 pub use delivery::{Delivery, DeliveryState};
-pub use episode::{Acknowledgement, Episode, NextEscalation, Wait};
+pub use episode::{Acknowledgement, Episode, Escalated, NextEscalation, Wait};
 pub use event::{Event, EventKind};
 pub use exchange::{Answer, Method, Outcome, Pending, Request, Transport, Verdict};
 pub use functions::NotifyFunctions;

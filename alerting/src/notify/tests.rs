@@ -1,3 +1,4 @@
+mod episodes;
 mod escalation;
 
 use std::collections::BTreeMap;

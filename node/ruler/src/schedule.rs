@@ -149,6 +149,12 @@ impl Schedule {
         self.0.values().filter_map(Scheduled::due_ms).min()
     }
 
+    /// Whether a group has yet to evaluate a tick up to this time.
+    pub(crate) fn is_behind(&self, name: &GroupName, time_ms: i64) -> bool {
+        let group = self.0.get(name);
+        group.is_some_and(|group| !group.is_suspended && group.next_tick_ms <= time_ms)
+    }
+
     /// The groups that are due, in bundles. Each is busy until it is [`Schedule::done`] or postponed.
     pub(crate) fn take_due(&mut self, ruler: &Ruler, tenant: &Tenant) -> Vec<Vec<Job>> {
         let now_ms = ruler.clock.now_ms();

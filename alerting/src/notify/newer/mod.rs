@@ -16,6 +16,11 @@ use super::TemplateFile;
 /// The functions of those releases, besides Go's own.
 const FUNCTIONS: &str = "append base64decode base64encode date dict humanizeDuration join list match now reReplaceAll \
                          safeHtml safeUrl since stringSlice title toJson toLower toUpper trimSpace tz urlUnescape";
+/// The default templates that they don't define.
+const NEWER_TEMPLATES: &str = "__chat_markdown __common_annotations __email_heading __email_text_alerts __email_time \
+                               __firing_and_resolved_markdown __firing_and_resolved_spaced __markdown_pairs \
+                               __silenceURL __status_color email.default.text jira.default.description \
+                               jira.default.priority jira.default.summary mattermost.default.color slack.default.color";
 /// They read these, but send nothing to them.
 const ONLY_READ: [&str; 3] = ["sns_configs", "jira_configs", "incidentio_configs"];
 
@@ -41,6 +46,35 @@ pub fn newer_feature(text: &str, files: &[TemplateFile]) -> Option<String> {
                 |file: &TemplateFile| Some(format!("{} in {}", in_template(&file.text)?, file.name));
             files.iter().find_map(in_file)
         })
+        .or_else(|| newer_template(&root, files))
+}
+
+/// A default template that is called, and that the user's files don't define either.
+fn newer_template(root: &Node, files: &[TemplateFile]) -> Option<String> {
+    let in_files = |keyword, name| files.iter().any(|file| has_action(&file.text, keyword, name));
+    let name = NEWER_TEMPLATES.split(' ').find(|name| {
+        (calls(root, name) || in_files("template", *name))
+            && !in_files("define", *name)
+            && !in_files("block", *name)
+    })?;
+    Some(format!("the template `{name}`"))
+}
+
+fn calls(node: &Node, name: &str) -> bool {
+    match &node.value {
+        Value::Null => false,
+        Value::Scalar(text) => has_action(text, "template", name),
+        Value::Sequence(items) => items.iter().any(|item| calls(item, name)),
+        Value::Mapping(entries) => entries.iter().any(|(_, value)| calls(value, name)),
+    }
+}
+
+/// Whether the keyword is followed by the name in quotes.
+fn has_action(text: &str, keyword: &str, name: &str) -> bool {
+    const QUOTES: [char; 2] = ['"', '`'];
+    let rests = text.split(keyword).skip(1);
+    let mut rests = rests.filter_map(|rest| rest.trim_start().strip_prefix(QUOTES)?.strip_prefix(name));
+    rests.any(|rest| rest.starts_with(QUOTES))
 }
 
 fn entries(node: &Node) -> &[(Key, Node)] {
@@ -284,6 +318,24 @@ mod tests {
         assert_eq!(
             found("", "", "", &[file]),
             "the template function `toDate` in a.tmpl"
+        );
+    }
+
+    #[test]
+    fn a_newer_default_template_is_named_unless_a_file_defines_it() {
+        let file = |text: &str| {
+            [TemplateFile {
+                name: "a.tmpl".to_owned(),
+                text: text.to_owned(),
+            }]
+        };
+        let slack = format!("{SLACK}, text: '{{{{ template \"__silenceURL\" . }}}}'}}]");
+        assert_eq!(found("", &slack, "", &[]), "the template `__silenceURL`");
+        let calling = file("{{ define `a` }}{{ template `__silenceURL` . }}{{ end }}");
+        assert_eq!(found("", "", "", &calling), "the template `__silenceURL`");
+        assert_eq!(
+            found("", &slack, "", &file("{{ define `__silenceURL` }}a{{ end }}")),
+            ""
         );
     }
 

@@ -5,16 +5,13 @@ use std::sync::Arc;
 
 use quorate_series::Labels;
 
-use super::grouping::targets;
 use super::{Context, Notifications};
 use crate::notify::alert::{Alert, fingerprint, show_labels};
-use crate::notify::episode::{Acknowledgement, Episode};
+use crate::notify::episode::{Acknowledgement, Episode, Escalated};
 use crate::notify::event::EventKind;
-use crate::notify::group::{DeliveryDetails, GroupId};
+use crate::notify::group::GroupId;
 use crate::notify::intent::{Intent, IntentState};
 use crate::notify::notification::Reason;
-
-const IN_DOUBT: &str = "it may not have arrived, and is not repeated";
 
 impl Notifications {
     /// The labels of the firing alerts that `is_wanted` selects.
@@ -64,9 +61,7 @@ impl Notifications {
                 episode.acknowledgement = None;
                 episode.reopened_at_ms = context.now_ms;
             });
-            for target in targets(labels, context) {
-                self.set_escalation_timer(&target.id, Some(context.now_ms));
-            }
+            self.check_waits(labels, context);
         }
         self.note_all(EventKind::Unacknowledged, &changed, &format!("by {by}"), context);
         changed.len()
@@ -81,18 +76,26 @@ impl Notifications {
         }
     }
 
-    pub(super) fn acknowledgement(&self, labels: &Labels) -> Option<&Arc<Acknowledgement>> {
+    /// Who handles an alert.
+    pub fn acknowledgement(&self, labels: &Labels) -> Option<&Arc<Acknowledgement>> {
         self.episodes.get(labels)?.acknowledgement.as_ref()
     }
 
     pub(super) fn change_episode(&mut self, labels: &Labels, change: impl FnOnce(&mut Episode)) {
         let mut episode = self.episodes.get(labels).cloned().unwrap_or_default();
         change(&mut episode);
+        self.index.bytes -= self.episode_bytes(labels);
         if episode == Episode::default() {
             self.episodes.remove(labels);
         } else {
             self.episodes.put(labels.clone(), episode);
         }
+        self.index.bytes += self.episode_bytes(labels);
+    }
+
+    pub(super) fn episode_bytes(&self, labels: &Labels) -> usize {
+        let episode = self.episodes.get(labels);
+        episode.map_or(0, |episode| labels.as_bytes().len() + episode.bytes())
     }
 
     /// An alert that fires again is neither acknowledged nor escalated.
@@ -100,7 +103,10 @@ impl Notifications {
         let Some(last) = self.episodes.get(labels) else {
             return;
         };
-        let held = last.escalated.iter().filter(|(id, _)| self.is_member(id, labels));
+        let held = last
+            .escalated
+            .iter()
+            .filter(|step| self.is_member(&step.group, labels));
         let next = Episode {
             acknowledgement: None,
             // Its receivers may not have heard that it was resolved in between.
@@ -109,7 +115,12 @@ impl Notifications {
                 .as_ref()
                 .map_or(last.reopened_at_ms, |_| now_ms),
             waits: Vec::new(),
-            escalated: held.map(|(id, _)| (id.clone(), None)).collect(),
+            escalated: held
+                .map(|step| Escalated {
+                    at_ms: None,
+                    ..step.clone()
+                })
+                .collect(),
         };
         self.change_episode(labels, |episode| *episode = next);
     }
@@ -131,6 +142,9 @@ impl Notifications {
     /// Whether a notification must not be sent any more: it only repeats acknowledged alerts, or it escalates one.
     pub fn is_needless(&self, name: &String) -> bool {
         let intent = self.intents.get(name);
+        // Finding the handled alerts takes a look at the whole group.
+        let intent =
+            intent.filter(|intent| intent.reason == Reason::Repeat || self.is_escalation(&intent.group));
         intent.is_some_and(|intent| self.is_needless_for(intent, &self.handled(&intent.group)))
     }
 
@@ -142,35 +156,30 @@ impl Notifications {
             || (self.is_escalation(&intent.group) && intent.firing.intersection(handled).any(is_news))
     }
 
-    /// Withdraws a needless notification, unless an attempt is under way, and returns whether it did. The next flush of
-    /// its group decides anew.
-    pub(super) fn withdraw(&mut self, name: &String, handled: &BTreeSet<u64>) -> bool {
+    /// Withdraws a needless notification, unless an attempt is under way. The next flush of its group decides anew.
+    pub(super) fn withdraw(&mut self, name: &String, handled: &BTreeSet<u64>) {
         let intent = self.intents.get(name);
         let Some(intent) =
             intent.filter(|intent| !intent.is_claimed && self.is_needless_for(intent, handled))
         else {
-            return false;
+            return;
         };
         let mut state = IntentState::Failed;
         if intent.is_in_doubt {
             state = IntentState::Unknown;
             // A receiver that may have heard of an alert has to hear of its end.
-            self.groups.change(&intent.group, |group| {
-                let place = intent.integration;
-                let mut notified = group.notified.remove(place).unwrap_or_default();
-                if notified.firing.is_empty() {
-                    notified.at_ms = intent.created_at_ms;
-                    let details = DeliveryDetails {
-                        receipt: None,
-                        warning: Some(IN_DOUBT.to_owned()),
-                    };
-                    group.details.insert(place, details);
-                }
-                notified.firing.extend(intent.firing.intersection(handled));
-                group.notified.insert(place, notified);
-            });
+            let id = intent.group.clone();
+            let members = self.index.members.get(&id).into_iter();
+            let alerts = members.flat_map(|members| &members.alerts);
+            let named = alerts.filter(|labels| intent.firing.contains(&fingerprint(labels)));
+            for labels in named.cloned().collect::<Vec<_>>() {
+                self.change_episode(&labels, |episode| {
+                    for step in &mut episode.escalated {
+                        step.is_in_doubt |= step.group == id;
+                    }
+                });
+            }
         }
         self.intents.change(name, |intent| intent.state = state);
-        true
     }
 }

@@ -12,7 +12,7 @@ use super::flush::muted_by;
 use super::grouping::{Target, escalation_targets, targets};
 use super::{Context, Notifications};
 use crate::notify::alert::{Alert, show_labels};
-use crate::notify::episode::{NextEscalation, Wait};
+use crate::notify::episode::{Escalated, NextEscalation, Wait};
 use crate::notify::event::EventKind;
 use crate::notify::group::GroupId;
 
@@ -74,7 +74,15 @@ impl Notifications {
             .extend(at_ms.map(|at_ms| (at_ms, id.clone())));
     }
 
-    /// After the groups were built again: forgets what the configuration no longer has, and sets the timers.
+    /// Has the waits of an alert looked at at once.
+    pub(super) fn check_waits(&mut self, labels: &Labels, context: Context<'_>) {
+        for target in targets(labels, context) {
+            self.set_escalation_timer(&target.id, Some(context.now_ms));
+        }
+    }
+
+    /// After the groups were built again: forgets what the configuration no longer has, and sets the timers. An alert
+    /// that has moved to other groups takes its longest wait along.
     pub(super) fn resume_escalations(&mut self, context: Context<'_>) {
         let episodes: Vec<_> = self
             .episodes
@@ -82,7 +90,16 @@ impl Notifications {
             .map(|(labels, episode)| (labels.clone(), episode.clone()))
             .collect();
         for (labels, mut kept) in episodes {
-            kept.escalated.retain(|(id, _)| self.is_member(id, &labels));
+            kept.escalated.retain(|step| self.is_member(&step.group, &labels));
+            let left = kept.waits.iter().filter(|(id, _)| !self.is_member(id, &labels));
+            let longest = left
+                .map(|(_, wait)| *wait)
+                .max_by_key(|wait| wait.total_ms(context.now_ms));
+            if let Some(longest) = longest {
+                for target in targets(&labels, context) {
+                    kept.set_wait(&target.id, kept.wait(&target.id).unwrap_or(longest));
+                }
+            }
             kept.waits
                 .retain(|(id, _)| self.is_member(id, &labels) && self.has_escalations(id, context));
             for (id, _) in &kept.waits {
@@ -135,6 +152,9 @@ impl Notifications {
             for step in steps.iter().filter(is_own).filter(|_| counts) {
                 match wait.reaches_ms(step.after_ms, now_ms) {
                     _ if self.has_taken(labels, step) => {}
+                    at_ms if at_ms <= now_ms && self.awaits_rule(&alert) => {
+                        self.takeover.postponed.insert(id.clone());
+                    }
                     at_ms if at_ms <= now_ms => self.take_step(&alert, step, context),
                     at_ms => next_ms = Some(next_ms.map_or(at_ms, |next_ms| next_ms.min(at_ms))),
                 }
@@ -161,8 +181,13 @@ impl Notifications {
             return;
         };
         self.change_episode(&alert.labels, |episode| {
-            episode.escalated.retain(|(group, _)| group != id);
-            episode.escalated.push((id.clone(), Some(context.now_ms)));
+            let is_in_doubt = episode.escalated_to(id).is_some_and(|step| step.is_in_doubt);
+            episode.escalated.retain(|step| step.group != *id);
+            episode.escalated.push(Escalated {
+                group: id.clone(),
+                at_ms: Some(context.now_ms),
+                is_in_doubt,
+            });
         });
         self.join(alert, target, context);
         // The alert has waited long enough, so it doesn't wait for `group_interval` too.

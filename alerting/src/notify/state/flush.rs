@@ -144,7 +144,9 @@ impl Notifications {
             .iter()
             .filter_map(|labels| self.alerts.get(labels).cloned());
         let alerts: Vec<Arc<Alert>> = alerts.collect();
-        let resolved = alerts.iter().filter(|alert| alert.is_resolved(now_ms));
+        let resolved = alerts
+            .iter()
+            .filter(|alert| alert.is_resolved(now_ms) && !self.awaits_post(alert, context));
         let mut leaving: BTreeSet<u64> = resolved.map(|alert| alert.fingerprint()).collect();
         let (unmuted, quiet) = self.partition_muted(id, alerts, context);
         let repeat_until_ms = self.repeat_until_ms(id, route, &unmuted, now_ms);
@@ -191,8 +193,8 @@ impl Notifications {
         })
     }
 
-    /// The alerts of an escalation's group for one integration. It hears of handled and of resolved alerts only if it
-    /// has heard of them before (ALR-7).
+    /// The alerts of an escalation's group for one integration. It hears of a handled alert only if it has surely
+    /// heard of it before, and of a resolved one if it may have (ALR-7).
     fn escalated_to(
         &mut self,
         id: &GroupId,
@@ -216,7 +218,19 @@ impl Notifications {
             !handled.contains(*print) || notified.is_some_and(|notified| notified.firing.contains(*print))
         };
         let firing: BTreeSet<u64> = unmuted.firing.iter().filter(is_sent).copied().collect();
-        let resolved: BTreeSet<u64> = unmuted.resolved.iter().filter(was_named).copied().collect();
+        let withdrawn = unmuted.alerts.iter().filter(|alert| {
+            let step = self
+                .episodes
+                .get(&alert.labels)
+                .and_then(|episode| episode.escalated_to(id));
+            step.is_some_and(|step| step.is_in_doubt)
+        });
+        let withdrawn: BTreeSet<u64> = withdrawn.map(|alert| alert.fingerprint()).collect();
+        let resolved = unmuted
+            .resolved
+            .iter()
+            .filter(|print| was_named(print) || withdrawn.contains(*print));
+        let resolved: BTreeSet<u64> = resolved.copied().collect();
         let alerts = unmuted.alerts.iter().filter(|alert| {
             let print = alert.fingerprint();
             firing.contains(&print) || resolved.contains(&print)
@@ -354,7 +368,13 @@ impl Notifications {
             send_resolved,
             repeat_until_ms,
         );
-        let reason = reason.or(in_doubt).filter(|_| !unmuted.alerts.is_empty());
+        // The log doesn't have the escalations that were withdrawn, though they may have arrived.
+        let is_untold = |print| notified.is_none_or(|notified| !notified.resolved.contains(print));
+        let owes_end = send_resolved && self.is_escalation(id) && unmuted.resolved.iter().any(is_untold);
+        let reason = reason
+            .or(in_doubt)
+            .or(owes_end.then_some(Reason::AllResolved))
+            .filter(|_| !unmuted.alerts.is_empty());
         let kept_id = last
             .as_ref()
             .filter(|(_, last)| is_same(last))

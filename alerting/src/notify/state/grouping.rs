@@ -118,6 +118,11 @@ impl Notifications {
             .iter()
             .map(|(id, group)| (group.next_flush_ms, id.clone()));
         self.index.due = due.collect();
+        self.index.bytes = self
+            .episodes
+            .iter()
+            .map(|(labels, _)| self.episode_bytes(labels))
+            .sum();
         let mut alerts: Vec<Arc<Alert>> = self.alerts.iter().map(|(_, alert)| alert.clone()).collect();
         // At the limit, the oldest alerts stay routed.
         alerts.sort_by_key(|alert| alert.starts_at_ms);
@@ -155,7 +160,7 @@ impl Notifications {
             .filter(|episode| !episode.escalated.is_empty())
         {
             let escalations = escalation_targets(&targets, context).into_iter();
-            targets.extend(escalations.filter(|target| episode.is_in(&target.id)));
+            targets.extend(escalations.filter(|target| episode.escalated_to(&target.id).is_some()));
         }
         targets
     }
@@ -216,27 +221,41 @@ impl Notifications {
         }
     }
 
-    /// Adds or updates an alert.
-    pub fn put(&mut self, mut alert: Alert, context: Context<'_>) {
+    /// Adds or updates an alert of a rule.
+    pub fn put(&mut self, alert: Alert, context: Context<'_>) {
+        let known = self.alerts.get(&alert.labels);
+        let continues = known.is_some_and(|known| !known.is_resolved(context.now_ms));
+        self.update(alert, continues, context);
+    }
+
+    /// Adds or updates an alert. `continues`: if it fires, that is the known episode and not a new one.
+    pub(super) fn update(&mut self, mut alert: Alert, continues: bool, context: Context<'_>) {
         let known = self.alerts.get(&alert.labels).cloned();
-        let firing = known.as_ref().filter(|known| !known.is_resolved(context.now_ms));
+        let fired = known
+            .as_ref()
+            .is_some_and(|known| !known.is_resolved(context.now_ms));
         let fires = !alert.is_resolved(context.now_ms);
-        match firing {
-            Some(firing) => alert.starts_at_ms = alert.starts_at_ms.min(firing.starts_at_ms),
+        if !fired && !fires {
             // An unknown alert that is already resolved is ignored.
-            None if !fires => return,
-            None => {}
+            return;
         }
-        let is_news = firing.is_some() != fires;
+        let begins = fires && !continues;
+        if let Some(known) = known.as_ref().filter(|_| !begins) {
+            alert.starts_at_ms = alert.starts_at_ms.min(known.starts_at_ms);
+        }
         if let Some(known) = &known {
             self.index.remove(known, context);
         }
         self.index.add(&alert, context);
         let alert = Arc::new(alert);
         self.alerts.put(alert.labels.clone(), alert.clone());
-        if is_news {
+        if begins {
+            self.begin_episode(&alert.labels, context.now_ms);
+        } else if !fired {
+            self.check_waits(&alert.labels, context);
+        }
+        if begins || fired != fires {
             let kind = if fires {
-                self.begin_episode(&alert.labels, context.now_ms);
                 EventKind::Fired
             } else {
                 EventKind::Resolved
@@ -269,7 +288,7 @@ impl Notifications {
 
     fn try_route(&mut self, alert: &Alert, context: Context<'_>) -> bool {
         let mut targets = self.all_targets(&alert.labels, context);
-        if alert.is_resolved(context.now_ms) {
+        if alert.is_resolved(context.now_ms) && !self.awaits_post(alert, context) {
             targets.retain(|target| {
                 self.is_member(&target.id, &alert.labels) || !self.has_left(alert, &target.id, context)
             });
@@ -429,9 +448,18 @@ impl Notifications {
             self.remove_group(id);
         }
         for labels in gone {
+            if self.episodes.get(&labels).is_some() {
+                // Without `send_resolved` the log still has it, and would keep its next episode from the receiver.
+                let print = fingerprint(&labels);
+                self.groups.change(id, |group| {
+                    for notified in group.notified.values_mut() {
+                        notified.firing.remove(&print);
+                    }
+                });
+            }
             if is_escalation {
                 self.change_episode(&labels, |episode| {
-                    episode.escalated.retain(|(group, _)| group != id)
+                    episode.escalated.retain(|step| step.group != *id)
                 });
             }
             if !self
@@ -457,6 +485,7 @@ impl Notifications {
     fn remove_alert(&mut self, labels: &Labels, context: Context<'_>) {
         self.index.unrouted.remove(labels);
         self.index.routed -= self.index.reserved.remove(labels).unwrap_or_default();
+        self.index.bytes -= self.episode_bytes(labels);
         self.episodes.remove(labels);
         if let Some(alert) = self.alerts.remove(labels) {
             self.index.remove(&alert, context);

@@ -8,7 +8,9 @@ mod escalations;
 mod flush;
 mod grouping;
 mod outcomes;
+mod posts;
 mod status;
+mod takeover;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -84,10 +86,22 @@ pub struct Notifications {
     /// How much it may hold.
     pub limits: Limits,
     index: Index,
+    takeover: Takeover,
     /// The ids of intents that were opened since [`Notifications::take_opened`].
     opened: Vec<String>,
     /// How many alerts were not routed since [`Notifications::take_not_routed`].
     not_routed: u64,
+}
+
+/// What a leader doesn't know yet about the time before it began to notify.
+#[derive(Clone, Debug, Default)]
+struct Takeover {
+    /// When it began, Unix milliseconds.
+    at_ms: i64,
+    /// Whether the rules have yet to evaluate the ticks that were missed.
+    awaits_rules: bool,
+    /// The groups with steps that are due, and wait for that.
+    postponed: BTreeSet<GroupId>,
 }
 
 /// Indexes that are derived from the rows and the configuration.
@@ -147,7 +161,7 @@ impl Notifications {
         }
     }
 
-    /// The sum of [`Alert::bytes`].
+    /// The sum of [`Alert::bytes`], and of the sizes of the episodes.
     pub fn bytes(&self) -> usize {
         self.index.bytes
     }

@@ -66,7 +66,8 @@ impl Notifications {
             .filter(|intent| intent.state == IntentState::Open && !intent.is_claimed)?
             .group
             .clone();
-        if self.withdraw(name, &self.handled(&id)) {
+        if self.is_needless(name) {
+            self.withdraw(name, &self.handled(&id));
             // The group's other alerts must not wait for `group_interval`.
             self.set_timer(&id, context.now_ms);
             return None;

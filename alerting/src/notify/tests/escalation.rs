@@ -2,7 +2,7 @@
 
 use super::*;
 
-const CONFIG: &str = "
+pub(super) const CONFIG: &str = "
 route:
   receiver: team
   group_by: [alertname]
@@ -24,20 +24,20 @@ inhibit_rules: [{source_matchers: [kind=chat], target_matchers: [host=a]}]
 # The tests begin at 22:13:20.
 time_intervals: [{name: pause, time_intervals: [{times: [{start_time: '22:15', end_time: '22:45'}]}]}]
 ";
-const A: &[(&str, &str)] = &[("alertname", "Disk"), ("host", "a")];
-const B: &[(&str, &str)] = &[("alertname", "Disk"), ("host", "b")];
-const NOTHING: [&str; 0] = [];
+pub(super) const A: &[(&str, &str)] = &[("alertname", "Disk"), ("host", "a")];
+pub(super) const B: &[(&str, &str)] = &[("alertname", "Disk"), ("host", "b")];
+pub(super) const NOTHING: [&str; 0] = [];
 
 impl Bench {
     /// Alert A has fired, and its first notification has just been delivered.
-    fn notified_of_a() -> Bench {
+    pub(super) fn notified_of_a() -> Bench {
         let mut bench = Bench::new(CONFIG);
         bench.put(A, false);
         assert_eq!(bench.run(10), ["10s team a"]);
         bench
     }
 
-    fn ack(&mut self, pairs: &[(&str, &str)]) -> usize {
+    pub(super) fn ack(&mut self, pairs: &[(&str, &str)]) -> usize {
         self.with(|state, context| state.acknowledge(&[labels(pairs)], "ana", "on it", context))
     }
 
@@ -46,7 +46,7 @@ impl Bench {
     }
 
     /// Delivers everything for so long. Returns when who got which hosts; a resolved one has a minus.
-    fn run(&mut self, seconds: i64) -> Vec<String> {
+    pub(super) fn run(&mut self, seconds: i64) -> Vec<String> {
         let mut sent = Vec::new();
         for second in 1..=seconds {
             self.decided(1);

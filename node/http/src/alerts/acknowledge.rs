@@ -13,12 +13,13 @@ use super::{RulerCall, success, unexpected};
 use crate::app::App;
 
 #[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 struct Posted {
     fingerprints: Vec<String>,
     filter: Vec<String>,
     by: String,
     comment: String,
+    if_unacknowledged: bool,
 }
 
 pub(crate) async fn acknowledge(State(app): State<App>, request: Request) -> Response {
@@ -36,16 +37,20 @@ fn read(call: &RulerCall, acknowledges: bool) -> Result<AcknowledgeChange, ApiEr
             "expected JSON such as {{\"filter\": [\"alertname=DiskFull\"]}}: {error}"
         ))
     })?;
-    if !acknowledges && !posted.comment.is_empty() {
-        return Err(bad("only an acknowledgement has a comment".to_owned()));
+    if !acknowledges && (!posted.comment.is_empty() || posted.if_unacknowledged) {
+        return Err(bad(
+            "only an acknowledgement has `comment` and `ifUnacknowledged`".to_owned(),
+        ));
     }
     let alerts = AlertSelection::parse(&posted.fingerprints, &posted.filter)?;
-    AcknowledgeChange::new(
+    let mut change = AcknowledgeChange::new(
         alerts,
         &call.grant,
         &posted.by,
         acknowledges.then_some(posted.comment),
-    )
+    )?;
+    change.if_unacknowledged = posted.if_unacknowledged;
+    Ok(change)
 }
 
 async fn change(app: &App, request: Request, acknowledges: bool) -> Result<String, ApiError> {

@@ -300,9 +300,11 @@ pub(super) fn alerts() -> Section {
             .describe("Acknowledge firing alerts", 200, Data(ACKNOWLEDGED))
             .details(
                 "An alert must have one of the `fingerprints` and match all of `filter`; at least one of the two is needed. \
-                 The login is recorded, or `by` if the cluster needs none.",
+                 The login is recorded, or `by` if the cluster needs none. An alert with the severity `none` is \
+                 acknowledged only by its fingerprint. With `ifUnacknowledged`, alerts that are acknowledged already \
+                 stay as they are: they count in `matched`, but not in `changed`.",
             )
-            .request(Json(Object(&[("fingerprints?", TEXTS), ("filter?", TEXTS), ("by?", Text), ("comment?", Text)])))
+            .request(Json(Object(&[("fingerprints?", TEXTS), ("filter?", TEXTS), ("by?", Text), ("comment?", Text), ("ifUnacknowledged?", Boolean)])))
             .errors(&[404]),
         route(&[Post], "/api/v1/alerts/unacknowledge", acknowledge::unacknowledge)
             .guard(RULES, "alerts")

@@ -486,6 +486,11 @@ fn an_acknowledgement_needs_a_selection_and_is_bounded() {
         [filters(1), text("comment", 1)].map(|body| status("unacknowledge", body)),
         [200, 400]
     );
+    let careful = json!({"filter": ["a=b"], "ifUnacknowledged": true});
+    assert_eq!(
+        ["acknowledge", "unacknowledge"].map(|verb| status(verb, careful.clone())),
+        [200, 400]
+    );
 }
 
 #[test]

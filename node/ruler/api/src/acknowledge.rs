@@ -95,6 +95,8 @@ pub struct AcknowledgeChange {
     pub by: String,
     /// The comment of the acknowledgement, which may be empty. `None` takes the acknowledgement back.
     pub comment: Option<String>,
+    /// Whether alerts that are acknowledged already stay as they are.
+    pub if_unacknowledged: bool,
 }
 
 impl AcknowledgeChange {
@@ -123,6 +125,7 @@ impl AcknowledgeChange {
             alerts,
             by: by.to_owned(),
             comment,
+            if_unacknowledged: false,
         })
     }
 

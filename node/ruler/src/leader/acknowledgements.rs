@@ -3,24 +3,43 @@
 use quorate_alerting::notify::{Alert, SilenceMatcher, all_match};
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
-use quorate_ruler_api::{AcknowledgeChange, RulerResponse};
+use quorate_ruler_api::{AcknowledgeChange, RulerResponse, Severity};
+use quorate_series::Labels;
 
+use super::changes::too_large;
 use super::worker::Worker;
 
 impl Worker {
     pub(super) fn acknowledge(&mut self, change: &AcknowledgeChange) -> Result<RulerResponse, ApiError> {
-        let AcknowledgeChange { alerts, by, comment } = change;
+        let AcknowledgeChange {
+            alerts,
+            by,
+            comment,
+            if_unacknowledged,
+        } = change;
         let matchers: Result<Vec<_>, _> = alerts.matchers.iter().map(SilenceMatcher::compile).collect();
         let matchers = matchers.map_err(|error| ApiError::new(ErrorCode::BadData, error.to_string()))?;
         let is_wanted = |alert: &Alert| {
-            (alerts.fingerprints.is_empty() || alerts.fingerprints.contains(&alert.fingerprint()))
-                && all_match(&matchers, &alert.labels)
+            let is_selected = if alerts.fingerprints.is_empty() {
+                // A Watchdog never resolves, so its heartbeats would stop for ever.
+                comment.is_none() || Severity::of(&alert.labels) != Severity::Expected
+            } else {
+                alerts.fingerprints.contains(&alert.fingerprint())
+            };
+            is_selected && all_match(&matchers, &alert.labels)
         };
-        let firing = self.tenant.notifications.firing(is_wanted, self.now_ms());
-        if firing.is_empty() {
-            let what = "no firing alert matches; it may have resolved, or may still be pending";
+        let notifications = &self.tenant.notifications;
+        let mut firing = notifications.firing(is_wanted, self.now_ms());
+        let matched = firing.len();
+        if matched == 0 {
+            let what = "no firing alert matches; it may have resolved, may still be pending, or may have the severity \
+                        none, which is acknowledged only by its fingerprint";
             return Err(ApiError::new(ErrorCode::NotFound, what));
         }
+        if *if_unacknowledged {
+            firing.retain(|labels| notifications.acknowledgement(labels).is_none());
+        }
+        self.check_comment(&firing, comment.as_deref().unwrap_or_default())?;
         let changed = self.with_notifications(|notifications, context| match comment {
             Some(comment) => notifications.acknowledge(&firing, by, comment, context),
             None => notifications.unacknowledge(&firing, by, context),
@@ -28,9 +47,29 @@ impl Worker {
         let notifications = &self.tenant.notifications;
         self.outbox.cancel(|id| notifications.is_needless(id));
         self.uncommitted.is_large |= changed > 1;
-        Ok(RulerResponse::Acknowledged {
-            matched: firing.len(),
-            changed,
-        })
+        Ok(RulerResponse::Acknowledged { matched, changed })
+    }
+
+    /// Only a comment is refused at the limit: an alert can always be acknowledged.
+    fn check_comment(&self, alerts: &[Labels], comment: &str) -> Result<(), ApiError> {
+        let notifications = &self.tenant.notifications;
+        let known = |labels| {
+            notifications
+                .acknowledgement(labels)
+                .map_or(0, |known| known.comment.len())
+        };
+        let more: usize = alerts
+            .iter()
+            .map(|labels| comment.len().saturating_sub(known(labels)))
+            .sum();
+        let limit = notifications.limits.max_bytes;
+        if more > 0 && notifications.bytes() + more > limit {
+            return Err(too_large(format!(
+                "the comment is stored with each of {} alerts, which would take more than {limit} bytes \
+                 (alerting.max_alerts_bytes); shorten it or leave it out",
+                alerts.len()
+            )));
+        }
+        Ok(())
     }
 }

@@ -58,7 +58,7 @@ pub(super) struct Sending {
     pub(super) threads: [Arc<Semaphore>; 2],
     pub(super) config: Arc<NotifyConfig>,
     pub(super) notification: Notification,
-    /// Cancelled by an acknowledgement that makes the notification needless.
+    /// Cancelled by an acknowledgement that makes the notification needless, or when none could cancel it any more.
     pub(super) needless: CancellationToken,
 }
 

@@ -185,27 +185,8 @@ impl Worker {
         }
         self.uncommitted.is_large |= alerts.len() > FEW;
         self.with_notifications(|notifications, context| {
-            for mut alert in alerts {
-                // While a rule has the same alert, only the rule resolves it.
-                if notifications
-                    .alerts
-                    .get(&alert.labels)
-                    .is_some_and(|known| known.ends_at_ms == 0)
-                {
-                    continue;
-                }
-                alert.updated_at_ms = context.now_ms;
-                if alert.starts_at_ms == 0 {
-                    alert.starts_at_ms = if alert.is_resolved(context.now_ms) {
-                        alert.ends_at_ms
-                    } else {
-                        context.now_ms
-                    };
-                }
-                if alert.ends_at_ms == 0 {
-                    alert.ends_at_ms = context.now_ms.saturating_add(context.config.resolve_timeout_ms);
-                }
-                notifications.put(alert, context);
+            for alert in alerts {
+                notifications.post(alert, context);
             }
         });
         checked.map(|()| RulerResponse::Done)

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use quorate_alerting::notify::{DeliveryDetails, IntentState, Notifications, Verdict};
-use tokio_util::sync::CancellationToken;
 
 use super::attempt::{self, SendGuard, Sending};
 use super::outbox::{AttemptResult, QueuedNotification};
@@ -57,7 +56,7 @@ impl Worker {
         self.enqueue(opened);
         let (ruler, tenant) = (&self.leadership.ruler, &mut self.tenant);
         let context = ruler.context(&tenant.config, &self.url);
-        let (mut attempts, mut taken) = (Vec::new(), Vec::new());
+        let (mut claimed, mut taken) = (Vec::new(), Vec::new());
         self.outbox.take_due(context.now_ms, |ticket, threads| {
             let Some(turn) = SendGuard::take(ruler, &self.name, &ticket.id) else {
                 taken.push(ticket);
@@ -66,20 +65,23 @@ impl Worker {
             let Some(notification) = tenant.notifications.claim(&ticket.id, context) else {
                 return false;
             };
-            attempts.push(Sending {
+            claimed.push((turn, ticket, threads, notification));
+            true
+        });
+        let attempts = claimed.into_iter().map(|(turn, ticket, threads, notification)| {
+            let route = tenant.config.routes.get(notification.route);
+            Sending {
+                needless: self
+                    .outbox
+                    .token(&ticket.id, route.is_some_and(|route| route.is_escalation)),
                 turn,
                 ticket,
                 threads,
                 config: tenant.config.clone(),
                 notification,
-                needless: CancellationToken::new(),
-            });
-            true
+            }
         });
-        let claimed = attempts
-            .iter()
-            .map(|sending| (sending.ticket.id.clone(), sending.needless.clone()));
-        self.outbox.claimed.extend(claimed);
+        let attempts = attempts.collect();
         // This node is still sending these, from before its worker restarted.
         for ticket in taken {
             self.outbox.push_later(ticket, context.now_ms);

@@ -89,11 +89,19 @@ pub(super) struct Outbox {
     pub(super) reporter: mpsc::UnboundedSender<AttemptResult>,
     /// The attempts that are claimed, by the id of their notification. A cancelled one doesn't begin to send.
     pub(super) claimed: HashMap<String, CancellationToken>,
+    /// Cancelled when the worker ends.
+    ended: CancellationToken,
     queues: HashMap<IntegrationId, Queue>,
     /// By the time of their next attempt.
     later: BTreeSet<(i64, QueuedNotification)>,
     running: usize,
     threads: Threads<2>,
+}
+
+impl Drop for Outbox {
+    fn drop(&mut self) {
+        self.ended.cancel();
+    }
 }
 
 impl Outbox {
@@ -104,6 +112,7 @@ impl Outbox {
             results,
             reporter,
             claimed: HashMap::new(),
+            ended: CancellationToken::new(),
             queues: HashMap::new(),
             later: BTreeSet::new(),
             running: 0,
@@ -124,6 +133,17 @@ impl Outbox {
     pub(super) fn push_later(&mut self, ticket: QueuedNotification, now_ms: i64) {
         let wait_ms = BACKOFF_MS.0 << ticket.attempts.saturating_sub(1).min(10);
         self.later.insert((now_ms + wait_ms.min(BACKOFF_MS.1), ticket));
+    }
+
+    /// An escalation is cancelled when the worker ends, because no later acknowledgement could cancel it. Other attempts
+    /// go on: with `on_doubt: drop`, the next leader would not repeat them.
+    pub(super) fn token(&mut self, id: &str, is_escalation: bool) -> CancellationToken {
+        let token = match is_escalation {
+            true => self.ended.child_token(),
+            false => CancellationToken::new(),
+        };
+        self.claimed.insert(id.to_owned(), token.clone());
+        token
     }
 
     /// Keeps claimed attempts from sending, unless they have begun to (ALR-7).
@@ -239,6 +259,15 @@ mod tests {
         (0..2).for_each(|_| outbox.ended(&("a".into(), 0), true, 0, 0));
         outbox.ended(&("e".into(), 0), true, 1, 0);
         assert!(due(&mut outbox, 0).iter().any(|ticket| ticket.topic == "Urgent"));
+    }
+
+    #[test]
+    fn the_end_of_a_worker_cancels_only_its_escalations() {
+        let mut outbox = Outbox::new(Vec::new());
+        let tokens = [outbox.token("a", true), outbox.token("b", false)];
+        assert!(!tokens[0].is_cancelled());
+        drop(outbox);
+        assert_eq!(tokens.map(|token| token.is_cancelled()), [true, false]);
     }
 
     #[test]

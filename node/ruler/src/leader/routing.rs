@@ -65,8 +65,10 @@ impl Worker {
             if let Some(known) =
                 known.filter(|known| known.ends_at_ms == 0 && !self.backlog.sources.contains_key(&labels))
             {
+                let now_ms = self.now_ms();
                 let ended = Alert {
-                    ends_at_ms: self.now_ms(),
+                    ends_at_ms: now_ms,
+                    updated_at_ms: now_ms,
                     ..Alert::clone(known)
                 };
                 self.with_notifications(|notifications, context| notifications.put(ended, context));

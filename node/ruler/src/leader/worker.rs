@@ -27,6 +27,8 @@ const SLICE: usize = 2_000;
 const SLICE_TIME: Duration = Duration::from_millis(200);
 /// Work on fewer alerts isn't worth a thread of its own.
 const FEW: usize = 100;
+/// After a takeover, escalations wait at most this long for the rules, so that one that hangs doesn't stop them.
+const MAX_CATCH_UP_MS: i64 = 60_000;
 /// Shortest and longest sleep.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
 
@@ -44,6 +46,8 @@ pub(super) struct Worker {
     pub(super) backlog: Backlog,
     pub(super) outbox: Outbox,
     pub(super) uncommitted: Uncommitted,
+    /// Answers to acknowledgements of alerts that the previous leader may be about to escalate (ALR-7).
+    after_handover: Vec<(oneshot::Sender<Answer>, Answer)>,
     pub(super) silences_swept_ms: i64,
     /// How many alerts the next slice has.
     slice: usize,
@@ -107,6 +111,7 @@ impl Worker {
     ) -> Result<Worker, rows::LoadError> {
         let mut tenant = rows::load(rows, leadership.ruler.clock.now_ms())?;
         tenant.notifications.limits = leadership.ruler.notification_limits();
+        tenant.notifications.take_over(leadership.ruler.clock.now_ms());
         let mut worker = Worker {
             url: leadership.ruler.url_of(&name),
             labeling: labeling(&leadership, &name),
@@ -114,6 +119,7 @@ impl Worker {
             backlog: Backlog::default(),
             outbox: Outbox::new(tenant.notifications.hold_open_intents()),
             uncommitted: Uncommitted::default(),
+            after_handover: Vec::new(),
             silences_swept_ms: 0,
             slice: FEW,
             leadership,
@@ -174,6 +180,7 @@ impl Worker {
         let (bundles, mut attempts, rows) = off_worker(is_large, || {
             let (slice, began) = (self.slice, Instant::now());
             self.route_backlog(slice);
+            self.follow_catch_up(is_quiet);
             // The alerts of one evaluation go out together.
             if !self.backlog.is_within_batch() && !is_quiet {
                 self.with_notifications(|notifications, context| {
@@ -200,7 +207,10 @@ impl Worker {
             self.send(std::mem::take(&mut attempts));
         }
         self.leadership.committer.commit(rows).await?;
-        let uncommitted = std::mem::take(&mut self.uncommitted);
+        let mut uncommitted = std::mem::take(&mut self.uncommitted);
+        if *self.leadership.handed_over.borrow() {
+            uncommitted.answers.append(&mut self.after_handover);
+        }
         // A caller may have stopped waiting.
         for (reply, answer) in uncommitted.answers {
             let _ = reply.send(answer);
@@ -214,6 +224,28 @@ impl Worker {
             self.leadership.evaluator.external.evaluated(alerts);
         }
         Ok(())
+    }
+
+    /// Lets escalations go on once the rules that have alerts have evaluated the ticks that were missed before the
+    /// takeover, or while the cluster was quiet. An alert may have ended in these.
+    fn follow_catch_up(&mut self, is_quiet: bool) {
+        let now_ms = self.now_ms();
+        if is_quiet {
+            return self.tenant.notifications.take_over(now_ms);
+        }
+        let Some(until_ms) = self.tenant.notifications.awaits_rules_until_ms() else {
+            return;
+        };
+        let schedule = &self.evaluations.schedule;
+        let is_behind = self.backlog.len() > 0
+            || self
+                .tenant
+                .active
+                .iter()
+                .any(|((name, _), _)| schedule.is_behind(name, until_ms));
+        if !is_behind || now_ms - until_ms >= MAX_CATCH_UP_MS {
+            self.with_notifications(Notifications::rules_caught_up);
+        }
     }
 
     /// Waits until an input arrives or work is due.
@@ -257,13 +289,17 @@ impl Worker {
         match input {
             Input::Call(Call { message, reply }) => {
                 let answer = self.answer(message);
-                if matches!(answer, Ok(RulerResponse::Acknowledged { .. }))
-                    && mutant!("acknowledged_before_commit")
-                {
+                let acknowledges = matches!(answer, Ok(RulerResponse::Acknowledged { .. }));
+                if acknowledges && mutant!("acknowledged_before_commit") {
                     let _ = reply.send(answer);
                     return Ok(());
                 }
-                self.uncommitted.answers.push((reply, answer));
+                let (held, notifications) = (&self.outbox.held, &self.tenant.notifications);
+                if acknowledges && held.iter().any(|id| notifications.is_needless(id)) {
+                    self.after_handover.push((reply, answer));
+                } else {
+                    self.uncommitted.answers.push((reply, answer));
+                }
             }
             Input::Evaluated(evaluated) => {
                 self.evaluated(

@@ -1,5 +1,5 @@
 use quorate_alerting::notify::{
-    Acknowledgement, ByIntegration, DeliveryDetails, Event, EventKind, LogEntry, Wait,
+    Acknowledgement, ByIntegration, DeliveryDetails, Escalated, Event, EventKind, LogEntry, Wait,
 };
 use quorate_alerting::rules::RuleGroup;
 
@@ -169,7 +169,11 @@ fn acknowledged_tenant() -> Tenant {
                 since_ms: Some(4),
             },
         )],
-        escalated: vec![(group_id(), Some(5))],
+        escalated: vec![Escalated {
+            group: group_id(),
+            at_ms: Some(5),
+            is_in_doubt: true,
+        }],
     };
     tenant.notifications.episodes.put(Labels::empty(), episode);
     tenant
@@ -178,7 +182,7 @@ fn acknowledged_tenant() -> Tenant {
 #[test]
 fn an_episode_has_the_same_bytes_for_ever() {
     let rows = saved(&mut acknowledged_tenant(), Formats::Level6);
-    let value = b"\x01\x01\x01b\x02\x01c\x04\x01\x01k\x01r\x06\x01\x08\x01\x01k\x01r\x01\x0a";
+    let value = b"\x01\x01\x01b\x02\x01c\x04\x01\x01k\x01r\x06\x01\x08\x01\x01k\x01r\x01\x0a\x01";
     assert_eq!(rows, [row(b"\x0a\0", value)]);
     let (loaded, expected) = (load(rows, 0).unwrap(), acknowledged_tenant());
     assert!(

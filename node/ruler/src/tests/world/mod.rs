@@ -43,6 +43,7 @@ const INTERVAL_MS: i64 = 15_000;
 /// Each instance is down for a part of each period.
 const PERIOD_MS: i64 = 240_000;
 pub(super) const DOWN_MS: i64 = 90_000;
+const NO_LEADER_MS: u64 = 30_000;
 pub(super) const INSTANCES: i64 = 4;
 
 /// So many alerts of a second tenant begin at once, and their change takes several entries.
@@ -103,6 +104,8 @@ pub(super) struct Setting {
     pub(super) storage: Storage,
     pub(super) formats: Formats,
     pub(super) has_storm: bool,
+    /// Whether an election takes [`NO_LEADER_MS`], once in a period at most.
+    pub(super) has_long_elections: bool,
     /// How long the receiver takes to answer.
     pub(super) answer_after_ms: u64,
     pub(super) evaluates_rules: bool,
@@ -114,6 +117,7 @@ impl Setting {
         storage: Storage::Well,
         formats: Formats::Level6,
         has_storm: false,
+        has_long_elections: false,
         answer_after_ms: 0,
         evaluates_rules: true,
     };
@@ -139,6 +143,7 @@ struct State {
     steps_left: u32,
     /// No leader fails any more.
     is_calm: bool,
+    next_long_election_ms: i64,
     ended_at_ms: i64,
     failures: Vec<(usize, i64)>,
     deliveries: Vec<Delivery>,
@@ -266,6 +271,7 @@ impl World {
                     dice: StdRng::seed_from_u64(seed),
                     steps_left: u32::MAX,
                     is_calm: false,
+                    next_long_election_ms: BEGIN_MS + PERIOD_MS - DOWN_MS + 20_000,
                     ended_at_ms: 0,
                     failures: Vec::new(),
                     deliveries: Vec::new(),
@@ -353,6 +359,23 @@ impl World {
         let next = (state.leader.unwrap() + 1) % NODES;
         state.lead(next);
         (0..NODES).for_each(|node| state.learn(node));
+    }
+
+    /// No node leads for so long.
+    pub(super) async fn stay_without_leader(&self, duration: Duration) {
+        self.state.lock().leader = None;
+        (0..NODES).for_each(|node| self.state.lock().learn(node));
+        sleep(duration).await;
+        self.elect();
+    }
+
+    /// The tick of the default tenant at which the last outage of an instance was first seen, if it has had one.
+    pub(super) fn last_outage_ms(&self, instance: i64) -> Option<i64> {
+        let phase_ms = quorate_alerting::rules::offset_ms("default/rules/hosts", INTERVAL_MS);
+        let begins = (1..).map(|period| BEGIN_MS + instance * 7_000 + period * PERIOD_MS - DOWN_MS);
+        let ticks =
+            begins.map(|from_ms| quorate_alerting::rules::next_tick(from_ms - 1, INTERVAL_MS, phase_ms));
+        ticks.take_while(|tick_ms| *tick_ms <= self.now_ms()).last()
     }
 
     pub(super) fn deliveries(&self) -> Vec<Delivery> {
@@ -485,9 +508,17 @@ impl World {
                     }
                 }
             }
+            let is_long = self.setting.has_long_elections && state.next_long_election_ms <= now_ms;
+            if is_long {
+                state.next_long_election_ms = now_ms + PERIOD_MS;
+            }
             (
                 what,
-                state.dice.random_range(election_ms),
+                if is_long {
+                    NO_LEADER_MS
+                } else {
+                    state.dice.random_range(election_ms)
+                },
                 state.dice.random_range(recovery_ms),
             )
         };

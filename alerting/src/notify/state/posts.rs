@@ -1,0 +1,45 @@
+//! Takes the alerts that clients post, and decides whether a post continues an episode or begins one.
+
+use super::{Context, Notifications};
+use crate::notify::alert::Alert;
+
+impl Notifications {
+    /// Adds or updates an alert that a client has posted. A start or an end of 0 was left out.
+    pub fn post(&mut self, mut alert: Alert, context: Context<'_>) {
+        let (known, now_ms) = (self.alerts.get(&alert.labels), context.now_ms);
+        // While a rule has the same alert, only the rule resolves it.
+        if known.is_some_and(|known| known.ends_at_ms == 0) {
+            return;
+        }
+        let continues = known.is_some_and(|known| self.continues(known, alert.starts_at_ms, context));
+        let has_ended = alert.is_resolved(now_ms);
+        if has_ended && known.is_some_and(|known| known.has_timed_out(now_ms)) {
+            // Its sender confirms the end, so no later post continues it.
+            self.begin_episode(&alert.labels, now_ms);
+        }
+        alert.updated_at_ms = now_ms;
+        if alert.starts_at_ms == 0 {
+            alert.starts_at_ms = if has_ended { alert.ends_at_ms } else { now_ms };
+        }
+        if alert.ends_at_ms == 0 {
+            alert.ends_at_ms = now_ms.saturating_add(context.config.resolve_timeout_ms);
+        }
+        self.update(alert, continues, context);
+    }
+
+    /// Posts can be lost, both those that keep an alert firing and the one that ends it. So the start decides.
+    fn continues(&self, known: &Alert, starts_at_ms: i64, context: Context<'_>) -> bool {
+        if !known.is_resolved(context.now_ms) {
+            // Nobody can have acknowledged what began later. Without an acknowledgement the wait goes on, or a sender
+            // that puts the current time into each post would never be escalated.
+            let acknowledgement = self.acknowledgement(&known.labels);
+            return acknowledgement.is_none_or(|one| starts_at_ms <= known.starts_at_ms.max(one.at_ms));
+        }
+        if starts_at_ms == 0 {
+            return self.awaits_post(known, context);
+        }
+        starts_at_ms <= known.starts_at_ms
+            && known.has_timed_out(context.now_ms)
+            && self.episodes.get(&known.labels).is_some()
+    }
+}

@@ -1,0 +1,41 @@
+//! Keeps acknowledgements and escalations right across a time without a leader (ALR-7, ALR-8).
+//!
+//! In that time, an alert of a rule may have ended though it is stored as firing, and a posted alert may have timed out
+//! though it still fires.
+
+use super::{Context, Notifications};
+use crate::notify::alert::Alert;
+
+impl Notifications {
+    /// Notes that nobody has evaluated rules or notified for some time before now. No alert of a rule is escalated until
+    /// [`Notifications::rules_caught_up`].
+    pub fn take_over(&mut self, now_ms: i64) {
+        (self.takeover.at_ms, self.takeover.awaits_rules) = (now_ms, true);
+    }
+
+    /// The time of the takeover in Unix milliseconds, as long as escalations wait for the rules.
+    pub fn awaits_rules_until_ms(&self) -> Option<i64> {
+        self.takeover.awaits_rules.then_some(self.takeover.at_ms)
+    }
+
+    /// Lets the steps be taken that have waited for the rules.
+    pub fn rules_caught_up(&mut self, context: Context<'_>) {
+        self.takeover.awaits_rules = false;
+        for id in std::mem::take(&mut self.takeover.postponed) {
+            self.set_escalation_timer(&id, Some(context.now_ms));
+        }
+    }
+
+    pub(super) fn awaits_rule(&self, alert: &Alert) -> bool {
+        self.takeover.awaits_rules && alert.ends_at_ms == 0
+    }
+
+    /// Whether an alert that has timed out is kept, with its episode, because its sender may not have reached a leader.
+    pub(super) fn awaits_post(&self, alert: &Alert, context: Context<'_>) -> bool {
+        let at_ms = self.takeover.at_ms;
+        alert.has_timed_out(context.now_ms)
+            && alert.updated_at_ms <= at_ms
+            && context.now_ms < at_ms.saturating_add(context.config.resolve_timeout_ms)
+            && self.episodes.get(&alert.labels).is_some()
+    }
+}
