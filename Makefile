@@ -126,13 +126,13 @@ test-long: ## Run the long tests: the other fault tests, more seeds of the simul
 
 # These tests are not part of `make test`, which has to work without micromamba. They are ignored, and their names begin
 # with conda_.
-CONDA_PACKAGES := kubernetes-server=1.34.3 etcd=3.4.16 grpcurl=1.9.3 minio-server=2025.01.20.14.49.07 rclone=1.73.3 traefik=3.7.1
+CONDA_PACKAGES := kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16 grpcurl=1.9.3 minio-server=2025.01.20.14.49.07 rclone=1.73.3 traefik=3.7.1
 CONDA := $(CARGO_TARGET_DIR)/conda/$(shell echo $(CONDA_PACKAGES) | cksum | cut -d' ' -f1)
 EXAMPLE_PACKAGES := $(CARGO_TARGET_DIR)/python/$(shell cat examples/traces/python/requirements*.txt | cksum | cut -d' ' -f1)
 
 .PHONY: test-conda
 test-conda: export QUORATE_TEST_PYTHONPATH := $(EXAMPLE_PACKAGES)
-test-conda: ## Run the tests that need programs from conda-forge: Kubernetes's API server, grpcurl, MinIO, rclone, Traefik; needs micromamba
+test-conda: ## Run the tests that need programs from conda-forge: Kubernetes's API server, Helm, grpcurl, MinIO, rclone, Traefik; needs micromamba
 	@scripts/setup.sh test
 	@if [[ ! -e "$(CONDA)/installed" ]]; then \
 		command -v micromamba >/dev/null || { echo "micromamba is missing; these tests install programs with it." >&2; exit 1; }; \

@@ -46,3 +46,4 @@ pub mod write;
 
 pub use command::Command;
 pub use export::from_backup::{ReadShard, ShardSelection};
+pub use membership::{HookCommand, ID_STEP, MAX_PODS, pod_of, read_replicas, write_admin_certificate};

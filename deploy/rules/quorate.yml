@@ -136,6 +136,15 @@ groups:
           description: The node's log gives the reason. It is cut off when the certificate expires.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateNotRenewed.md
 
+      - alert: QuorateCertificateExpiring
+        expr: quorate_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate in {{ $labels.file }} of {{ $labels.instance }} expires within 30 days
+          description: Replace it. Nobody can connect to the node after it has expired.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateExpiring.md
+
       - alert: QuorateReplicaBehind
         expr: |
           max by (group) (quorate_group_committed_index)

@@ -55,6 +55,23 @@ tests:
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateNotRenewed.md
       - {eval_time: 67m, alertname: QuorateCertificateNotRenewed}
 
+  - name: an authority has 30 days left after five minutes, and is replaced after ten
+    interval: 1m
+    input_series:
+      - series: quorate_certificate_expiry_timestamp_seconds{instance="a:7400", file="ca.crt"}
+        values: 2592300x10 315360000x5
+    alert_rule_test:
+      - {eval_time: 4m, alertname: QuorateCertificateExpiring}
+      - eval_time: 6m
+        alertname: QuorateCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:7400", file: ca.crt}
+            exp_annotations:
+              summary: A certificate in ca.crt of a:7400 expires within 30 days
+              description: Replace it. Nobody can connect to the node after it has expired.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateExpiring.md
+      - {eval_time: 12m, alertname: QuorateCertificateExpiring}
+
   - name: healing is blocked, also across a change of the leader, until a node is added
     interval: 15s
     input_series:

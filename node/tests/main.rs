@@ -8,6 +8,7 @@ mod advice;
 mod alerts;
 mod anomalies;
 mod backup;
+mod chart;
 mod clients;
 mod commands;
 mod dashboards;

@@ -1,6 +1,7 @@
 //! The commands of `quorate cluster` that drain, remove and change nodes, and that move replicas.
 
 mod describe;
+mod hooks;
 mod progress;
 mod resize;
 mod scrub;
@@ -8,6 +9,7 @@ mod settings;
 mod wait;
 
 pub(crate) use self::describe::{FIRST_SPAN_GROUP, show_bytes};
+pub use self::hooks::{HookCommand, ID_STEP, MAX_PODS, pod_of, read_replicas, write_admin_certificate};
 
 use std::time::Duration;
 

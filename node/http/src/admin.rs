@@ -25,8 +25,12 @@ pub(super) async fn healthy() -> Response {
 }
 
 /// Whether requests should be sent here; if not, what the node waits for, a line each.
-pub(super) async fn ready(State(app): State<App>) -> Response {
-    let pending = app.backend.pending();
+pub(super) async fn ready(State(app): State<App>, uri: http::Uri) -> Response {
+    let mut pending = app.backend.pending();
+    // All nodes lose the quorum together, and a load balancer without nodes would hide the web UI when it is needed most.
+    if uri.query() == Some("exclude=quorum") {
+        pending.retain(|reason| reason != crate::backend::NO_QUORUM);
+    }
     match pending.is_empty() {
         true => "quorate is ready.\n".into_response(),
         false => {

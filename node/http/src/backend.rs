@@ -14,6 +14,8 @@ use tokio::sync::Notify;
 
 /// How long clients are asked to wait for a node that starts or stops, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
+/// Why a node isn't ready that was ready before its cluster lost the quorum.
+pub const NO_QUORUM: &str = "no shard has a leader that is followed by a majority";
 
 /// The core once it has started, and the requests that are running in it.
 #[derive(Default)]

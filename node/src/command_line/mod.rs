@@ -1,6 +1,7 @@
 //! The command line of the program. It is the only part of `node` that imports `quorate_cli`.
 
 mod offline;
+mod stateful_set;
 
 use std::process::ExitCode;
 
@@ -10,6 +11,7 @@ use quorate_cluster::{Identity, IdentityError};
 use quorate_config::{Config, ServerArgs};
 
 use crate::{node, server};
+use stateful_set::StatefulSetCommand;
 
 /// A metrics database that keeps every acknowledged sample on a majority of its nodes.
 #[derive(Debug, Parser)]
@@ -25,6 +27,9 @@ enum Command {
     Server(ServerArgs),
     #[command(flatten)]
     Client(Box<quorate_cli::Command>),
+    /// Run a node or a hook in Kubernetes. The Helm chart calls these commands.
+    #[command(subcommand)]
+    StatefulSet(StatefulSetCommand),
     /// Print a completion script for a shell.
     Completions {
         /// The shell.
@@ -95,7 +100,10 @@ pub fn run() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let is_server = matches!(command, Command::Server(_));
+    let is_server = matches!(
+        command,
+        Command::Server(_) | Command::StatefulSet(StatefulSetCommand::Node(_))
+    );
     let outcome = runtime.block_on(async {
         match command {
             Command::Server(args) => server::run(args.load()?, node::start).await,
@@ -108,6 +116,7 @@ pub fn run() -> ExitCode {
                 }
                 command.run(check_data, offline::backup::read_shard).await
             }
+            Command::StatefulSet(command) => stateful_set::run(command).await,
             Command::Completions { shell } => {
                 let mut script = Vec::new();
                 clap_complete::generate(shell, &mut self::command(), "quorate", &mut script);

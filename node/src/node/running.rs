@@ -249,7 +249,7 @@ fn pending(
     let only_forwards =
         || shards.iter().all(|s| held.get(*s).is_none()) && meta.group.quorum_lost().is_none();
     if !shards.is_empty() && !only_forwards() && !shards.iter().any(|s| leaders.works(*s)) {
-        pending.push("no shard has a leader that is followed by a majority".into());
+        pending.push(quorate_http::NO_QUORUM.into());
     }
     pending
 }

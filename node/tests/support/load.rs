@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use quorate_client::{Client, QueryOptions, ReadLevel, Series, Value};
+use quorate_client::{Client, ClientBuilder, QueryOptions, ReadLevel, Series, Value};
 
 use super::{now_ms, say};
 
@@ -25,12 +25,16 @@ pub(crate) struct Load {
 
 impl Load {
     pub(crate) fn start(endpoints: Vec<String>) -> Load {
+        Load::start_with(Client::builder().endpoints(endpoints))
+    }
+
+    pub(crate) fn start_with(client: ClientBuilder) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU32::new(0));
         let (stopped, rounds) = (stop.clone(), acknowledged.clone());
         let thread = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            runtime.unwrap().block_on(run(endpoints, &stopped, &rounds));
+            runtime.unwrap().block_on(run(client, &stopped, &rounds));
         });
         Load {
             stop,
@@ -54,12 +58,8 @@ impl Load {
     }
 }
 
-async fn run(endpoints: Vec<String>, stop: &AtomicBool, acknowledged: &AtomicU32) {
-    let client = Client::builder()
-        .endpoints(endpoints)
-        .timeout(CALL_TIMEOUT)
-        .connect()
-        .unwrap();
+async fn run(client: ClientBuilder, stop: &AtomicBool, acknowledged: &AtomicU32) {
+    let client = client.timeout(CALL_TIMEOUT).connect().unwrap();
     let (start_ms, mut slowest) = (now_ms(), Duration::ZERO);
     for round in 1..=u32::MAX {
         let (is_last, began) = (stop.load(Ordering::Relaxed), Instant::now());

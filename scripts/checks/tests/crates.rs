@@ -434,6 +434,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
             "backup",
             "ruler-files",
             "runtime",
+            "outgoing",
             // For the test of its example.
             "client",
         ],

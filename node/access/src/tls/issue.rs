@@ -16,10 +16,10 @@ use rcgen::{
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
-use super::Holder;
 use super::folder::{AUTHORITIES, CERTIFICATE, KEY, REVOKED};
 use super::holder::{DOMAIN, joined_name, scope_name};
 use super::signed::{AUTHORITY_DAYS, DAY, Signed};
+use super::{Holder, foreign};
 
 const AUTHORITY_KEY: &str = "ca.key";
 const SIGNED: &str = "signed.txt";
@@ -46,8 +46,8 @@ impl PublicKeyData for PublicKey<'_> {
 /// Signs the certificates of a cluster.
 pub struct Authority {
     cluster: String,
-    /// The subject of its certificate.
-    name: String,
+    /// The subject and the key id of its certificate.
+    issuer: CertificateParams,
     certificate: String,
     key: KeyPair,
     signed: Signed,
@@ -66,13 +66,12 @@ impl Authority {
     /// A new authority for a cluster.
     pub fn new(cluster: &str) -> anyhow::Result<Authority> {
         let key = KeyPair::generate()?;
-        let name = name_of(cluster, &key);
-        let mut params = authority_params(cluster, &name)?;
+        let mut params = authority_params(cluster, &name_of(cluster, &key))?;
         valid(&mut params, DAY * AUTHORITY_DAYS);
         Ok(Authority {
             cluster: cluster.to_owned(),
-            name,
             certificate: params.self_signed(&key)?.pem(),
+            issuer: params,
             key,
             signed: Signed::default(),
         })
@@ -98,13 +97,38 @@ impl Authority {
             name = format!("Quorate cluster {cluster}");
         }
         Ok(Authority {
+            issuer: authority_params(&cluster, &name)?,
             cluster,
-            name,
             certificate,
             key,
             signed: Signed::read(&read(SIGNED)?)
                 .with_context(|| folder.join(SIGNED).display().to_string())?,
         })
+    }
+
+    /// Reads an authority that another program has made, from `tls.crt` and `tls.key`. The first certificate signs, and
+    /// all are trusted. The cluster's id is a hash of the subject, so it outlasts a new certificate or key.
+    pub fn open_foreign(folder: &Path) -> anyhow::Result<Authority> {
+        let read = |name: &str| {
+            let path = folder.join(name);
+            fs::read_to_string(&path).with_context(|| format!("can't read {}", path.display()))
+        };
+        let place = |name: &str| folder.join(name).display().to_string();
+        let certificate = read(CERTIFICATE)?;
+        let key = KeyPair::from_pem(&read(KEY)?).with_context(|| place(KEY))?;
+        let (cluster, issuer) = foreign::describe(&certificate, &key).with_context(|| place(CERTIFICATE))?;
+        Ok(Authority {
+            cluster,
+            issuer,
+            certificate,
+            key,
+            signed: Signed::default(),
+        })
+    }
+
+    /// The certificates that it tells others to trust, as PEM.
+    pub fn certificate(&self) -> &str {
+        &self.certificate
     }
 
     /// Writes certificate and key, what was signed with them and what of it was revoked. To be called after each change.
@@ -128,7 +152,7 @@ impl Authority {
     }
 
     fn save_revoked(&self, folder: &Path) -> anyhow::Result<()> {
-        let issuer = Issuer::new(authority_params(&self.cluster, &self.name)?, &self.key);
+        let issuer = Issuer::from_params(&self.issuer, &self.key);
         match self.signed.revoked(&issuer, now())? {
             Some(list) => write(&folder.join(REVOKED), &list, 0o644),
             None => Ok(()),
@@ -258,7 +282,7 @@ impl Authority {
         params.serial_number = Some(self.signed.add(holder));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.use_authority_key_identifier_extension = true;
-        let issuer = Issuer::new(authority_params(&self.cluster, &self.name)?, &self.key);
+        let issuer = Issuer::from_params(&self.issuer, &self.key);
         Ok(params.signed_by(key, &issuer)?.pem())
     }
 

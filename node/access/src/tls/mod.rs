@@ -5,6 +5,7 @@
 mod check;
 mod expiry;
 mod folder;
+mod foreign;
 mod holder;
 mod issue;
 mod joining;

@@ -326,7 +326,10 @@ pub(super) fn operation() -> Section {
             .guard(Need::Nothing, "ready")
             .describe("Check that the node can serve requests", 200, LINE)
             .also_below("/alertmanager")
-            .details("A node that is not ready returns 503, with a line for each thing that it waits for.")
+            .details(
+"A node that is not ready returns 503, with a line for each thing that it waits for. With `?exclude=quorum`, a \
+                 node that has caught up once stays ready while the cluster has no quorum.",
+)
             .errors(&[503]),
         route(&[Get], "/metrics", admin::metrics)
             .guard(READ_ALL, "metrics")

@@ -1,0 +1,145 @@
+{{- $name := include "quorate.name" . }}
+{{- $secrets := dict "backup-key" .Values.backups.keySecret "backup-credentials" .Values.backups.credentialsSecret }}
+{{- range .Values.secrets }}
+{{- $_ := set $secrets (printf "secrets/%s" .) . }}
+{{- end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "quorate.metadata" (list . "") | nindent 2 }}
+spec:
+  replicas: {{ int .Values.replicas }}
+  serviceName: {{ $name }}-nodes
+  # No node is ready before it has a majority, so the pods can't wait for each other.
+  podManagementPolicy: Parallel
+  ordinals:
+    start: 1
+  selector:
+    matchLabels:
+      {{- include "quorate.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{ merge (include "quorate.selector" . | fromYaml) .Values.podLabels | toJson }}
+      annotations: {{ merge (dict "checksum/config" (include "quorate.config" . | sha256sum)) .Values.podAnnotations | toJson }}
+    spec:
+      {{- include "quorate.pod" . | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      # Longer than the default of shutdown_timeout.
+      terminationGracePeriodSeconds: 60
+      {{- with .Values.scheduling.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
+      topologySpreadConstraints:
+        {{- range ternary (list "topology.kubernetes.io/zone") (list) .Values.scheduling.zones | concat (list "kubernetes.io/hostname") }}
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          whenUnsatisfiable: {{ $.Values.scheduling.whenUnsatisfiable }}
+          labelSelector:
+            matchLabels:
+              {{- include "quorate.selector" $ | nindent 14 }}
+        {{- end }}
+      containers:
+        - name: quorate
+          {{- include "quorate.container" . | nindent 10 }}
+          args:
+            - stateful-set
+            - node
+            - --config=/etc/quorate/config/quorate.yaml
+            - --replicas-file=/etc/quorate/config/replicas
+            - --pod=$(POD_NAME).{{ include "quorate.domain" . }}
+            - --volume=/var/lib/quorate
+            - --authority=/etc/quorate/authority
+            - --certificates=/run/quorate
+            {{- $service := printf "%s.%s" $name .Release.Namespace }}
+            {{- range concat (list $name $service (printf "%s.svc" $service) (printf "%s.svc.%s" $service .Values.clusterDomain)) .Values.authority.extraHosts }}
+            - {{ printf "--host=%s" . | quote }}
+            {{- end }}
+            {{- if .Values.scheduling.zones }}
+            - --zone-of=$(NODE_NAME)
+            {{- end }}
+            {{- if .Values.storage.eraseRemoved }}
+            - --erase-removed
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+            # Commands in `kubectl exec` act as the administrator.
+            - name: QUORATE_CERTIFICATES_DIR
+              value: /run/quorate/admin
+            {{- range .Values.env }}
+            - {{ toJson . }}
+            {{- end }}
+          ports:
+            - name: https
+              containerPort: 7400
+            - name: grpc
+              containerPort: 7401
+          # A new node serves HTTP only once a majority has admitted it. A restart wouldn't help with that, so it has a day.
+          startupProbe:
+            httpGet: {scheme: HTTPS, port: https, path: /-/healthy}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 43200
+          livenessProbe:
+            httpGet: {scheme: HTTPS, port: https, path: /-/healthy}
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {scheme: HTTPS, port: https, path: "/-/ready?exclude=quorum"}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 3
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/quorate}
+            - {name: certificates, mountPath: /run/quorate}
+            - {name: authority, mountPath: /etc/quorate/authority, readOnly: true}
+            - {name: config, mountPath: /etc/quorate/config, readOnly: true}
+            {{- range $path, $secret := $secrets }}
+            {{- if $secret }}
+            - {name: secret-{{ sha256sum $path | trunc 8 }}, mountPath: /etc/quorate/{{ $path }}, readOnly: true}
+            {{- end }}
+            {{- end }}
+      volumes:
+        {{- include "quorate.certificateVolumes" . | nindent 8 }}
+        - name: config
+          configMap:
+            name: {{ $name }}
+        {{- range $path, $secret := $secrets }}
+        {{- if $secret }}
+        - name: secret-{{ sha256sum $path | trunc 8 }}
+          secret:
+            secretName: {{ quote $secret }}
+            defaultMode: 0440
+        {{- end }}
+        {{- end }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  {{- include "quorate.metadata" (list . "") | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "quorate.selector" . | nindent 6 }}

@@ -1,0 +1,132 @@
+# docs/operate/kubernetes.md explains how these values work together.
+
+image:
+  # Where you have pushed the image that `make image` builds.
+  repository: localhost/quorate
+  # If empty, it is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # The names of Secrets with credentials for the registry.
+  pullSecrets: []
+
+# The number of nodes, at least 3. Change it only with `helm upgrade`, which drains nodes before their pods go.
+replicas: 3
+
+# The volume of each node. Kubernetes doesn't allow changing size and className after the installation.
+storage:
+  size: 50Gi
+  # If empty, the cluster's default class is used. Every write waits for an fsync, so choose a fast one.
+  className: ""
+  # Lets a pod that returns after a scale-down delete the data of its removed node. Otherwise that data stays on the volume.
+  eraseRemoved: false
+
+# A node refuses writes above half of the memory limit, and leaves the rest to queries.
+resources:
+  requests:
+    cpu: 500m
+    memory: 2Gi
+  limits:
+    memory: 2Gi
+
+authority:
+  # A Secret with the certificate and key of an authority, as tls.crt and tls.key. If empty, the chart makes one and keeps
+  # it. Set it with `helm template` and Argo CD, which would make another one each time.
+  existingSecret: ""
+  # More names for the nodes' certificates, such as that of a load balancer.
+  extraHosts: []
+
+# The cluster's DNS domain.
+clusterDomain: cluster.local
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# The controller must reach the nodes by HTTPS. The chart tells ingress-nginx so.
+ingress:
+  # If set, the chart makes an Ingress for this host, and links in notifications begin with it.
+  host: ""
+  className: ""
+  annotations: {}
+  # The Secret with the host's certificate. If empty, the controller's default certificate is used.
+  tlsSecret: ""
+
+backups:
+  # A bucket, such as s3://BUCKET/PREFIX. If empty, there are no backups. The other keys of `store` belong in `config`.
+  url: ""
+  # A Secret whose entry `key` encrypts the backups. Keep a copy outside of the cluster.
+  keySecret: ""
+  # A Secret whose entry `credentials` is the file store.credentials_file. If empty, the environment is read.
+  credentialsSecret: ""
+
+# The next four sections are applied to the running cluster at each installation, upgrade and rollback.
+
+receivers:
+  # An Alertmanager configuration for the tenant `default`. If empty, the chart leaves the cluster's own alone.
+  config: {}
+  # Template files by name, such as team.tmpl, for the configuration's key `templates`.
+  templates: {}
+
+# Which standard alerts the tenant `default` has.
+rules:
+  quorate: true
+  watchdog: true
+  hosts: false
+  forecasts: false
+
+# A Prometheus configuration with more scrape jobs or external labels for the tenant `default`. If empty, the chart leaves
+# the cluster's own alone.
+scrape: {}
+
+# Limits of `quorate cluster limits set`, such as `retention: 30d`. A shorter retention deletes samples, also in a rollback.
+limits: {}
+
+# Secrets to mount as /etc/quorate/secrets/NAME, for keys such as password_file in receivers and scrape jobs.
+secrets: []
+
+# ServiceMonitors, PodMonitors and PrometheusRules. The other keys of `operator` belong in `config`.
+monitors:
+  # Entries NAMESPACE=TENANT, where * stands for all others. An empty list turns the feature off.
+  namespaces: ["*=default"]
+  # The namespaces whose monitors may send the pod's token, and select targets of other tenants. null: the release's.
+  trustedNamespaces: null
+  # The namespaces in which monitors may name Secrets and ConfigMaps. The pod's token can then read all Secrets there, so
+  # prefer namespaces other than the release's, which has the authority.
+  secretNamespaces: []
+
+# More keys of the nodes' configuration file. A change restarts the pods one by one.
+config: {}
+# More environment variables of the nodes, as in a container's `env`.
+env: []
+
+rbac:
+  # If false, grant the service account the rules of templates/rbac.yaml yourself.
+  create: true
+serviceAccount:
+  annotations: {}
+
+upgrade:
+  # Lets an upgrade restart pods while others are down, which can take the majority.
+  allowDown: false
+
+scheduling:
+  # Whether each node reads its zone from its Node, so that the replicas of a shard are spread over zones.
+  zones: true
+  # DoNotSchedule keeps a pod pending rather than spread the pods unevenly over zones or hosts.
+  whenUnsatisfiable: ScheduleAnyway
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+
+podAnnotations: {}
+podLabels: {}
+# On OpenShift, set the three ids to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 7400
+  runAsGroup: 7400
+  fsGroup: 7400
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault

@@ -1,0 +1,185 @@
+//! `quorate stateful-set`: the commands of the Helm chart. All pods get the same arguments, so each finds out by itself
+//! which node it is, and whether it founds a cluster or joins one. Then it runs an ordinary server.
+
+mod certificates;
+mod plan;
+mod pod;
+mod volume;
+mod zone;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use quorate_cli::{HookCommand, ID_STEP, read_replicas};
+use quorate_config::{REMOVED_EXIT_STATUS, ServerArgs};
+
+use self::certificates::Certificates;
+use self::plan::Plan;
+use self::pod::{GRPC_PORT, HTTP_PORT, Pod};
+use self::volume::Volume;
+use crate::{node, server};
+
+/// How often a pod that belongs to no cluster yet checks its plan.
+const REPLAN_INTERVAL: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Subcommand)]
+pub(super) enum StatefulSetCommand {
+    /// Run the node of a pod. It founds a cluster only if all pods are empty, and joins otherwise.
+    Node(Box<NodeArgs>),
+    #[command(flatten)]
+    Hook(Box<HookCommand>),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct NodeArgs {
+    /// The configuration file that all pods share.
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// The pod's name in the DNS, such as quorate-1.quorate-nodes.monitoring.svc.cluster.local. Pods count from 1.
+    #[arg(long, value_name = "HOST")]
+    pod: Pod,
+    /// A file with the number of pods.
+    #[arg(long, value_name = "FILE")]
+    replicas_file: PathBuf,
+    /// The pod's persistent volume. The node's data directory is node-ID in it.
+    #[arg(long, value_name = "DIR")]
+    volume: PathBuf,
+    /// A directory with the certificate and key of the cluster's authority (tls.crt, tls.key).
+    #[arg(long, value_name = "DIR")]
+    authority: PathBuf,
+    /// The directory in which the pod issues and renews its certificates, as `node` and `admin`.
+    #[arg(long, value_name = "DIR")]
+    certificates: PathBuf,
+    /// Another name for the node's certificate, such as that of a Service. Can be repeated.
+    #[arg(long = "host", value_name = "HOST")]
+    hosts: Vec<String>,
+    /// The Kubernetes Node whose label topology.kubernetes.io/zone is this node's zone.
+    #[arg(long, value_name = "NAME")]
+    zone_of: Option<String>,
+    /// Delete the data directories of this pod's earlier nodes, if the cluster has moved their data and removed them.
+    #[arg(long)]
+    erase_removed: bool,
+}
+
+/// What a pod has decided.
+struct Start {
+    id: u64,
+    plan: Plan,
+    certificates: Certificates,
+}
+
+pub(super) async fn run(command: StatefulSetCommand) -> anyhow::Result<()> {
+    match command {
+        StatefulSetCommand::Node(args) => run_node(Arc::from(args)).await,
+        StatefulSetCommand::Hook(command) => command.run().await,
+    }
+}
+
+async fn run_node(args: Arc<NodeArgs>) -> anyhow::Result<()> {
+    let volume = Volume::new(&args.volume, args.pod.number);
+    let zone = match &args.zone_of {
+        Some(name) => Some(zone::find(name, &args.volume).await),
+        None => None,
+    };
+    let Start {
+        id,
+        plan,
+        certificates,
+    } = decide(&args, &volume).await?;
+    let host = args.pod.host_of(id);
+    let own = [
+        ("node_id", id.to_string()),
+        ("data_dir", volume.data_dir(id).display().to_string()),
+        ("certificates_dir", certificates.of_node().display().to_string()),
+        ("grpc_advertise", format!("{host}:{GRPC_PORT}")),
+        ("http_advertise", format!("{host}:{HTTP_PORT}")),
+    ];
+    let flags = own
+        .into_iter()
+        .chain(plan.keys(&args.pod))
+        .chain(zone.map(|zone| ("zone", zone)));
+    let flags: BTreeMap<_, _> = flags.map(|(key, value)| (key.to_owned(), value)).collect();
+    let config = Some(args.config.clone());
+    let loaded = ServerArgs { config, flags }.load()?;
+
+    tokio::spawn(await_cluster(
+        args,
+        volume.clone(),
+        id,
+        plan,
+        certificates.of_node(),
+    ));
+    tokio::spawn(certificates.renew());
+    let outcome = server::run(loaded, node::start).await;
+    if outcome
+        .as_ref()
+        .is_err_and(|error| server::exit_status(error) == REMOVED_EXIT_STATUS)
+    {
+        volume.begin(id + ID_STEP)?;
+        tracing::info!(
+            node = id + ID_STEP,
+            "at its next start, this pod joins as a new node by itself"
+        );
+    }
+    outcome
+}
+
+async fn decide(args: &NodeArgs, volume: &Volume) -> anyhow::Result<Start> {
+    let mut id = volume.newest()?;
+    loop {
+        let hosts = std::iter::once(args.pod.host_of(id)).chain(args.hosts.iter().cloned());
+        let certificates = Certificates::issue(&args.authority, &args.certificates, id, hosts.collect())?;
+        let replicas = read_replicas(&args.replicas_file)?;
+        let plan = match volume.identity(id)? {
+            Some(identity) => Some(Plan::of_member(&volume.data_dir(id), &identity, replicas)?),
+            None => Plan::of_empty(&args.pod, replicas, &certificates.of_node()).await?,
+        };
+        match plan {
+            Some(plan) => {
+                return Ok(Start {
+                    id,
+                    plan,
+                    certificates,
+                });
+            }
+            None => id += ID_STEP,
+        }
+    }
+}
+
+/// Restarts an empty node whose plan is outdated, because other pods have started or `replicas` has changed. Founding and
+/// joining may be interrupted anywhere. Once the node is a member, it erases what it may.
+async fn await_cluster(args: Arc<NodeArgs>, volume: Volume, id: u64, plan: Plan, certificates: PathBuf) {
+    let identity = loop {
+        tokio::time::sleep(REPLAN_INTERVAL).await;
+        if let Ok(Some(identity)) = volume.identity(id) {
+            break identity;
+        }
+        let is_empty = || matches!(volume.identity(id), Ok(None));
+        if is_empty()
+            && let Ok(replicas) = read_replicas(&args.replicas_file)
+            && let Ok(newer) = Plan::of_empty(&args.pod, replicas, &certificates).await
+            && newer.as_ref() != Some(&plan)
+            && is_empty()
+        {
+            tracing::info!(
+                ?plan,
+                ?newer,
+                "the other pods have changed, so this empty node starts again"
+            );
+            server::restart();
+        }
+    };
+    if args.erase_removed {
+        let erasing = tokio::task::spawn_blocking(move || volume.erase_removed(&identity));
+        if let Ok(Err(error)) = erasing.await {
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "can't erase the data of a removed node"
+            );
+        }
+    }
+}

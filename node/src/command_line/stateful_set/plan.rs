@@ -1,0 +1,144 @@
+//! Whether a pod starts with `peers` or with `join`.
+//!
+//! No choice made here can found a second cluster. A node with `join` never founds, and `peers` names all pods, which
+//! found only if every one of them has answered and is empty.
+
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_access::{JoinDialer, NodeCertificate};
+use quorate_cluster::meta::FIRST_RESTORED_REPLICA;
+use quorate_cluster::{DataDir, Identity, Roster};
+use quorate_proto::internal::join_client::JoinClient;
+use quorate_proto::internal::peer_client::PeerClient;
+use quorate_proto::internal::{GetAuthoritiesRequest, HelloRequest};
+use quorate_proto::{NODE_ID_HEADER, REMOVED_HEADER};
+use quorate_transport::connect_to_join;
+
+use super::pod::Pod;
+
+const CALL_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How a node finds its cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Plan {
+    /// With these nodes as `peers`.
+    Form(Vec<u64>),
+    /// With this many pods in `join`.
+    Join(u64),
+}
+
+/// What another pod says of itself and of this node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Answer {
+    /// It belongs to no cluster, or doesn't answer.
+    Nothing,
+    Member,
+    /// It founds a cluster, and has yet to bind this node.
+    AwaitsUs,
+    RemovedUs,
+}
+
+impl Plan {
+    /// For a node that belongs to a cluster.
+    pub(super) fn of_member(data_dir: &Path, identity: &Identity, replicas: u64) -> anyhow::Result<Plan> {
+        let first = &identity.meta_replicas;
+        let may_restore = first
+            .iter()
+            .all(|(_, replica)| *replica >= FIRST_RESTORED_REPLICA);
+        // If the roster can't be read, the server says why.
+        let lacks_roster = matches!(Roster::read(&DataDir::open(data_dir)?, identity), Ok(None));
+        Ok(match lacks_roster || may_restore || identity.founding.is_some() {
+            true => Plan::Form(first.iter().map(|(node, _)| *node).collect()),
+            false => Plan::Join(replicas),
+        })
+    }
+
+    /// For an empty node, which has its certificate in `certificates`. `None`: a node with its id was removed.
+    pub(super) async fn of_empty(
+        pod: &Pod,
+        replicas: u64,
+        certificates: &Path,
+    ) -> anyhow::Result<Option<Plan>> {
+        let own = &NodeCertificate::open(certificates)?;
+        let others = (1..=replicas).filter(|other| *other != pod.number);
+        let answers = others.map(|other| async move {
+            let asked = tokio::time::timeout(CALL_TIMEOUT, ask(pod.grpc_of(other), own)).await;
+            asked.ok().and_then(Result::ok).unwrap_or(Answer::Nothing)
+        });
+        Ok(choose(own.node, replicas, &join_all(answers).await))
+    }
+
+    /// The keys of the configuration.
+    pub(super) fn keys(&self, pod: &Pod) -> Vec<(&'static str, String)> {
+        match self {
+            Plan::Form(nodes) => {
+                let peers = nodes.iter().map(|node| format!("{node}={}", pod.grpc_of(*node)));
+                vec![("peers", peers.collect::<Vec<_>>().join(","))]
+            }
+            Plan::Join(pods) => {
+                let others = (1..=*pods).filter(|other| *other != pod.number);
+                let addresses: Vec<_> = others.map(|other| pod.grpc_of(other)).collect();
+                // Only the founders restore a backup.
+                let unset = ["restore_from", "restore_at"].map(|key| (key, String::new()));
+                unset.into_iter().chain([("join", addresses.join(","))]).collect()
+            }
+        }
+    }
+}
+
+fn choose(node: u64, replicas: u64, answers: &[Answer]) -> Option<Plan> {
+    if answers.contains(&Answer::RemovedUs) {
+        return None;
+    }
+    let has_cluster = answers.contains(&Answer::Member) && !answers.contains(&Answer::AwaitsUs);
+    // A higher id is that of a pod that `kubectl scale` has added, or that has been in a cluster before.
+    Some(match has_cluster || node > replicas {
+        true => Plan::Join(replicas),
+        false => Plan::Form((1..=replicas).collect()),
+    })
+}
+
+async fn ask(address: String, own: &NodeCertificate) -> anyhow::Result<Answer> {
+    // Nothing proves this id, but the second connection accepts only that node's certificate.
+    let mut unverified = JoinClient::new(connect_to_join(JoinDialer::unverified()?, &address).await?);
+    let other = unverified
+        .get_authorities(GetAuthoritiesRequest {})
+        .await?
+        .into_inner();
+    let mut peer = PeerClient::new(connect_to_join(own.dialer(other.node_id)?, &address).await?);
+    let mut request = tonic::Request::new(HelloRequest {
+        node_id: own.node,
+        ..HelloRequest::default()
+    });
+    request.metadata_mut().insert(NODE_ID_HEADER, own.node.into());
+    Ok(match peer.hello(request).await.map(tonic::Response::into_inner) {
+        Ok(hello) if hello.awaiting_caller => Answer::AwaitsUs,
+        Ok(hello) if !hello.cluster_id.is_empty() => Answer::Member,
+        Err(refusal) if refusal.metadata().contains_key(REMOVED_HEADER) => Answer::RemovedUs,
+        _ => Answer::Nothing,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use Answer::{AwaitsUs, Member, Nothing, RemovedUs};
+
+    use super::*;
+
+    #[test]
+    fn an_empty_pod_joins_any_member_and_forms_only_with_all_pods() {
+        let (form, join) = (Some(Plan::Form(vec![1, 2, 3, 4])), Some(Plan::Join(4)));
+        for (node, answers, expected) in [
+            (1, [Nothing, Nothing, Nothing], &form),
+            (1, [Nothing, Nothing, Member], &join),
+            (2, [AwaitsUs, Member, Nothing], &form),
+            (5, [Nothing, Nothing, Nothing], &join),
+            (1001, [Nothing, Nothing, Nothing], &join),
+            (4, [Member, RemovedUs, Nothing], &None),
+        ] {
+            assert_eq!(&choose(node, 4, &answers), expected, "{node} {answers:?}");
+        }
+    }
+}

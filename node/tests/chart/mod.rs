@@ -1,0 +1,328 @@
+//! The Helm chart against Kubernetes's own API server and controllers, with real nodes. The test plays the kubelet.
+//! `make test-conda` installs the programs and runs this.
+
+mod control_plane;
+mod kubelet;
+mod programs;
+mod sandbox;
+
+use std::fs;
+use std::sync::Arc;
+use std::time::Instant;
+
+use quorate_client::{Client, ClientBuilder, MembershipStatus, TlsConfig};
+use serde_json::Value;
+
+use self::control_plane::{Api, NAMESPACE, zone_of};
+use self::kubelet::{Kubelet, is_ready};
+use self::programs::{command, output, run};
+use self::sandbox::{claimed_dir, text};
+use crate::support::load::Load;
+use crate::support::{not_run, say, wait_for};
+
+const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/helm/quorate");
+/// What the installation sets.
+const VALUES: &str = "monitors: {namespaces: []}";
+/// What the rolling upgrade changes.
+const CHANGED_VALUES: &str = "
+storage: {eraseRemoved: true}
+config: {read: {max_concurrent: 21}}
+rules: {watchdog: false, hosts: true}
+limits: {retention: 30d, max_series: 5000000}
+scrape: {global: {external_labels: {site: north}}}
+receivers:
+  config: {templates: ['*.tmpl'], route: {receiver: night-shift}, receivers: [{name: night-shift}]}
+  templates: {team.tmpl: '{{ define \"team\" }}Team{{ end }}'}
+";
+
+#[test]
+#[ignore = "needs programs from conda-forge: make test-conda"]
+fn conda_the_chart_installs_upgrades_scales_and_replaces_volumes_under_load() {
+    let mut namespaces =
+        command("setpriv --pdeathsig KILL unshare --net --mount --pid --mount-proc --kill-child");
+    if !run("id -u").starts_with('0') {
+        return not_run(
+            "the test of the chart",
+            "it needs root to give pods their namespaces and users",
+        );
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let mut variables = vec![
+        ("HOME", dir.path().into()),
+        ("KUBECONFIG", dir.path().join("kubeconfig").into()),
+    ];
+    variables.extend(
+        ["PATH", "QUORATE_BIN"]
+            .into_iter()
+            .filter_map(|name| Some((name, std::env::var_os(name)?))),
+    );
+    namespaces.arg(std::env::current_exe().unwrap());
+    namespaces.args([
+        "--ignored",
+        "--nocapture",
+        "--exact",
+        "chart::child_runs_the_chart",
+    ]);
+    let status = namespaces
+        .current_dir(&dir)
+        .env_clear()
+        .envs(variables)
+        .status()
+        .unwrap();
+    assert!(status.success(), "the logs are in {}", dir.keep().display());
+}
+
+#[test]
+#[ignore = "another test starts it"]
+fn child_runs_the_chart() {
+    assert_eq!(
+        std::process::id(),
+        1,
+        "it mounts, so it runs only in namespaces of its own"
+    );
+    // A failure in any thread ends the namespaces, and with them all programs.
+    std::panic::set_hook(Box::new(|panic| {
+        say(panic);
+        std::process::exit(1);
+    }));
+    let began = Instant::now();
+    let done = |step: &str| say(format_args!("{:.0?}: {step}", began.elapsed()));
+    sandbox::prepare();
+    let api = Api::start();
+    validate();
+    done("validated");
+    let release = Release::install(api);
+    let load = Load::start_with(release.client());
+    done("installed");
+    release.upgrade();
+    done("upgraded");
+    release.scale();
+    done("scaled to 5 and to 3");
+    release.roll_back();
+    done("rolled back to 5");
+    for pod in [1, 4] {
+        release.lose_volume(pod);
+        release.await_members(&[1, 2, 3, 1004, 1005]);
+    }
+    load.finish();
+    release.kubelet.exec("quorate-1", "cluster checksums");
+    done("replaced two volumes");
+    release.lose_majority();
+    done("lost the majority");
+}
+
+/// The API server knows every field, and the restricted profile allows every pod.
+fn validate() {
+    let all = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chart/all_values.yaml");
+    for flags in [&[][..], &["--values", all]] {
+        let objects = output(command("helm template quorate").arg(CHART).args(flags));
+        fs::write("objects.yaml", objects).unwrap();
+        run("kubectl create --dry-run=server --validate=strict --warnings-as-errors --filename objects.yaml");
+    }
+    for (value, why) in [
+        ("storage.sise=1Gi", "sise"),
+        ("replicas=2", "minimum"),
+        ("config.peers=1=a:1", "/config/peers"),
+        ("backups.url=s3://b", "needs backups.keySecret"),
+    ] {
+        let refused = command("helm template quorate")
+            .args([CHART, "--set", value])
+            .output()
+            .unwrap();
+        let errors = String::from_utf8_lossy(&refused.stderr);
+        assert!(
+            !refused.status.success() && errors.contains(why),
+            "{value}: {errors}"
+        );
+    }
+}
+
+fn host(pod: u64) -> String {
+    format!("quorate-{pod}.quorate-nodes.{NAMESPACE}.svc.cluster.local")
+}
+
+/// The body and the status of a response of pod 1. Unlike the nodes, curl verifies certificates with OpenSSL.
+fn curl(flags: &str, path: &str) -> String {
+    let words = format!(
+        "curl --silent --max-time 10 --cacert ca.crt --write-out %{{http_code}} {flags} https://{}:7400{path}",
+        host(1)
+    );
+    String::from_utf8(command(&words).output().unwrap().stdout).unwrap()
+}
+
+fn helm_upgrade(flags: &str) {
+    output(
+        command("helm upgrade quorate")
+            .arg(CHART)
+            .args(format!("--reuse-values --timeout 10m {flags}").split(' ')),
+    );
+    await_rollout();
+}
+
+fn await_rollout() {
+    run("kubectl rollout status statefulset/quorate --timeout 10m");
+}
+
+struct Release {
+    api: Api,
+    kubelet: Arc<Kubelet>,
+    token: String,
+}
+
+impl Release {
+    /// Installs the chart, and follows its notes.
+    fn install(api: Api) -> Release {
+        let kubelet = Kubelet::start(api.clone());
+        fs::write("values.yaml", VALUES).unwrap();
+        let notes = output(command("helm install --timeout 10m --values values.yaml quorate").arg(CHART));
+        await_rollout();
+        let commands = notes
+            .lines()
+            .filter_map(|line| line.split_once(" exec quorate-1 -- /usr/bin/quorate "));
+        let printed: Vec<String> = commands
+            .map(|(_, words)| kubelet.exec("quorate-1", words))
+            .collect();
+        output(command("sh -c").arg(notes.lines().find(|line| line.ends_with("> ca.crt")).unwrap()));
+        let query = "/api/v1/query?query=1";
+        assert!(curl("", query).ends_with("401"));
+        assert!(curl(&format!("--user ann:{}", printed[0].trim()), query).ends_with("200"));
+        assert!(curl(&format!("--oauth2-bearer {}", printed[1].trim()), query).ends_with("200"));
+        assert!(kubelet.exec("quorate-1", "rules list").contains("Watchdog"));
+
+        let token = kubelet
+            .exec("quorate-1", "access token add test --role admin@*")
+            .trim()
+            .to_owned();
+        let release = Release { api, kubelet, token };
+        release.await_members(&[1, 2, 3]);
+        let budget = format!("/apis/policy/v1/namespaces/{NAMESPACE}/poddisruptionbudgets/quorate");
+        wait_for("a budget of one", || {
+            (release.api.get(&budget)?["status"]["disruptionsAllowed"] == 1).then_some(())
+        });
+        release
+    }
+
+    fn client(&self) -> ClientBuilder {
+        let tls = TlsConfig {
+            ca_file: Some("ca.crt".into()),
+            ..TlsConfig::default()
+        };
+        let endpoints = (1..=3).map(|pod| format!("{}:7401", host(pod)));
+        Client::builder()
+            .endpoints(endpoints)
+            .tls_config(tls)
+            .token(&self.token)
+            .unwrap()
+    }
+
+    /// Waits until these nodes are the members, and each is up, in its Node's zone, and has replicas.
+    fn await_members(&self, ids: &[u64]) {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
+        let client = runtime.block_on(async { self.client().connect().unwrap() });
+        let is_settled = |status: &MembershipStatus| {
+            let mut members = status.members.iter();
+            members.clone().map(|member| member.id).eq(ids.iter().copied())
+                && members.all(|member| {
+                    member.up && member.replicas > 0 && member.zone == zone_of(member.id % 1_000)
+                })
+                && status.moves.is_empty()
+        };
+        wait_for(&format!("the members {ids:?}"), || {
+            runtime.block_on(client.membership()).ok().filter(is_settled)
+        });
+    }
+
+    fn uids(&self) -> [Value; 3] {
+        [1, 2, 3].map(|pod| self.api.get(&format!("pods/quorate-{pod}")).unwrap()["metadata"]["uid"].take())
+    }
+
+    /// Restarts one pod at a time, keeps the authority, and applies the new settings.
+    fn upgrade(&self) {
+        let authority = || self.api.get("secrets/quorate-authority").unwrap()["data"].take();
+        let (before, uids) = (authority(), self.uids());
+        self.kubelet.take_fewest_ready();
+        fs::write("values.yaml", CHANGED_VALUES).unwrap();
+        helm_upgrade("--values values.yaml");
+        assert_eq!(self.kubelet.take_fewest_ready(), 2);
+        assert!(self.uids().iter().all(|uid| !uids.contains(uid)));
+        assert_eq!(authority(), before);
+        for (words, expected) in [
+            ("alerts config show", "night-shift"),
+            ("scrape show", "north"),
+            ("cluster limits show", "5000000"),
+            ("rules list", "hosts.yml"),
+        ] {
+            let shown = self.kubelet.exec("quorate-2", words);
+            assert!(
+                shown.contains(expected) && !shown.contains("Watchdog"),
+                "{words}: {shown}"
+            );
+        }
+    }
+
+    /// Scaling restarts none of the pods that stay.
+    fn scale(&self) {
+        let uids = self.uids();
+        helm_upgrade("--set replicas=5");
+        self.await_members(&[1, 2, 3, 4, 5]);
+        helm_upgrade("--set replicas=3");
+        self.await_members(&[1, 2, 3]);
+        assert_eq!(self.uids(), uids);
+    }
+
+    /// The pods of the removed nodes return with their old volumes.
+    fn roll_back(&self) {
+        let old = claimed_dir(&self.api.get("persistentvolumeclaims/data-quorate-4").unwrap()).join("node-4");
+        assert!(old.join("IDENTITY").exists());
+        run("helm rollback quorate --timeout 10m");
+        await_rollout();
+        self.await_members(&[1, 2, 3, 1004, 1005]);
+        wait_for("the old data to be erased", || (!old.exists()).then_some(()));
+    }
+
+    /// Deletes a pod with its claim, and returns the UID that the pod had.
+    fn delete_with_volume(&self, pod: u64) -> String {
+        let old = self.api.get(&format!("pods/quorate-{pod}")).unwrap();
+        run(&format!(
+            "kubectl delete --wait=false pvc/data-quorate-{pod} pod/quorate-{pod}"
+        ));
+        text(&old["metadata"]["uid"]).to_owned()
+    }
+
+    fn lose_volume(&self, pod: u64) {
+        let claim = || {
+            claimed_dir(
+                &self
+                    .api
+                    .get(&format!("persistentvolumeclaims/data-quorate-{pod}"))
+                    .unwrap(),
+            )
+        };
+        let (volume, uid) = (claim(), self.delete_with_volume(pod));
+        wait_for("the new pod", || {
+            let new = self.api.get(&format!("pods/quorate-{pod}"));
+            new.filter(|new| new["metadata"]["uid"] != uid && is_ready(new))
+        });
+        assert_ne!(claim(), volume);
+    }
+
+    /// The last pod stays ready, so the page can be opened. Without its volume, it waits for all others instead of founding.
+    fn lose_majority(&self) {
+        run("kubectl scale statefulset/quorate --replicas 1");
+        let says = |reason: &str| wait_for(reason, || curl("", "/-/ready").contains(reason).then_some(()));
+        says(quorate_http::NO_QUORUM);
+        let pod = self.api.get("pods/quorate-1").unwrap();
+        assert!(
+            curl(
+                "",
+                text(&pod["spec"]["containers"][0]["readinessProbe"]["httpGet"]["path"])
+            )
+            .ends_with("200")
+        );
+        self.delete_with_volume(1);
+        says(&format!("node 5 at {}", host(5)));
+    }
+}
