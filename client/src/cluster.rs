@@ -1,11 +1,32 @@
 //! Cluster status and administration.
 
 use crate::call::{AttemptLimit, Client};
+use crate::encoded::EncodedCodec;
+use crate::endpoints::HEALTH_CHECK;
 use crate::error::ClientError;
+use bytes::Bytes;
 use quorate_proto::v1;
 use std::time::Duration;
+use tonic::codegen::http::uri::PathAndQuery;
+
+/// The status of a ready node. It is the only field of a response of the standard health service.
+const SERVING: i32 = 1;
 
 impl Client {
+    /// Whether the answering node is ready, as in `/-/ready`. Use a client per node to ask a certain one.
+    pub async fn is_ready(&self) -> Result<bool, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let mut grpc = tonic::client::Grpc::new(attempt.channel.clone());
+            let opened = grpc.ready().await;
+            opened.map_err(|error| attempt.error(&tonic::Status::unavailable(error.to_string())))?;
+            let request = self.request(Bytes::new(), Some(attempt.timeout));
+            let path = PathAndQuery::from_static(HEALTH_CHECK);
+            let reply = grpc.unary(request, path, EncodedCodec::<i32>::default()).await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner() == SERVING)
+        })
+        .await
+    }
+
     /// The cluster as one of its nodes sees it.
     pub async fn status(&self) -> Result<v1::StatusResponse, ClientError> {
         self.call(AttemptLimit::Attempt, async |attempt| {

@@ -17,7 +17,7 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// An endpoint whose connection takes this long to fail gets no calls until it answers a health check.
 const SLOW_FAILURE: Duration = Duration::from_secs(1);
-const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
+pub(crate) const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
 const HEALTH_CHECK_PAUSE: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]

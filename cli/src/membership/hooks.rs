@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
+use futures_util::future::join_all;
 use quorate_access::{ADMIN, Authority};
 use quorate_client::member::State;
 use quorate_client::{Client, Member, MembershipStatus, SetSettingsRequest};
@@ -23,6 +24,9 @@ pub const MAX_PODS: u64 = 256;
 /// Ids are never used again, so a pod whose node was removed adds this to its id.
 pub const ID_STEP: u64 = 1_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long nodes must stay ready. It exceeds the chart's `preStop`, during which a deleted pod still says that it is ready.
+const STEADY_FOR: Duration = Duration::from_secs(5);
+const READY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The number of the pod that runs a node.
 pub fn pod_of(node: u64) -> u64 {
@@ -83,9 +87,12 @@ pub struct PrepareArgs {
     /// A file with the number of pods before the change. If it doesn't exist, there are none.
     #[arg(long, value_name = "FILE")]
     replicas_file: PathBuf,
-    /// Go on even if nodes are down, so that a restart may take the majority.
+    /// Go on even if nodes aren't ready, so that a restart may take the majority.
     #[arg(long)]
     allow_down: bool,
+    /// The value of upgrade.allowDown that would let this change pass. A rollback has none.
+    #[arg(long, value_name = "NAME")]
+    change: Option<String>,
     #[command(flatten)]
     hook: HookArgs,
 }
@@ -119,55 +126,93 @@ async fn prepare(args: &PrepareArgs) -> anyhow::Result<()> {
         return print::line("There are no pods yet.");
     }
     let (before, replicas) = (read_replicas(&args.replicas_file)?, args.hook.replicas);
-    let (client, status) = match connect(&args.hook).await {
-        Ok(connected) => connected,
-        // The change may be the one that mends the cluster.
-        Err(error) if before <= replicas => {
-            return print::line(format_args!(
-                "No pod goes, so the change goes on without the cluster: {error:#}"
-            ));
-        }
-        Err(error) => {
+    match connect(&args.hook).await {
+        Ok((client, status)) => drain(&client, &status.members, replicas).await?,
+        Err(error) if before > replicas => {
             return Err(
                 error.context("no node can be drained; keep replicas as it is until the cluster works")
             );
         }
-    };
-    if !args.allow_down {
-        let down = await_none(&client, args.hook.wait, |members| in_the_way(members, replicas)).await?;
-        ensure!(
-            down.is_empty(),
-            "restarting a pod could take the majority, because of {}: down for {:?}. Bring the pods back, or set the value \
-             upgrade.allowDown",
-            name_nodes(&down),
-            args.hook.wait
-        );
+        Err(error) => print::note(format_args!("The cluster doesn't answer: {error:#}")),
     }
-    let leaving = ids(&status.members, |member| pod_of(member.id) > replicas);
+    if args.allow_down {
+        return Ok(());
+    }
+    // This comes last, because a drain can take hours.
+    let advice = match &args.change {
+        Some(change) => format!("To go on anyway, set upgrade.allowDown={change}"),
+        None => {
+            "To go on anyway, see \"Mend pods that can't start\" in docs/operate/kubernetes.md".to_owned()
+        }
+    };
+    let check = async || check_ready(&args.hook).await;
+    if let Err(error) = await_steady(check, STEADY_FOR, args.hook.wait).await {
+        bail!("restarting a pod could take the majority: {error:#}\n{advice}.");
+    }
+    print::line("The pods can be restarted.")
+}
+
+async fn drain(client: &Client, members: &[Member], replicas: u64) -> anyhow::Result<()> {
+    let leaving = ids(members, |member| pod_of(member.id) > replicas);
     if leaving.is_empty() {
         return print::line("No node has to be drained.");
     }
     print::note(format_args!("Draining {}.", name_nodes(&leaving)));
     let meta_index = client.drain_nodes(&leaving).await?;
-    wait::until(&client, &Goal::Drained(leaving), meta_index).await
+    wait::until(client, &Goal::Drained(leaving), meta_index).await
 }
 
-/// The nodes that are down, and that a rolling update wouldn't wait for: it begins with the last pod, and looks only at
-/// the pods that it has passed. If the majority is gone already, nothing is left to protect.
-fn in_the_way(members: &[Member], replicas: u64) -> Vec<u64> {
-    let holding = ids(members, |member| member.state() != State::Drained);
-    let down = ids(members, |member| !member.up && holding.contains(&member.id));
-    if down.len() * 2 >= holding.len() {
-        return Vec::new();
+/// The nodes that a rolling update wouldn't wait for: it begins with the last pod, and looks only at the pods that it has
+/// passed.
+fn unguarded(members: &[Member], replicas: u64) -> Vec<&Member> {
+    let holding = members.iter().filter(|member| member.state() != State::Drained);
+    let last = holding.clone().map(|member| pod_of(member.id)).max();
+    let last = last.unwrap_or_default().min(replicas);
+    holding.filter(|member| pod_of(member.id) < last).collect()
+}
+
+/// Asks each node itself, because one that is up can't vote while it copies its data. A cluster that doesn't answer fails
+/// too: it may work well, and only shut the hook out.
+async fn check_ready(args: &HookArgs) -> anyhow::Result<()> {
+    let (_, status) = connect(args).await?;
+    let checks = unguarded(&status.members, args.replicas)
+        .into_iter()
+        .map(async |member| {
+            let client = args.connect.client_for_all(vec![member.grpc.clone()])?;
+            let is_ready = client.with_timeout(READY_TIMEOUT).is_ready().await;
+            let is_ready = is_ready.with_context(|| format!("node {} doesn't answer", member.id))?;
+            ensure!(is_ready, "node {} isn't ready; its log says why", member.id);
+            anyhow::Ok(())
+        });
+    join_all(checks).await.into_iter().collect()
+}
+
+/// Waits until `check` has passed for `steady_for` without a break. It returns the first failure after `limit`.
+async fn await_steady(
+    mut check: impl AsyncFnMut() -> anyhow::Result<()>,
+    steady_for: Duration,
+    limit: Duration,
+) -> anyhow::Result<()> {
+    let began = Instant::now();
+    let mut passing_since = None;
+    loop {
+        match check().await {
+            Ok(()) => {
+                let since = passing_since.get_or_insert_with(Instant::now);
+                if since.elapsed() >= steady_for {
+                    return Ok(());
+                }
+            }
+            Err(error) if began.elapsed() >= limit => return Err(error),
+            Err(_) => passing_since = None,
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
-    let last = holding.iter().map(|node| pod_of(*node)).max().unwrap_or_default();
-    down.into_iter()
-        .filter(|node| pod_of(*node) < last.min(replicas))
-        .collect()
 }
 
 async fn settle(args: &HookArgs) -> anyhow::Result<()> {
     let (client, status) = await_cluster(args).await;
+    ensure_drained(&status.members, args.replicas)?;
     let goes = |member: &Member| pod_of(member.id) > args.replicas;
     let drained = ids(&status.members, |member| {
         !goes(member) && matches!(member.state(), State::Draining | State::Drained)
@@ -179,10 +224,15 @@ async fn settle(args: &HookArgs) -> anyhow::Result<()> {
             name_nodes(&drained)
         ))?;
     }
-    let running = await_none(&client, args.wait, |members| {
-        ids(members, |member| goes(member) && member.up)
-    })
-    .await?;
+    let began = Instant::now();
+    let running = loop {
+        let members = client.membership().await?.members;
+        let running = ids(&members, |member| goes(member) && member.up);
+        if running.is_empty() || began.elapsed() >= args.wait {
+            break running;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    };
     if !running.is_empty() {
         bail!(
             "can't remove {}: still up after {:?}. Check that the StatefulSet has {} replicas, and upgrade again",
@@ -191,7 +241,9 @@ async fn settle(args: &HookArgs) -> anyhow::Result<()> {
             args.replicas
         );
     }
-    let gone = ids(&client.membership().await?.members, goes);
+    let members = client.membership().await?.members;
+    ensure_drained(&members, args.replicas)?;
+    let gone = ids(&members, goes);
     if !gone.is_empty() {
         super::remove_and_wait(&client, &gone).await?;
     }
@@ -206,6 +258,20 @@ async fn settle(args: &HookArgs) -> anyhow::Result<()> {
     print::line(format_args!("The cluster is set up for {} pods.", args.replicas))
 }
 
+/// An installation over kept volumes, or a change without hooks, can leave out pods that nobody has asked to remove.
+fn ensure_drained(members: &[Member], replicas: u64) -> anyhow::Result<()> {
+    let active = ids(members, |member| {
+        pod_of(member.id) > replicas && member.state() == State::Active
+    });
+    if let Some(last) = active.iter().map(|node| pod_of(*node)).max() {
+        bail!(
+            "{replicas} pods leave out {}, without a drain. Upgrade with replicas={last}, and scale down afterwards",
+            name_nodes(&active)
+        );
+    }
+    Ok(())
+}
+
 /// Waits without a limit, because volumes and images can take any time. The hook's Job has a deadline.
 async fn await_cluster(args: &HookArgs) -> (Client, MembershipStatus) {
     let mut said = String::new();
@@ -215,24 +281,11 @@ async fn await_cluster(args: &HookArgs) -> (Client, MembershipStatus) {
             Err(error) => format!("{error:#}"),
         };
         if reason != said {
-            print::note(format_args!("Waiting for the cluster: {reason}"));
+            print::note(format_args!(
+                "Waiting for the cluster: {reason}\nIf pods can't start, upgrade with mended values, and then delete those \
+                 pods: Kubernetes replaces only the last one."
+            ));
             said = reason;
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-}
-
-/// Waits until `find` finds no member. Returns those that it still finds after `limit`.
-async fn await_none(
-    client: &Client,
-    limit: Duration,
-    find: impl Fn(&[Member]) -> Vec<u64>,
-) -> anyhow::Result<Vec<u64>> {
-    let began = Instant::now();
-    loop {
-        let found = find(&client.membership().await?.members);
-        if found.is_empty() || began.elapsed() >= limit {
-            return Ok(found);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -242,25 +295,60 @@ async fn await_none(
 mod tests {
     use super::*;
 
+    fn members(nodes: &[u64], drained: &[u64]) -> Vec<Member> {
+        let member = |&id: &u64| Member {
+            id,
+            state: match drained.contains(&id) {
+                true => State::Drained.into(),
+                false => State::Active.into(),
+            },
+            ..Member::default()
+        };
+        nodes.iter().map(member).collect()
+    }
+
     #[test]
-    fn a_node_that_is_down_stops_an_update_unless_the_update_waits_for_it() {
-        for (nodes, down, replicas, expected) in [
-            (&[1, 2, 3][..], &[][..], 3, &[][..]),
-            (&[1, 2, 3], &[1], 3, &[1]),
-            (&[1, 2, 3], &[3], 3, &[]),
-            (&[1, 2, 3], &[3], 5, &[]),
-            (&[1, 2, 3], &[1, 2], 3, &[]),
-            (&[1, 2, 3, 5, 1004], &[1004], 5, &[1004]),
-            (&[1, 2, 3, 5, 1004], &[1004], 3, &[]),
+    fn all_nodes_must_be_ready_that_an_update_does_not_wait_for() {
+        for (nodes, drained, replicas, expected) in [
+            (&[1, 2, 3][..], &[][..], 3, &[1, 2][..]),
+            (&[1, 2, 3], &[], 5, &[1, 2]),
+            (&[1, 2, 3, 5, 1004], &[], 5, &[1, 2, 3, 1004]),
+            (&[1, 2, 3, 5, 1004], &[5, 1004], 3, &[1, 2]),
+            (&[1, 2, 3, 4], &[1], 4, &[2, 3]),
         ] {
-            let member = |&id: &u64| Member {
-                id,
-                state: State::Active.into(),
-                up: !down.contains(&id),
-                ..Member::default()
-            };
-            let members: Vec<Member> = nodes.iter().map(member).collect();
-            assert_eq!(in_the_way(&members, replicas), expected, "{down:?} of {nodes:?}");
+            let members = members(nodes, drained);
+            let found = unguarded(&members, replicas);
+            let found: Vec<u64> = found.iter().map(|member| member.id).collect();
+            assert_eq!(found, expected, "{nodes:?} in {replicas} pods");
         }
+    }
+
+    #[tokio::test]
+    async fn a_node_that_is_ready_only_for_a_moment_stops_an_update() {
+        for (answers, limit, passes) in [
+            (&[true, true][..], Duration::ZERO, true),
+            (&[true, false], Duration::ZERO, false),
+            (&[true, false, true, true], Duration::MAX, true),
+        ] {
+            let mut left = answers.iter();
+            let check = async || {
+                ensure!(*left.next().unwrap(), "not ready");
+                anyhow::Ok(())
+            };
+            let outcome = await_steady(check, POLL_INTERVAL, limit).await;
+            assert_eq!((outcome.is_ok(), left.len()), (passes, 0), "{answers:?}");
+        }
+    }
+
+    #[test]
+    fn only_drained_nodes_are_removed() {
+        let nodes = [1, 2, 3, 5, 1004];
+        ensure_drained(&members(&nodes, &[]), 5).unwrap();
+        ensure_drained(&members(&nodes, &[5, 1004]), 3).unwrap();
+        let error = ensure_drained(&members(&nodes, &[]), 3).unwrap_err().to_string();
+        assert!(
+            error.contains("nodes 5, 1004") && error.contains("replicas=5"),
+            "{error}"
+        );
     }
 }

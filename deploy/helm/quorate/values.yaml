@@ -1,8 +1,8 @@
 # docs/operate/kubernetes.md explains how these values work together.
 
 image:
-  # Where you have pushed the image that `make image` builds.
-  repository: localhost/quorate
+  # Where you have pushed the image that `make image` builds. It is required.
+  repository: ""
   # If empty, it is the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
@@ -59,7 +59,7 @@ backups:
   # A Secret whose entry `credentials` is the file store.credentials_file. If empty, the environment is read.
   credentialsSecret: ""
 
-# The next four sections are applied to the running cluster at each installation, upgrade and rollback.
+# The next five sections are applied to the running cluster at each installation, upgrade and rollback.
 
 receivers:
   # An Alertmanager configuration for the tenant `default`. If empty, the chart leaves the cluster's own alone.
@@ -74,6 +74,11 @@ rules:
   hosts: false
   forecasts: false
 
+# Which standard dashboards the tenant `default` gets. If false, the chart leaves that dashboard alone.
+dashboards:
+  quorate: true
+  hosts: true
+
 # A Prometheus configuration with more scrape jobs or external labels for the tenant `default`. If empty, the chart leaves
 # the cluster's own alone.
 scrape: {}
@@ -81,8 +86,10 @@ scrape: {}
 # Limits of `quorate cluster limits set`, such as `retention: 30d`. A shorter retention deletes samples, also in a rollback.
 limits: {}
 
-# Secrets to mount as /etc/quorate/secrets/NAME, for keys such as password_file in receivers and scrape jobs.
+# Secrets to mount as /etc/quorate/secrets/NAME, for keys such as password_file in receivers and in `config`.
 secrets: []
+# Secrets to mount as /etc/quorate/scrape/NAME. Scrape jobs, and monitors of trusted namespaces, can send them anywhere.
+scrapeSecrets: []
 
 # ServiceMonitors, PodMonitors and PrometheusRules. The other keys of `operator` belong in `config`.
 monitors:
@@ -91,7 +98,7 @@ monitors:
   # The namespaces whose monitors may send the pod's token, and select targets of other tenants. null: the release's.
   trustedNamespaces: null
   # The namespaces in which monitors may name Secrets and ConfigMaps. The pod's token can then read all Secrets there, so
-  # prefer namespaces other than the release's, which has the authority.
+  # the release's namespace, which has the authority, is refused.
   secretNamespaces: []
 
 # More keys of the nodes' configuration file. A change restarts the pods one by one.
@@ -106,8 +113,9 @@ serviceAccount:
   annotations: {}
 
 upgrade:
-  # Lets an upgrade restart pods while others are down, which can take the majority.
-  allowDown: false
+  # Lets one change restart pods while others aren't ready, which can take the majority. The hook that refuses a change
+  # prints its name.
+  allowDown: ""
 
 scheduling:
   # Whether each node reads its zone from its Node, so that the replicas of a shard are spread over zones.
@@ -119,6 +127,7 @@ scheduling:
   affinity: {}
   priorityClassName: ""
 
+# These two apply to the pods of the hooks too.
 podAnnotations: {}
 podLabels: {}
 # On OpenShift, set the three ids to null.

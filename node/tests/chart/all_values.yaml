@@ -19,11 +19,13 @@ rules: {quorate: false, watchdog: false, hosts: true, forecasts: true}
 scrape: {global: {external_labels: {cluster: test}}}
 limits: {retention: 30d, max_series: 5000000}
 secrets: [pager.v1, backup]
+scrapeSecrets: [etcd]
+dashboards: {quorate: false, hosts: false}
 monitors: {namespaces: [default=shop], trustedNamespaces: [default], secretNamespaces: [default]}
 config: {shards: 16, store: {region: eu-central-1}, read: {max_samples: 100000000}}
 env: [{name: HTTPS_PROXY, value: "http://proxy.example.com:3128"}]
 serviceAccount: {annotations: {example.com/role: backups}}
-upgrade: {allowDown: true}
+upgrade: {allowDown: pods-0123abcd}
 scheduling:
   zones: false
   whenUnsatisfiable: DoNotSchedule

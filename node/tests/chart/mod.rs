@@ -21,8 +21,8 @@ use crate::support::load::Load;
 use crate::support::{not_run, say, wait_for};
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/helm/quorate");
-/// What the installation sets.
-const VALUES: &str = "monitors: {namespaces: []}";
+/// The only value that is required.
+const IMAGE: &str = "--set=image.repository=localhost/quorate";
 /// What the rolling upgrade changes.
 const CHANGED_VALUES: &str = "
 storage: {eraseRemoved: true}
@@ -94,8 +94,10 @@ fn child_runs_the_chart() {
     let release = Release::install(api);
     let load = Load::start_with(release.client());
     done("installed");
+    release.refuse_typo();
+    done("refused a typo");
     release.upgrade();
-    done("upgraded");
+    done("upgraded right after a lost volume");
     release.scale();
     done("scaled to 5 and to 3");
     release.roll_back();
@@ -106,7 +108,7 @@ fn child_runs_the_chart() {
     }
     load.finish();
     release.kubelet.exec("quorate-1", "cluster checksums");
-    done("replaced two volumes");
+    done("replaced two more volumes");
     release.lose_majority();
     done("lost the majority");
 }
@@ -115,7 +117,7 @@ fn child_runs_the_chart() {
 fn validate() {
     let all = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chart/all_values.yaml");
     for flags in [&[][..], &["--values", all]] {
-        let objects = output(command("helm template quorate").arg(CHART).args(flags));
+        let objects = output(command("helm template quorate").args([CHART, IMAGE]).args(flags));
         fs::write("objects.yaml", objects).unwrap();
         run("kubectl create --dry-run=server --validate=strict --warnings-as-errors --filename objects.yaml");
     }
@@ -123,10 +125,13 @@ fn validate() {
         ("storage.sise=1Gi", "sise"),
         ("replicas=2", "minimum"),
         ("config.peers=1=a:1", "/config/peers"),
+        ("config.http_listen=0.0.0.0:80", "/config/http_listen"),
         ("backups.url=s3://b", "needs backups.keySecret"),
+        ("monitors.secretNamespaces={monitoring}", "the authority's key"),
+        ("scrapeSecrets={quorate-authority}", "own Secret"),
     ] {
-        let refused = command("helm template quorate")
-            .args([CHART, "--set", value])
+        let refused = command("helm template --namespace monitoring quorate")
+            .args([CHART, IMAGE, "--set", value])
             .output()
             .unwrap();
         let errors = String::from_utf8_lossy(&refused.stderr);
@@ -173,8 +178,7 @@ impl Release {
     /// Installs the chart, and follows its notes.
     fn install(api: Api) -> Release {
         let kubelet = Kubelet::start(api.clone());
-        fs::write("values.yaml", VALUES).unwrap();
-        let notes = output(command("helm install --timeout 10m --values values.yaml quorate").arg(CHART));
+        let notes = output(command("helm install --timeout 10m quorate").args([CHART, IMAGE]));
         await_rollout();
         let commands = notes
             .lines()
@@ -188,6 +192,11 @@ impl Release {
         assert!(curl(&format!("--user ann:{}", printed[0].trim()), query).ends_with("200"));
         assert!(curl(&format!("--oauth2-bearer {}", printed[1].trim()), query).ends_with("200"));
         assert!(kubelet.exec("quorate-1", "rules list").contains("Watchdog"));
+        assert!(
+            kubelet
+                .exec("quorate-1", "dashboards list")
+                .contains("quorate-hosts")
+        );
 
         let token = kubelet
             .exec("quorate-1", "access token add test --role admin@*")
@@ -239,12 +248,24 @@ impl Release {
         [1, 2, 3].map(|pod| self.api.get(&format!("pods/quorate-{pod}")).unwrap()["metadata"]["uid"].take())
     }
 
-    /// Restarts one pod at a time, keeps the authority, and applies the new settings.
+    /// A misspelt key fails the upgrade before the StatefulSet changes.
+    fn refuse_typo(&self) {
+        let generation = || run("kubectl get statefulset/quorate --output jsonpath={.metadata.generation}");
+        let before = generation();
+        let mut upgrade = command("helm upgrade --reuse-values --set config.shrads=3 quorate");
+        assert!(!upgrade.arg(CHART).output().unwrap().status.success());
+        let log = output(command("sh -c").arg("cat quorate-prepare-*.log"));
+        assert!(log.contains("shrads"), "{log}");
+        assert_eq!(generation(), before);
+    }
+
+    /// Waits for a pod that has lost its volume, restarts one pod at a time, keeps the authority, and applies the new settings.
     fn upgrade(&self) {
         let authority = || self.api.get("secrets/quorate-authority").unwrap()["data"].take();
         let (before, uids) = (authority(), self.uids());
         self.kubelet.take_fewest_ready();
         fs::write("values.yaml", CHANGED_VALUES).unwrap();
+        self.delete_with_volume(1);
         helm_upgrade("--values values.yaml");
         assert_eq!(self.kubelet.take_fewest_ready(), 2);
         assert!(self.uids().iter().all(|uid| !uids.contains(uid)));

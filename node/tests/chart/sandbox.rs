@@ -15,6 +15,8 @@ use super::control_plane::{Api, BRIDGE, NAMESPACE, NETWORK};
 use super::programs::{command, output, run};
 use crate::support::{quorate_or_mutant, wait_for};
 
+const DEPLOY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
+
 /// The names of the pods, in the file `hosts`, and the last byte of the last address.
 static HOSTS: Mutex<(BTreeMap<String, String>, u8)> = Mutex::new((BTreeMap::new(), 1));
 
@@ -175,7 +177,8 @@ impl Sandbox {
 
     fn field(&self, source: &Value) -> &str {
         text(&source["fieldRef"]["fieldPath"])
-            .split('.')
+            .split(['.', '[', ']', '\''])
+            .filter(|key| !key.is_empty())
             .fold(&self.pod, |value, key| &value[key])
             .as_str()
             .unwrap()
@@ -204,6 +207,10 @@ impl Sandbox {
             if Path::new(path).exists() {
                 bind(Path::new(path), &inside(path), "ro");
             }
+        }
+        for folder in ["rules", "dashboards"] {
+            let examples = inside("/usr/share/doc/quorate/examples");
+            bind(&Path::new(DEPLOY).join(folder), &examples.join(folder), "ro");
         }
         for mount in list(&container["volumeMounts"]) {
             let options = if mount["readOnly"] == true { "ro" } else { "rw" };

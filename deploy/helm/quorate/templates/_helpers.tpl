@@ -51,7 +51,7 @@ imagePullSecrets:
 {{- end -}}
 
 {{- define "quorate.container" -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+image: {{ printf "%s:%s" (required "set image.repository to where you have pushed the image of `make image`" .Values.image.repository) (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
@@ -76,7 +76,7 @@ securityContext:
 {{/* The nodes' configuration file. */}}
 {{- define "quorate.config" -}}
 {{- $config := dict "http_listen" "0.0.0.0:7400" "grpc_listen" "0.0.0.0:7401" -}}
-{{- $_ := set $config "scrape" (dict "folders" "/etc/quorate/secrets,/var/run/secrets/kubernetes.io/serviceaccount") -}}
+{{- $_ := set $config "scrape" (dict "folders" "/etc/quorate/scrape,/var/run/secrets/kubernetes.io/serviceaccount") -}}
 {{- with .Values.ingress.host -}}
   {{- $_ := set $config "alerting" (dict "external_url" (printf "https://%s" .)) -}}
 {{- end -}}
@@ -105,4 +105,29 @@ securityContext:
   {{- $_ := set $config "operator" (dict "namespaces" . "trusted_namespaces" $trusted) -}}
 {{- end -}}
 {{- mustMergeOverwrite $config (deepCopy .Values.config) | toYaml -}}
+{{- end -}}
+
+{{/* The entries of a Secret with the files that hooks check and apply. Receivers and scrape jobs may have passwords. */}}
+{{- define "quorate.settings" -}}
+quorate.yaml: {{ include "quorate.config" . | b64enc }}
+{{- range $name, $isOn := .Values.rules }}
+{{- if not $isOn }}
+{{- /* A file without groups deletes the rules that it had. */}}
+{{ $name }}.yml: {{ b64enc "groups: []\n" }}
+{{- end }}
+{{- end }}
+{{- with .Values.receivers.config }}
+alertmanager.yml: {{ toYaml . | b64enc }}
+{{- end }}
+{{- range $name, $text := .Values.receivers.templates }}
+{{ quote $name }}: {{ b64enc $text | quote }}
+{{- end }}
+{{- with .Values.scrape }}
+prometheus.yml: {{ toYaml . | b64enc }}
+{{- end }}
+{{- end -}}
+
+{{/* Names the template of the nodes' pods. They restart when it changes. */}}
+{{- define "quorate.change" -}}
+pods-{{ include "quorate.nodePod" . | sha256sum | trunc 8 }}
 {{- end -}}

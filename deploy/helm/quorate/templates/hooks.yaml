@@ -1,6 +1,7 @@
-{{- /* A container that runs one command. Takes a list of the root context, the container's name, and the arguments. */}}
+{{- /* A container that runs one command. Takes a list of the hook, the container's name, and the arguments. */}}
 {{- define "quorate.step" }}
-{{- $root := first . }}
+{{- $hook := first . }}
+{{- $root := $hook.root }}
 {{- $endpoints := list }}
 {{- range list 1 2 3 }}
 {{- $endpoints = append $endpoints (printf "%s-%d.%s:7401" (include "quorate.name" $root) . (include "quorate.domain" $root)) }}
@@ -10,21 +11,30 @@
   args: {{ last . | toJson }}
   workingDir: /etc/quorate/files
   env:
+    {{- if eq (index . 1) "check-config" }}
+    {{- /* Variables can set keys of the configuration. */}}
+    {{- toYaml $root.Values.env | nindent 4 }}
+    {{- else }}
     - {name: QUORATE_ENDPOINT, value: {{ join "," $endpoints | quote }}}
     - {name: QUORATE_CERTIFICATES_DIR, value: /run/quorate/admin}
+    {{- end }}
   resources:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {memory: 256Mi}
   volumeMounts:
+    {{- if $hook.steps }}
     - {name: certificates, mountPath: /run/quorate}
     - {name: authority, mountPath: /etc/quorate/authority, readOnly: true}
+    - {name: state, mountPath: /etc/quorate/state, readOnly: true}
+    {{- end }}
     - {name: files, mountPath: /etc/quorate/files, readOnly: true}
 {{- end }}
 
-{{- /* A Job that logs in, and then runs its steps in order. The image has no shell, so each step is a container. */}}
+{{- /* A Job that runs its checks, and then logs in for its steps, if it has any. The image has no shell, so each is a container. */}}
 {{- define "quorate.hook" }}
 {{- $root := .root }}
 {{- $login := list "login" (list "stateful-set" "login" "--authority=/etc/quorate/authority" "--out=/run/quorate/admin") }}
+{{- $all := concat .checks (ternary (list) (prepend .steps $login) (empty .steps)) }}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -36,38 +46,82 @@ spec:
   {{- toYaml .limits | nindent 2 }}
   template:
     metadata:
-      labels: {{ merge (include "quorate.labels" $root | fromYaml) (dict "app.kubernetes.io/component" "hook") $root.Values.podLabels | toJson }}
+      # The sidecar of a service mesh would start after the init containers that need it, and would never end.
+      labels: {{ merge (include "quorate.labels" $root | fromYaml) (dict "app.kubernetes.io/component" "hook") $root.Values.podLabels (dict "sidecar.istio.io/inject" "false") | toJson }}
+      annotations: {{ merge (dict) $root.Values.podAnnotations (dict "linkerd.io/inject" "disabled") | toJson }}
     spec:
       {{- include "quorate.pod" $root | nindent 6 }}
       restartPolicy: Never
       automountServiceAccountToken: false
+      {{- with initial $all }}
       initContainers:
-        {{- range prepend (initial .steps) $login }}
-        {{- include "quorate.step" (prepend . $root) | nindent 8 }}
+        {{- range . }}
+        {{- include "quorate.step" (prepend . $) | nindent 8 }}
         {{- end }}
+      {{- end }}
       containers:
-        {{- include "quorate.step" (prepend (last .steps) $root) | nindent 8 }}
+        {{- include "quorate.step" (prepend (last $all) .) | nindent 8 }}
       volumes:
+        {{- if .steps }}
         {{- include "quorate.certificateVolumes" $root | nindent 8 }}
-        - {{ merge (dict "name" "files") .files | toJson }}
+        - name: state
+          configMap: {name: {{ include "quorate.name" $root }}, optional: true}
+        {{- end }}
+        - name: files
+          secret: {secretName: {{ include "quorate.name" $root }}-{{ .secret }}, defaultMode: 0440}
 {{- end }}
 
 {{- $name := include "quorate.name" . }}
 {{- $replicas := printf "--replicas=%d" (int .Values.replicas) }}
+# The new files, for the hooks that check them before anything changes.
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "quorate.metadata" (list . "-proposed") | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
+    helm.sh/hook-weight: "-1"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+data:
+  {{- include "quorate.settings" . | nindent 2 }}
+
+{{- $pod := printf "--pod=%s-1.%s" $name (include "quorate.domain" .) }}
+{{- $checks := list (list "check-config" (list "stateful-set" "check" "--config=quorate.yaml" $pod $replicas)) }}
+{{- if .Values.receivers.config }}
+{{- $checks = append $checks (list "check-receivers" (list "alerts" "config" "check" "alertmanager.yml")) }}
+{{- end }}
+{{- if .Values.scrape }}
+{{- $checks = append $checks (list "check-scrape" (list "scrape" "check" "prometheus.yml")) }}
+{{- end }}
 
 {{- /* Before a change, the ConfigMap still has the old number of pods. Argo CD runs this hook before the installation too. */}}
-{{- $prepare := list "stateful-set" "prepare" $replicas "--replicas-file=replicas" }}
-{{- if .Values.upgrade.allowDown }}
-{{- $prepare = append $prepare "--allow-down" }}
+{{- $prepare := list "stateful-set" "prepare" $replicas "--replicas-file=/etc/quorate/state/replicas" }}
+{{- $change := include "quorate.change" . }}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $mayPass := has $change (list .Values.upgrade.allowDown (dig "metadata" "annotations" "quorate/change" "" $live)) }}
+{{- $upgrade := list (list "prepare" (append $prepare (ternary "--allow-down" (printf "--change=%s" $change) $mayPass))) }}
+{{- if and .Release.IsUpgrade (not (or $live .Values.authority.existingSecret)) (not (lookup "v1" "Secret" .Release.Namespace (include "quorate.authority" .))) }}
+{{- /* The installation has failed its checks, so there are no pods, and no authority to log in with. */}}
+{{- $upgrade = list }}
 {{- end }}
+
+{{- /* A rollback runs its hook as it was rendered long ago, so that one relies neither on `lookup` nor on allowDown. */}}
+{{- range list
+  (dict "name" "check" "events" "pre-install" "steps" (list))
+  (dict "name" "prepare" "events" "pre-upgrade" "steps" $upgrade)
+  (dict "name" "rollback" "events" "pre-rollback" "steps" (list (list "prepare" $prepare)))
+}}
+---
 {{- include "quorate.hook" (dict
-  "root" .
-  "name" "prepare"
-  "events" "pre-upgrade,pre-rollback"
+  "root" $
+  "name" .name
+  "events" .events
   "limits" (dict "backoffLimit" 0)
-  "files" (dict "configMap" (dict "name" $name "optional" true))
-  "steps" (list (list "prepare" $prepare))
+  "secret" "proposed"
+  "checks" $checks
+  "steps" .steps
 ) }}
+{{- end }}
 ---
 {{- $steps := list (list "settle" (list "stateful-set" "settle" $replicas)) }}
 {{- if .Values.receivers.config }}
@@ -84,15 +138,27 @@ spec:
 {{- end }}
 {{- $steps = append $steps (list "limits" $set) }}
 {{- end }}
-{{- $apply := list "rules" "apply" }}
-{{- range $file, $_ := .Values.rules }}
-{{- $apply = append $apply (printf "%s.yml" $file) }}
+{{- $examples := "/usr/share/doc/quorate/examples" }}
+{{- $rules := list "rules" "apply" }}
+{{- range $file, $isOn := .Values.rules }}
+{{- $rules = append $rules (printf "%s/%s.yml" (ternary (printf "%s/rules" $examples) "/etc/quorate/files" $isOn) $file) }}
+{{- end }}
+{{- $steps = append $steps (list "rules" $rules) }}
+{{- $dashboards := list }}
+{{- range $file, $isOn := .Values.dashboards }}
+{{- if $isOn }}
+{{- $dashboards = append $dashboards (printf "%s/dashboards/%s.json" $examples $file) }}
+{{- end }}
+{{- end }}
+{{- with $dashboards }}
+{{- $steps = append $steps (list "dashboards" (concat (list "dashboards" "apply") .)) }}
 {{- end }}
 {{- include "quorate.hook" (dict
   "root" .
   "name" "apply"
   "events" "post-install,post-upgrade,post-rollback"
   "limits" (dict "backoffLimit" 3 "activeDeadlineSeconds" 3600)
-  "files" (dict "secret" (dict "secretName" (printf "%s-settings" $name) "defaultMode" 288))
-  "steps" (append $steps (list "rules" $apply))
+  "secret" "settings"
+  "checks" (list)
+  "steps" $steps
 ) }}

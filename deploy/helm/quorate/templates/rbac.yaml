@@ -27,6 +27,10 @@ rules:
   {{- if $discovers }}
   - {apiGroups: [""], resources: [pods, services, endpoints, nodes], verbs: [list, watch]}
   - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
+  {{- if .Values.scrape }}
+  - {apiGroups: [""], resources: [namespaces], verbs: [list, watch]}
+  - {apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list, watch]}
+  {{- end }}
   # Kubelets, the API server and kube-rbac-proxy check these before they show their metrics.
   - {apiGroups: [""], resources: [nodes/metrics], verbs: [get]}
   - {nonResourceURLs: [/metrics, /metrics/slis], verbs: [get]}
@@ -42,7 +46,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}
 {{- end }}
-{{- range ternary .Values.monitors.secretNamespaces (list) .Values.rbac.create }}
+{{- range .Values.monitors.secretNamespaces }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -33,7 +33,10 @@ apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   {{- include "quorate.metadata" (list . "") | nindent 2 }}
-  annotations: {{ merge (deepCopy $ingress.annotations) (dict "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS") | toJson }}
+  annotations: {{ merge (deepCopy $ingress.annotations) (dict
+    "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS"
+    "nginx.ingress.kubernetes.io/proxy-body-size" "32m"
+  ) | toJson }}
 spec:
   {{- with $ingress.className }}
   ingressClassName: {{ quote . }}

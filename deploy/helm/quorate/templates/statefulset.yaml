@@ -1,26 +1,17 @@
+{{- /* The template of the pods. */}}
+{{- define "quorate.nodePod" }}
 {{- $name := include "quorate.name" . }}
 {{- $secrets := dict "backup-key" .Values.backups.keySecret "backup-credentials" .Values.backups.credentialsSecret }}
 {{- range .Values.secrets }}
 {{- $_ := set $secrets (printf "secrets/%s" .) . }}
 {{- end }}
-apiVersion: apps/v1
-kind: StatefulSet
-metadata:
-  {{- include "quorate.metadata" (list . "") | nindent 2 }}
-spec:
-  replicas: {{ int .Values.replicas }}
-  serviceName: {{ $name }}-nodes
-  # No node is ready before it has a majority, so the pods can't wait for each other.
-  podManagementPolicy: Parallel
-  ordinals:
-    start: 1
-  selector:
-    matchLabels:
-      {{- include "quorate.selector" . | nindent 6 }}
-  template:
+{{- range .Values.scrapeSecrets }}
+{{- $_ := set $secrets (printf "scrape/%s" .) . }}
+{{- end }}
     metadata:
       labels: {{ merge (include "quorate.selector" . | fromYaml) .Values.podLabels | toJson }}
-      annotations: {{ merge (dict "checksum/config" (include "quorate.config" . | sha256sum)) .Values.podAnnotations | toJson }}
+      # Each pod carries its configuration, so a container that restarts never gets a newer one than its pod has.
+      annotations: {{ merge (dict "quorate/config" (include "quorate.config" .)) .Values.podAnnotations | toJson }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
@@ -96,6 +87,9 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
+          # Services need a moment to stop sending requests to a deleted pod.
+          lifecycle:
+            preStop: {sleep: {seconds: 3}}
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
@@ -110,8 +104,13 @@ spec:
       volumes:
         {{- include "quorate.certificateVolumes" . | nindent 8 }}
         - name: config
-          configMap:
-            name: {{ $name }}
+          projected:
+            sources:
+              - configMap: {name: {{ $name }}}
+              - downwardAPI:
+                  items:
+                    - path: quorate.yaml
+                      fieldRef: {fieldPath: "metadata.annotations['quorate/config']"}
         {{- range $path, $secret := $secrets }}
         {{- if $secret }}
         - name: secret-{{ sha256sum $path | trunc 8 }}
@@ -120,6 +119,27 @@ spec:
             defaultMode: 0440
         {{- end }}
         {{- end }}
+{{- end }}
+
+{{- $name := include "quorate.name" . }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "quorate.metadata" (list . "") | nindent 2 }}
+  annotations:
+    quorate/change: {{ include "quorate.change" . }}
+spec:
+  replicas: {{ int .Values.replicas }}
+  serviceName: {{ $name }}-nodes
+  # No node is ready before it has a majority, so the pods can't wait for each other.
+  podManagementPolicy: Parallel
+  ordinals:
+    start: 1
+  selector:
+    matchLabels:
+      {{- include "quorate.selector" . | nindent 6 }}
+  template:
+    {{- include "quorate.nodePod" . }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

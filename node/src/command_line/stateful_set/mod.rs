@@ -8,13 +8,13 @@ mod volume;
 mod zone;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use quorate_cli::{HookCommand, ID_STEP, read_replicas};
-use quorate_config::{REMOVED_EXIT_STATUS, ServerArgs};
+use quorate_cli::{HookCommand, ID_STEP, MAX_PODS, read_replicas};
+use quorate_config::{Loaded, REMOVED_EXIT_STATUS, ServerArgs};
 
 use self::certificates::Certificates;
 use self::plan::Plan;
@@ -29,8 +29,23 @@ const REPLAN_INTERVAL: Duration = Duration::from_secs(10);
 pub(super) enum StatefulSetCommand {
     /// Run the node of a pod. It founds a cluster only if all pods are empty, and joins otherwise.
     Node(Box<NodeArgs>),
+    /// Before a change: check that a pod would accept the new configuration file.
+    Check(CheckArgs),
     #[command(flatten)]
     Hook(Box<HookCommand>),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct CheckArgs {
+    /// The configuration file that all pods share.
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// The first pod's name in the DNS.
+    #[arg(long, value_name = "HOST")]
+    pod: Pod,
+    /// The number of pods after the change.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=MAX_PODS))]
+    replicas: u64,
 }
 
 #[derive(Debug, Args)]
@@ -74,8 +89,39 @@ struct Start {
 pub(super) async fn run(command: StatefulSetCommand) -> anyhow::Result<()> {
     match command {
         StatefulSetCommand::Node(args) => run_node(Arc::from(args)).await,
+        StatefulSetCommand::Check(args) => check(&args),
         StatefulSetCommand::Hook(command) => command.run().await,
     }
+}
+
+/// Reads the shared file, with the keys that differ among the pods.
+fn load(
+    config: &Path,
+    pod: &Pod,
+    id: u64,
+    plan: &Plan,
+    own: Vec<(&'static str, String)>,
+) -> anyhow::Result<Loaded> {
+    let host = pod.host_of(id);
+    let names = [
+        ("node_id", id.to_string()),
+        ("grpc_advertise", format!("{host}:{GRPC_PORT}")),
+        ("http_advertise", format!("{host}:{HTTP_PORT}")),
+    ];
+    let flags = names.into_iter().chain(plan.keys(pod)).chain(own);
+    let flags: BTreeMap<_, _> = flags.map(|(key, value)| (key.to_owned(), value)).collect();
+    let config = Some(config.to_owned());
+    ServerArgs { config, flags }.load()
+}
+
+fn check(args: &CheckArgs) -> anyhow::Result<()> {
+    let plan = Plan::Form((1..=args.replicas).collect());
+    // Loading opens no directory, so these only have to be set.
+    let own = vec![
+        ("data_dir", "/data".into()),
+        ("certificates_dir", "/certificates".into()),
+    ];
+    load(&args.config, &args.pod, args.pod.number, &plan, own).map(drop)
 }
 
 async fn run_node(args: Arc<NodeArgs>) -> anyhow::Result<()> {
@@ -89,21 +135,12 @@ async fn run_node(args: Arc<NodeArgs>) -> anyhow::Result<()> {
         plan,
         certificates,
     } = decide(&args, &volume).await?;
-    let host = args.pod.host_of(id);
-    let own = [
-        ("node_id", id.to_string()),
+    let mut own = vec![
         ("data_dir", volume.data_dir(id).display().to_string()),
         ("certificates_dir", certificates.of_node().display().to_string()),
-        ("grpc_advertise", format!("{host}:{GRPC_PORT}")),
-        ("http_advertise", format!("{host}:{HTTP_PORT}")),
     ];
-    let flags = own
-        .into_iter()
-        .chain(plan.keys(&args.pod))
-        .chain(zone.map(|zone| ("zone", zone)));
-    let flags: BTreeMap<_, _> = flags.map(|(key, value)| (key.to_owned(), value)).collect();
-    let config = Some(args.config.clone());
-    let loaded = ServerArgs { config, flags }.load()?;
+    own.extend(zone.map(|zone| ("zone", zone)));
+    let loaded = load(&args.config, &args.pod, id, &plan, own)?;
 
     tokio::spawn(await_cluster(
         args,
@@ -181,5 +218,27 @@ async fn await_cluster(args: Arc<NodeArgs>, volume: Volume, id: u64, plan: Plan,
                 "can't erase the data of a removed node"
             );
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_check_refuses_what_a_pod_would_refuse() {
+        let dir = tempfile::tempdir().unwrap();
+        let args = CheckArgs {
+            config: dir.path().join("quorate.yaml"),
+            pod: "quorate-1.nodes".parse().unwrap(),
+            replicas: 3,
+        };
+        let check_with = |line: &str| {
+            let text = format!("http_listen: 0.0.0.0:7400\ngrpc_listen: 0.0.0.0:7401\n{line}\n");
+            std::fs::write(&args.config, text).unwrap();
+            check(&args).map_err(|error| error.to_string())
+        };
+        check_with("shards: 3").unwrap();
+        assert!(check_with("shrads: 3").unwrap_err().contains("shrads"));
     }
 }
