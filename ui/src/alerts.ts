@@ -102,28 +102,44 @@ export const isUnhandled = ({ urgency, routing, acknowledgement }: Alert) =>
 /** The node replaces this with the login, if there is one. */
 const ownName = () => localStorage.getItem(OWN_NAME) || 'web UI';
 
-/** Acknowledges alerts, or takes that back. */
-export async function setAcknowledged(fingerprints: string[], isOn: boolean, comment = '') {
-  const body = isOn ? { fingerprints, comment, by: ownName() } : { fingerprints };
-  await request(`./api/v1/alerts/${isOn ? '' : 'un'}acknowledge`, { method: 'POST', body });
+/** Acknowledges alerts, or takes that back. Only `takesOver` replaces the acknowledgement of somebody else. */
+export async function setAcknowledged(
+  fingerprints: string[],
+  isOn: boolean,
+  { comment = '', takesOver = false } = {},
+): Promise<{ matched: number; changed: number }> {
+  const body = { fingerprints, by: ownName(), ...(isOn && { comment, ifUnacknowledged: !takesOver }) };
+  const response = await request(`./api/v1/alerts/${isOn ? '' : 'un'}acknowledge`, { method: 'POST', body });
+  return (await response.json()).data;
+}
+
+export interface Changed {
+  /** The alerts that were sent to the node. */
+  fingerprints: string[];
+  /** How many of them it has changed. The others had resolved, or somebody else was faster. */
+  changed: number;
+  /** Whether more alerts pass the filters. */
+  hasMore: boolean;
 }
 
 /**
- * Does the same for the alerts that pass `filters`, and returns those that it has changed. It lists them first, because
- * acknowledging by matchers would ignore the other filters, and would take over the alerts that others have.
+ * Does the same for the alerts that pass `filters`. It lists them first, because acknowledging by matchers would ignore
+ * the other filters.
  */
-export async function setAllAcknowledged(filters: Params, isOn: boolean): Promise<string[]> {
-  const state = filters['state'] ?? (isOn ? 'unhandled' : 'acknowledged');
-  const changed: string[] = [];
-  while (changed.length + MAX_LISTED <= MAX_ACKNOWLEDGED) {
+export async function setAllAcknowledged(filters: Params, isOn: boolean): Promise<Changed> {
+  const wantedState = isOn ? 'unhandled' : 'acknowledged';
+  const state = (filters['state'] ?? 'firing') === 'firing' ? wantedState : filters['state'];
+  const result: Changed = { fingerprints: [], changed: 0, hasMore: true };
+  while (result.hasMore && result.fingerprints.length + MAX_LISTED <= MAX_ACKNOWLEDGED) {
     const { alerts, matched } = await fetchSummary({ ...filters, state, limit_alerts: MAX_LISTED });
     const wanted = alerts.filter((alert) => (isOn ? isUnhandled(alert) : alert.acknowledgement));
     const fingerprints = wanted.map(({ fingerprint }) => fingerprint);
-    if (fingerprints.length > 0) await setAcknowledged(fingerprints, isOn);
-    changed.push(...fingerprints);
-    if (fingerprints.length === 0 || matched === alerts.length) break;
+    result.hasMore = matched > alerts.length;
+    if (fingerprints.length === 0) break;
+    result.changed += (await setAcknowledged(fingerprints, isOn)).changed;
+    result.fingerprints.push(...fingerprints);
   }
-  return changed;
+  return result;
 }
 
 async function alertmanager<T>(path: string, signal?: AbortSignal): Promise<T> {

@@ -134,7 +134,7 @@ function Acknowledgement({ alert: { fingerprint, acknowledgement }, utc }: { ale
     const form = event.currentTarget as HTMLFormElement;
     const comment = String(new FormData(form).get('comment')).trim();
     runAction(async () => {
-      await setAcknowledged([fingerprint], true, comment);
+      await setAcknowledged([fingerprint], true, { comment, takesOver: true });
       form.reset();
       return { text: 'The alert is acknowledged.' };
     });
@@ -195,7 +195,7 @@ export function AlertDetails({ alert }: { alert: Alert }) {
             </a>
           ))}
         </p>
-        {routing && <Acknowledgement alert={alert} utc={utc} />}
+        {routing && alert.urgency !== 'expected' && <Acknowledgement alert={alert} utc={utc} />}
       </div>
       {routing && (
         <div>

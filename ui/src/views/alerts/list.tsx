@@ -22,14 +22,20 @@ const ROWS_PER_GROUP = 3;
 /** With more groups, the node would list no alerts for the last ones. */
 const MAX_GROUPS = 300;
 
-/** Runs `change`, which returns the fingerprints of the alerts that it has acknowledged or unacknowledged. */
-function acknowledge(isOn: boolean, change: () => Promise<string[]>) {
+function acknowledge(isOn: boolean, change: () => Promise<api.Changed>) {
   runAction(async () => {
-    const changed = await change();
-    const text = (word: string) => `${word} ${plural(changed.length, 'alert')}.`;
-    if (!isOn) return { text: text('Unacknowledged') };
-    const undo = () => api.setAcknowledged(changed, false).then(() => ({ text: text('Unacknowledged') }));
-    return { text: text('Acknowledged'), ...(changed.length > 0 && { undo }) };
+    const { fingerprints, changed, hasMore } = await change();
+    const done = (word: string) => `${word} ${plural(changed, 'alert')}.`;
+    const others = fingerprints.length - changed;
+    const text = [
+      done(isOn ? 'Acknowledged' : 'Unacknowledged'),
+      others > 0 && `${plural(others, 'alert')} had changed meanwhile.`,
+      hasMore && 'More alerts pass the filters.',
+    ];
+    const undo = () =>
+      api.setAcknowledged(fingerprints, false).then(() => ({ text: done('Unacknowledged') }));
+    // Undoing would also remove the acknowledgements of others.
+    return { text: text.filter(Boolean).join(' '), ...(isOn && changed > 0 && others === 0 && { undo }) };
   });
 }
 
@@ -63,7 +69,9 @@ function AlertRow({ alert, isOnly }: { alert: api.Alert; isOnly: boolean }) {
   const state = api.stateOf(alert);
   const toggle = () =>
     acknowledge(!acknowledgement, () =>
-      api.setAcknowledged([fingerprint], !acknowledgement).then(() => [fingerprint]),
+      api
+        .setAcknowledged([fingerprint], !acknowledgement)
+        .then(({ changed }) => ({ fingerprints: [fingerprint], changed, hasMore: false })),
     );
   return (
     <li class={`alert ${state}`}>
