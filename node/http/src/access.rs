@@ -47,7 +47,7 @@ fn describe_caller(app: &App, request: &Request) -> Result<Value, ApiError> {
         tenants.extend(
             app.backend
                 .apis()
-                .and_then(|apis| named_tenants(&apis))
+                .and_then(|apis| named_tenants(apis))
                 .unwrap_or_default(),
         );
     }
