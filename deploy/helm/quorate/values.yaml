@@ -1,8 +1,8 @@
 # docs/operate/kubernetes.md explains how these values work together.
 
 image:
-  # Where you have pushed the image that `make image` builds. It is required.
-  repository: ""
+  # Where you have pushed the image that `make image` builds. The default works only if you have loaded it into every Node.
+  repository: localhost/quorate
   # If empty, it is the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent

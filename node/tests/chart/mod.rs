@@ -22,7 +22,6 @@ use crate::support::{not_run, say, wait_for};
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/helm/quorate");
 /// The only value that is required.
-const IMAGE: &str = "--set=image.repository=localhost/quorate";
 /// What the rolling upgrade changes.
 const CHANGED_VALUES: &str = "
 storage: {eraseRemoved: true}
@@ -117,7 +116,7 @@ fn child_runs_the_chart() {
 fn validate() {
     let all = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chart/all_values.yaml");
     for flags in [&[][..], &["--values", all]] {
-        let objects = output(command("helm template quorate").args([CHART, IMAGE]).args(flags));
+        let objects = output(command("helm template quorate").arg(CHART).args(flags));
         fs::write("objects.yaml", objects).unwrap();
         run("kubectl create --dry-run=server --validate=strict --warnings-as-errors --filename objects.yaml");
     }
@@ -131,7 +130,7 @@ fn validate() {
         ("scrapeSecrets={quorate-authority}", "own Secret"),
     ] {
         let refused = command("helm template --namespace monitoring quorate")
-            .args([CHART, IMAGE, "--set", value])
+            .args([CHART, "--set", value])
             .output()
             .unwrap();
         let errors = String::from_utf8_lossy(&refused.stderr);
@@ -178,7 +177,7 @@ impl Release {
     /// Installs the chart, and follows its notes.
     fn install(api: Api) -> Release {
         let kubelet = Kubelet::start(api.clone());
-        let notes = output(command("helm install --timeout 10m quorate").args([CHART, IMAGE]));
+        let notes = output(command("helm install --timeout 10m quorate").arg(CHART));
         await_rollout();
         let commands = notes
             .lines()

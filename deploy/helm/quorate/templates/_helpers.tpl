@@ -51,7 +51,7 @@ imagePullSecrets:
 {{- end -}}
 
 {{- define "quorate.container" -}}
-image: {{ printf "%s:%s" (required "set image.repository to where you have pushed the image of `make image`" .Values.image.repository) (.Values.image.tag | default .Chart.AppVersion) | quote }}
+image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
