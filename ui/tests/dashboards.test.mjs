@@ -550,7 +550,7 @@ test('the rate interval follows the scrape interval in the samples', async () =>
     cluster.write(Array.from({ length: count }, line).join(''));
   };
   const expect = async (window) => {
-    await show({ uid: 'rates', title: 'Rates', panels });
+    await show({ uid: 'rates', title: 'Rates', panels }, '&from=now-15m');
     assert.equal(queries[0].query, `round(rate(sent_total[${window}]))`);
   };
   write('sent_total', 60, 10, (seconds) => seconds * 2);

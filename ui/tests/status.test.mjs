@@ -200,7 +200,7 @@ test('tokens and the audit log are for administrators, and others are told so ca
   await visit('admin?tenant=team-a');
   assert.match(await main(), /max_series\s+5\s+this tenant/);
   await page.getByRole('button', { name: 'Audit' }).click();
-  assert.match(await main(), /needs the role admin@\*\. You are logged in as viewer, with read@team-a/);
+  assert.match(await main(), /needs the role admin@\*\. You are logged in as token viewer, with read@team-a/);
   assert.equal(await page.locator('main [role=alert]').count(), 0);
 
   const refused = await fetch(`${cluster.url()}/api/v1/labels`, {
