@@ -339,6 +339,36 @@ kafka:
   # The file with the SASL password. Like the certificates, it is read again for each connection.
   sasl_password_file: ""
 
+# The ServiceMonitors, PodMonitors and PrometheusRules of a Kubernetes cluster. Give all nodes the same
+# values.
+operator:
+  # The namespaces whose objects are used, as `NAMESPACE=TENANT`. `*=TENANT` stands for all others. If
+  # empty, no objects are read. Give a list, or separate the values by commas.
+  namespaces: ""
+  # The namespaces whose monitors may select targets of other tenants' namespaces, and name files: those
+  # of the service account and those in `scrape.folders`. A monitor can send these files anywhere.
+  trusted_namespaces: ""
+  # Watches only these namespaces, so that Roles in them suffice. If empty, the whole Kubernetes cluster
+  # is watched.
+  watched_namespaces: ""
+  # A label selector that the objects have to match, such as `release=prod`.
+  selector: ""
+  # The scrape interval of endpoints that have none.
+  scrape_interval: 30s
+  # The scrape timeout of endpoints that have none. It is cut to their interval.
+  scrape_timeout: 10s
+  # Whether ServiceMonitors without `serviceDiscoveryRole` use EndpointSlices instead of Endpoints.
+  endpoint_slices: false
+  # The Service, as `NAMESPACE/NAME`, under which ServiceMonitors find the kubelets. It is derived from the
+  # Nodes, and takes the place of the one that the operator writes. If empty, there is none.
+  kubelet_service: kube-system/kubelet
+  # How often the Secrets and ConfigMaps that monitors name are read again.
+  secret_refresh_interval: 30s
+  # Maximum number of endpoints in all monitors of a tenant. Beyond it, the newest monitors are refused.
+  max_jobs_per_tenant: 5000
+  # The kubeconfig whose current context names the API server. If empty, the pod's service account is used.
+  kubeconfig_file: ""
+
 # The read path: consistency, limits and caching of queries.
 read:
   # The read level of queries that don't ask for one: linearizable, bounded or local.

@@ -47,7 +47,7 @@ tags:
   name: "Traces: Jaeger's API v3"
 - description: The route returns 503 unless `enable_admin_api` is set.
   name: "Traces: deletion"
-- description: "`/api/v1/rules` and `/api/v1/alerts` follow Prometheus's API. The other two are Quorate's own."
+- description: "`/api/v1/rules` and `/api/v1/alerts` follow Prometheus's API. The others are Quorate's own."
   name: Rules and alerts
 - description: These routes follow the API of Mimir's ruler, which Grafana and `mimirtool` use.
   name: Rule configuration
@@ -61,12 +61,20 @@ tags:
     Each tenant has one configuration, in Alertmanager's format. Grafana and
     `mimirtool` edit it as in Mimir.
   name: Notification configuration
+- description: >-
+    These routes are Quorate's own. They store [Grafana's dashboard
+    files](../guides/dashboards.md), unchanged and by tenant.
+  name: Dashboards
 - description: These routes follow Prometheus's API, and cover the whole cluster.
   name: Targets
 - description: The routes below `/api/v1/admin` return 503 unless `enable_admin_api` is set.
   name: Storage
 - description: "`/api/v1/status/cluster` and `/api/v1/status/membership` are Quorate's own. The other routes follow Prometheus's API."
   name: Status
+- description: >-
+    These routes are Quorate's own, and only read. The `quorate` command changes
+    credentials and limits.
+  name: Access and limits
 - description: Use `/-/healthy` as a liveness probe and `/-/ready` as a readiness probe.
   name: Health, metrics and the web UI
 paths:
@@ -104,7 +112,8 @@ paths:
     get:
       description: >-
         A node that is not ready returns 503, with a line for each thing that it waits
-        for.
+        for. With `?exclude=quorum`, a node that has caught up once stays ready while the
+        cluster has no quorum.
       operationId: get_ready
       responses:
         "200":
@@ -166,7 +175,8 @@ paths:
     get:
       description: >-
         A node that is not ready returns 503, with a line for each thing that it waits
-        for.
+        for. With `?exclude=quorum`, a node that has caught up once stays ready while the
+        cluster has no quorum.
       operationId: get_alertmanager_ready
       responses:
         "200":
@@ -1386,6 +1396,270 @@ paths:
       tags:
       - Other write protocols
       x-role: write@TENANT
+  /api/v1/access/changes:
+    get:
+      operationId: get_api_v1_access_changes
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      properties:
+                        from:
+                          type: string
+                        time:
+                          format: date-time
+                          type: string
+                        what:
+                          type: string
+                        who:
+                          type: string
+                      required:
+                      - time
+                      - who
+                      - from
+                      - what
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the audited changes, the oldest first
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the audited changes, the oldest first
+      tags:
+      - Access and limits
+      x-role: admin@*
+  /api/v1/access/refusals:
+    get:
+      description: "`error` says why a node could not be asked."
+      operationId: get_api_v1_access_refusals
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      properties:
+                        error:
+                          type: string
+                        node:
+                          type: integer
+                        refusals:
+                          items:
+                            properties:
+                              first:
+                                format: date-time
+                                type: string
+                              from:
+                                type: string
+                              last:
+                                format: date-time
+                                type: string
+                              times:
+                                type: integer
+                              what:
+                                type: string
+                              who:
+                                type: string
+                              why:
+                                type: string
+                            required:
+                            - first
+                            - last
+                            - times
+                            - who
+                            - from
+                            - what
+                            - why
+                            type: object
+                          type: array
+                      required:
+                      - node
+                      - refusals
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the requests that each node has refused
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the requests that each node has refused
+      tags:
+      - Access and limits
+      x-role: admin@*
+  /api/v1/access/tokens:
+    get:
+      operationId: get_api_v1_access_tokens
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      properties:
+                        createdAt:
+                          format: date-time
+                          type: string
+                        expiresAt:
+                          format: date-time
+                          type: string
+                        id:
+                          type: string
+                        name:
+                          type: string
+                        scopes:
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - id
+                      - name
+                      - scopes
+                      - createdAt
+                      - expiresAt
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the tokens, without their secrets
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the tokens, without their secrets
+      tags:
+      - Access and limits
+      x-role: admin@*
+  /api/v1/access/users:
+    get:
+      operationId: get_api_v1_access_users
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      properties:
+                        createdAt:
+                          format: date-time
+                          type: string
+                        name:
+                          type: string
+                        scopes:
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - name
+                      - scopes
+                      - createdAt
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the users
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the users
+      tags:
+      - Access and limits
+      x-role: admin@*
   /api/v1/admin/traces/delete:
     post:
       description: >-
@@ -1633,6 +1907,55 @@ paths:
       tags:
       - Storage
       x-role: admin@TENANT
+  /api/v1/alert_counts:
+    get:
+      description: >-
+        Alerts with the severity `none` are not counted. In a storm, a node reuses its
+        response for up to 5 seconds.
+      operationId: get_api_v1_alert_counts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/AlertCounts"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Count firing alerts, failing receivers and failing rules
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count firing alerts, failing receivers and failing rules
+      tags:
+      - Rules and alerts
+      x-role: read@TENANT
   /api/v1/alert_events:
     get:
       description: The newest event comes first.
@@ -1662,6 +1985,9 @@ paths:
             - notified
             - failed
             - quiet
+            - acknowledged
+            - unacknowledged
+            - escalated
             type: string
           type: array
       - description: The name of a receiver, or a regular expression for it.
@@ -1682,6 +2008,14 @@ paths:
         required: false
         schema:
           type: integer
+      - description: >-
+          All labels of one alert, such as `{alertname="DiskFull",job="node"}`. Return
+          only its events, and those of its groups while it fired.
+        in: query
+        name: alert
+        required: false
+        schema:
+          type: string
       - $ref: "#/components/parameters/tenant"
       responses:
         "200":
@@ -1820,7 +2154,55 @@ paths:
         required: false
         schema:
           type: string
-      - description: "How many alerts and failing rules to list. Default: 100. Maximum: 1,000."
+      - description: >-
+          Return only alerts in one of these states. An unhandled alert fires, and is not
+          acknowledged, silenced or inhibited.
+        in: query
+        name: state
+        required: false
+        schema:
+          items:
+            enum:
+            - firing
+            - pending
+            - unhandled
+            - acknowledged
+            - silenced
+            - inhibited
+            - retrying
+            type: string
+          type: array
+      - description: Return only the alerts with these fingerprints.
+        in: query
+        name: fingerprint
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "Sort by severity, then unhandled alerts first, then the newest first. Default: by urgency, the oldest first."
+        in: query
+        name: sort
+        required: false
+        schema:
+          enum:
+          - severity
+          type: string
+      - description: >-
+          A label. The alerts are sorted by severity, and listed in `groups`, at most
+          1,000 in all.
+        in: query
+        name: group_by
+        required: false
+        schema:
+          type: string
+      - description: "How many alerts of each group to list. Default: 5."
+        in: query
+        name: limit_per_group
+        required: false
+        schema:
+          type: integer
+      - description: "How many alerts, groups and failing rules to list. Default: 100. Maximum: 1,000."
         in: query
         name: limit_alerts
         required: false
@@ -2008,6 +2390,165 @@ paths:
       tags:
       - Rules and alerts
       x-role: read@TENANT
+  /api/v1/alerts/acknowledge:
+    post:
+      description: "An alert must have one of the `fingerprints` and match all of `filter`; at least one of the two is needed. The login is recorded, or `by` if the cluster needs none. An alert with the severity `none` is acknowledged only by its fingerprint. With `ifUnacknowledged`, alerts that are acknowledged already stay as they are: they count in `matched`, but not in `changed`."
+      operationId: post_api_v1_alerts_acknowledge
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                by:
+                  type: string
+                comment:
+                  type: string
+                filter:
+                  items:
+                    type: string
+                  type: array
+                fingerprints:
+                  items:
+                    type: string
+                  type: array
+                ifUnacknowledged:
+                  type: boolean
+              required: []
+              type: object
+        description: Acknowledge firing alerts
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      changed:
+                        type: integer
+                      matched:
+                        type: integer
+                    required:
+                    - matched
+                    - changed
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Acknowledge firing alerts
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Acknowledge firing alerts
+      tags:
+      - Rules and alerts
+      x-role: rules@TENANT
+  /api/v1/alerts/unacknowledge:
+    post:
+      operationId: post_api_v1_alerts_unacknowledge
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                by:
+                  type: string
+                filter:
+                  items:
+                    type: string
+                  type: array
+                fingerprints:
+                  items:
+                    type: string
+                  type: array
+              required: []
+              type: object
+        description: Take acknowledgements back
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      changed:
+                        type: integer
+                      matched:
+                        type: integer
+                    required:
+                    - matched
+                    - changed
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Take acknowledgements back
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Take acknowledgements back
+      tags:
+      - Rules and alerts
+      x-role: rules@TENANT
   /api/v1/analysis/advise:
     get:
       description: "`amount` is the number in `saving`. Hot shards are listed only with the role `read@*`."
@@ -2566,6 +3107,282 @@ paths:
       tags:
       - Probes of InfluxDB and Datadog clients
       x-role: write@TENANT
+  /api/v1/dashboard_check:
+    post:
+      description: >-
+        Nothing is stored. `panels` doesn't count rows. `problems` are the panels that
+        are not shown, each with a JSON pointer into the dashboard.
+      operationId: post_api_v1_dashboard_check
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: "The body holds Grafana's JSON in UTF-8: a dashboard, or an object that has it under the key `dashboard`."
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/DashboardReport"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Check which panels of a dashboard are shown
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Check which panels of a dashboard are shown
+      tags:
+      - Dashboards
+      x-role: read@TENANT
+  /api/v1/dashboards:
+    get:
+      description: They are sorted by title, and have neither `json` nor `report`.
+      operationId: get_api_v1_dashboards
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/Dashboard"
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List dashboards
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List dashboards
+      tags:
+      - Dashboards
+      x-role: read@TENANT
+    post:
+      description: >-
+        Its uid is the file's `uid`, or is derived from its title. Saving the stored
+        text again changes nothing. The response has no `json`.
+      operationId: post_api_v1_dashboards
+      parameters:
+      - description: "The revision that the stored dashboard must have, or 0 if it must not exist. Default: replace any."
+        in: query
+        name: revision
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: "The body holds Grafana's JSON in UTF-8: a dashboard, or an object that has it under the key `dashboard`."
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Dashboard"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Save a dashboard
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "409":
+          $ref: "#/components/responses/Json409"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Save a dashboard
+      tags:
+      - Dashboards
+      x-role: rules@TENANT
+  "/api/v1/dashboards/{uid}":
+    delete:
+      operationId: delete_api_v1_dashboards_uid
+      parameters:
+      - description: The uid of the dashboard.
+        in: path
+        name: uid
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete a dashboard
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a dashboard
+      tags:
+      - Dashboards
+      x-role: rules@TENANT
+    get:
+      description: "`json` is the text that was saved, byte for byte. It may begin with a byte order mark."
+      operationId: get_api_v1_dashboards_uid
+      parameters:
+      - description: The uid of the dashboard.
+        in: path
+        name: uid
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Dashboard"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get a dashboard
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a dashboard
+      tags:
+      - Dashboards
+      x-role: read@TENANT
   /api/v1/features:
     get:
       operationId: get_api_v1_features
@@ -5596,6 +6413,70 @@ paths:
       tags:
       - Status
       x-role: any
+  /api/v1/status/caller:
+    get:
+      description: "`name` is null if the cluster needs no login. `tenant` is the tenant of a request that names none. `tenants` are those that the login may read; for `read@*`, they are those that have limits or credentials. `time` is the node's clock, in milliseconds."
+      operationId: get_api_v1_status_caller
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      name:
+                        anyOf:
+                        - type: string
+                        - type: "null"
+                      scopes:
+                        items:
+                          type: string
+                        type: array
+                      tenant:
+                        type: string
+                      tenants:
+                        items:
+                          type: string
+                        type: array
+                      time:
+                        type: integer
+                    required:
+                    - name
+                    - scopes
+                    - tenant
+                    - tenants
+                    - time
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the login of the request
+        "401":
+          $ref: "#/components/responses/Json401"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the login of the request
+      tags:
+      - Access and limits
+      x-role: any
   /api/v1/status/cardinality:
     get:
       description: >-
@@ -5791,6 +6672,74 @@ paths:
       tags:
       - Status
       x-role: read@*
+  /api/v1/status/limits:
+    get:
+      description: "`own` is true for a limit that was set for this tenant."
+      operationId: get_api_v1_status_limits
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      limits:
+                        items:
+                          properties:
+                            name:
+                              type: string
+                            own:
+                              type: boolean
+                            value:
+                              type: string
+                          required:
+                          - name
+                          - value
+                          - own
+                          type: object
+                        type: array
+                      tenant:
+                        type: string
+                    required:
+                    - tenant
+                    - limits
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the limits of a tenant
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the limits of a tenant
+      tags:
+      - Access and limits
+      x-role: read@TENANT
   /api/v1/status/membership:
     get:
       description: >-
@@ -11111,6 +12060,12 @@ components:
           schema:
             $ref: "#/components/schemas/Error"
       description: The object does not exist.
+    Json409:
+      content:
+        application/json:
+          schema:
+            $ref: "#/components/schemas/Error"
+      description: The object is not at the revision that the request expects.
     Json413:
       content:
         application/json:
@@ -11252,6 +12207,69 @@ components:
       - amount
       - action
       type: object
+    AlertCounts:
+      properties:
+        acknowledged:
+          type: integer
+        critical:
+          type: integer
+        failingReceivers:
+          items:
+            properties:
+              alerts:
+                type: integer
+              integration:
+                type: string
+              lastError:
+                type: string
+              receiver:
+                type: string
+            required:
+            - receiver
+            - integration
+            - alerts
+            - lastError
+            type: object
+          type: array
+        failingRules:
+          type: integer
+        firing:
+          type: integer
+        rules:
+          type: integer
+        severities:
+          items:
+            properties:
+              firing:
+                type: integer
+              severity:
+                type: string
+              unhandled:
+                type: integer
+            required:
+            - severity
+            - firing
+            - unhandled
+            type: object
+          type: array
+        suppressed:
+          type: integer
+        unhandled:
+          type: integer
+        unhandledCritical:
+          type: integer
+      required:
+      - firing
+      - unhandled
+      - acknowledged
+      - suppressed
+      - critical
+      - unhandledCritical
+      - severities
+      - failingReceivers
+      - rules
+      - failingRules
+      type: object
     AlertEvent:
       properties:
         detail:
@@ -11263,6 +12281,9 @@ components:
           - notified
           - failed
           - quiet
+          - acknowledged
+          - unacknowledged
+          - escalated
           type: string
         receiver:
           type: string
@@ -11346,7 +12367,35 @@ components:
             - lastError
             type: object
           type: array
+        groups:
+          items:
+            properties:
+              alerts:
+                items:
+                  $ref: "#/components/schemas/SummaryAlert"
+                type: array
+              critical:
+                type: integer
+              matched:
+                type: integer
+              pending:
+                type: integer
+              unhandled:
+                type: integer
+              value:
+                type: string
+            required:
+            - value
+            - matched
+            - unhandled
+            - critical
+            - pending
+            - alerts
+            type: object
+          type: array
         matched:
+          type: integer
+        matchedGroups:
           type: integer
       required:
       - counts
@@ -11541,6 +12590,77 @@ components:
       required:
       - name
       - value
+      type: object
+    Dashboard:
+      properties:
+        bytes:
+          type: integer
+        json:
+          type: string
+        report:
+          $ref: "#/components/schemas/DashboardReport"
+        revision:
+          type: integer
+        tags:
+          items:
+            type: string
+          type: array
+        title:
+          type: string
+        uid:
+          type: string
+        updatedAt:
+          format: date-time
+          type: string
+        updatedBy:
+          type: string
+      required:
+      - uid
+      - title
+      - tags
+      - revision
+      - updatedAt
+      - updatedBy
+      - bytes
+      type: object
+    DashboardReport:
+      properties:
+        panels:
+          type: integer
+        problems:
+          items:
+            properties:
+              missing:
+                items:
+                  type: string
+                type: array
+              path:
+                type: string
+              title:
+                type: string
+            required:
+            - path
+            - title
+            - missing
+            type: object
+          type: array
+        shown:
+          type: integer
+        title:
+          type: string
+        uid:
+          type: string
+        warnings:
+          items:
+            type: string
+          type: array
+      required:
+      - uid
+      - title
+      - panels
+      - shown
+      - problems
+      - warnings
       type: object
     Delivery:
       properties:
@@ -12655,6 +13775,20 @@ components:
       type: object
     SummaryAlert:
       properties:
+        acknowledgement:
+          properties:
+            at:
+              format: date-time
+              type: string
+            by:
+              type: string
+            comment:
+              type: string
+          required:
+          - by
+          - at
+          - comment
+          type: object
         activeAt:
           format: date-time
           type: string
@@ -12662,6 +13796,10 @@ components:
           additionalProperties:
             type: string
           type: object
+        fingerprint:
+          type: string
+        generatorURL:
+          type: string
         labels:
           additionalProperties:
             type: string
@@ -12674,14 +13812,30 @@ components:
               type: array
             inhibited:
               type: boolean
+            nextEscalation:
+              properties:
+                at:
+                  format: date-time
+                  type: string
+                receiver:
+                  type: string
+              required:
+              - receiver
+              - at
+              type: object
             receivers:
               items:
                 type: string
               type: array
             silenced:
               type: boolean
+            silencedBy:
+              items:
+                type: string
+              type: array
           required:
           - silenced
+          - silencedBy
           - inhibited
           - receivers
           - deliveries
@@ -12714,6 +13868,7 @@ components:
       - annotations
       - urgency
       - activeAt
+      - fingerprint
       type: object
     Target:
       properties:
