@@ -104,6 +104,12 @@ impl Pool {
         Pool { plan, members }
     }
 
+    /// The targets that are scraped.
+    pub(crate) fn targets(&self) -> Vec<Arc<Target>> {
+        let members = self.members.lock().clone();
+        members.active.keys().cloned().collect()
+    }
+
     /// The targets, and why some may be missing. Without `details`, targets have only id and last scrape.
     pub(crate) fn show(&self, details: bool) -> (ScrapeJob, Vec<String>) {
         let (job, members) = (self.plan.borrow().job.clone(), self.members.lock().clone());

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorate_proto::v1::ListTargetsResponse;
+use quorate_series::Labels;
 use tokio_util::sync::CancellationToken;
 
 use crate::backend::{Backend, ScrapeOptions};
@@ -14,6 +15,10 @@ use crate::fed::{FedJob, TargetFeed};
 use crate::metrics::ScrapeMetrics;
 use crate::pool::{LoopStarter, Plan, Pool};
 use crate::slots::Shared;
+use crate::target::Target;
+
+/// The most targets with equal labels whose slots are compared. Any more are likely to share some.
+const MAX_COMPARED: usize = 100;
 
 /// The pools of a tenant, by job name.
 type Pools = BTreeMap<String, Arc<Pool>>;
@@ -126,6 +131,10 @@ impl Scraper {
                 "job {name}: the prometheus.yml has a job of this name too; remove that one"
             ));
         }
+        if details {
+            all.problems
+                .extend(shared_slots(own.configured.iter().chain(&own.fed)));
+        }
         for (name, pool) in own.configured.into_iter().chain(own.fed) {
             let (job, problems) = pool.show(details);
             all.jobs.push(job);
@@ -154,6 +163,41 @@ impl Drop for Scraper {
     fn drop(&mut self) {
         self.stop();
     }
+}
+
+/// Names the jobs with a target that has the labels of another, and slots at the same times. Only one can claim those.
+fn shared_slots<'a>(pools: impl Iterator<Item = (&'a String, &'a Arc<Pool>)>) -> Vec<String> {
+    let jobs: Vec<_> = pools
+        .map(|(name, pool)| (name.as_str(), pool.targets()))
+        .collect();
+    let mut lowest_ranks: HashMap<u64, u64> = HashMap::new();
+    for target in jobs.iter().flat_map(|(_, targets)| targets) {
+        let lowest = lowest_ranks.entry(target.id()).or_insert(target.rank);
+        *lowest = target.rank.min(*lowest);
+    }
+    let mut by_labels: HashMap<Labels, Vec<(&str, Arc<Target>)>> = HashMap::new();
+    let mut problems = Vec::new();
+    for (name, targets) in &jobs {
+        let mut problem = None;
+        for target in targets {
+            let target = target.moved(lowest_ranks.get(&target.id()) != Some(&target.rank));
+            let earlier = by_labels.entry(target.labels.clone()).or_default();
+            let other = earlier
+                .get(MAX_COMPARED - 1)
+                .or_else(|| earlier.iter().find(|(_, other)| other.shares_slots_with(&target)));
+            if let Some((other, _)) = other {
+                problem.get_or_insert_with(|| {
+                    format!(
+                        "job {name}: {} has the same labels as a target of job {other}, and of their scrapes in the same millisecond only one is stored; give them different labels",
+                        target.shown_url
+                    )
+                });
+            }
+            earlier.push((*name, target));
+        }
+        problems.extend(problem);
+    }
+    problems
 }
 
 /// Merges the response of another node into `all`: its newer scrapes and its problems.

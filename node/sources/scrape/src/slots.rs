@@ -3,7 +3,8 @@
 //! Slots are the same on all nodes, and samples have the time of their slot. The owner scrapes the target and then
 //! *claims* the slot by storing `scrape_duration_seconds`: the first value at a timestamp wins, and a second writer
 //! gets a conflict. Then it stores the samples, `up` last. So the stored series hold all that a new owner has to know:
-//! `up` gives the last slot, and the samples at that time give the live series.
+//! `up` gives the last slot, and the samples at that time give the live series. Targets with equal labels
+//! share `up`, and are told apart by the times of their slots.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -56,9 +57,11 @@ pub(crate) struct Shared {
     reads: Semaphore,
     /// One permit for each core, because more would only hold more bodies in memory.
     parsers: Semaphore,
-    /// How many targets of a tenant have these labels.
-    same_labels: Mutex<HashMap<(Arc<str>, Labels), usize>>,
+    same_labels: Mutex<SameLabels>,
 }
+
+/// The targets of a tenant that have these labels.
+type SameLabels = HashMap<(Arc<str>, Labels), Vec<Arc<Target>>>;
 
 impl Shared {
     pub(crate) fn new(backend: Arc<dyn Backend>, options: ScrapeOptions) -> Shared {
@@ -142,7 +145,13 @@ impl Slots {
     /// Scrapes whenever this node owns the target, until it is removed.
     pub(crate) async fn run(mut self) {
         let name = (self.key.tenant.clone(), self.key.claim.clone());
-        *self.shared.same_labels.lock().entry(name.clone()).or_default() += 1;
+        let listed = self.target.clone();
+        self.shared
+            .same_labels
+            .lock()
+            .entry(name.clone())
+            .or_default()
+            .push(listed.clone());
         loop {
             let term = tokio::select! {
                 biased;
@@ -165,7 +174,10 @@ impl Slots {
             .same_labels
             .lock()
             .entry(name.clone())
-            .and_replace_entry_with(|_, count| (count > 1).then(|| count - 1));
+            .and_replace_entry_with(|_, mut targets| {
+                targets.retain(|target| !Arc::ptr_eq(target, &listed));
+                (!targets.is_empty()).then_some(targets)
+            });
         self.sampler = None;
         // As in Prometheus, it has two intervals to come back.
         sleep(duration(2 * self.target.interval_ms)).await;
@@ -178,6 +190,7 @@ impl Slots {
     }
 
     async fn scrape_during(&mut self, term: Option<u64>) {
+        self.target = self.target.moved(self.is_outranked());
         let interval_ms = self.target.interval_ms;
         let current_ms = self.target.slot_ms(self.shared.backend.now_ms());
         // A late sample is better than a gap, but a new target can wait for its slot. The slot before may still be
@@ -205,13 +218,15 @@ impl Slots {
                 () = sleep(duration((slot_ms - self.shared.backend.now_ms()).min(interval_ms))) => {}
             }
             let now_ms = self.shared.backend.now_ms();
-            if now_ms >= slot_ms {
+            // An equal target of another job may have appeared meanwhile, and have this slot.
+            if now_ms >= slot_ms && (self.target.is_moved || !self.is_outranked()) {
                 // A slot that is over stays empty: what the target shows now wasn't true then.
                 let missed = (now_ms - slot_ms) / interval_ms;
                 self.shared.metrics.missed.inc_by(missed.unsigned_abs());
                 slot_ms += missed * interval_ms;
                 self.fill(slot_ms, term).await;
             }
+            self.target = self.target.moved(self.is_outranked());
             // Also if the clock was set back.
             slot_ms = self.target.slot_ms(now_ms) + interval_ms;
         }
@@ -463,10 +478,22 @@ impl Slots {
         let (up, now_ms) = (self.target.series(UP), self.shared.backend.now_ms());
         let span_ms = (now_ms - 4 * self.target.interval_ms - LOOKBACK_MS, now_ms);
         let found = self.read(&up, span_ms, limit).await?;
-        if let Some(last) = found.iter().find(|stored| stored.labels == up)
-            && Some(last.time_ms) != self.last_ms
-        {
-            (self.last_ms, self.live) = (is_alive(last).then_some(last.time_ms), None);
+        let Some(mut last) = found.into_iter().find(|stored| stored.labels == up) else {
+            return Ok(());
+        };
+        // Another target with these labels wrote it. That counts only if this one has no recent slot: it may replace the other.
+        if !self.target.is_slot(last.time_ms) {
+            let newest_ms = self.target.slot_ms(last.time_ms);
+            for slot_ms in [0, 1, 2].map(|slots| newest_ms - slots * self.target.interval_ms) {
+                let found = self.read(&up, (slot_ms, slot_ms), limit).await?;
+                if let Some(own) = found.into_iter().find(|stored| stored.labels == up) {
+                    last = own;
+                    break;
+                }
+            }
+        }
+        if Some(last.time_ms) != self.last_ms {
+            (self.last_ms, self.live) = (is_alive(&last).then_some(last.time_ms), None);
         }
         Ok(())
     }
@@ -477,15 +504,7 @@ impl Slots {
         if let Some(live) = &self.live {
             return live.clone();
         }
-        let origin = self
-            .target
-            .labels
-            .filter(|name| name == b"job" || name == b"instance");
-        let last_ms = self.last_ms.unwrap_or(until_ms);
-        let found = self
-            .read(&origin, (last_ms.min(until_ms), last_ms.max(until_ms)), limit)
-            .await
-            .unwrap_or_default();
+        let found = self.last_samples(until_ms, limit).await.unwrap_or_default();
         let kept = self.target.series(KEPT);
         let Some(kept) = found.iter().find(|stored| stored.labels == kept) else {
             return Arc::default();
@@ -503,6 +522,50 @@ impl Slots {
         } else {
             Arc::default()
         }
+    }
+
+    /// The last samples with the target's `job` and `instance`, between its last known slot and this time.
+    async fn last_samples(&self, until_ms: i64, limit: Duration) -> Result<Vec<Stored>, StoreError> {
+        let origin = self
+            .target
+            .labels
+            .filter(|name| name == b"job" || name == b"instance");
+        let (kept, last_ms) = (self.target.series(KEPT), self.last_ms.unwrap_or(until_ms));
+        let (from_ms, to_ms) = (last_ms.min(until_ms), last_ms.max(until_ms));
+        let found = self.read(&origin, (from_ms, to_ms), limit).await?;
+        let is_of_other = found
+            .iter()
+            .any(|stored| stored.labels == kept && !self.target.is_slot(stored.time_ms));
+        // The series of a target that this one replaces are taken over, but not those of one that runs beside it.
+        if !is_of_other || (!self.target.is_slot(last_ms) && !self.shares_labels()) {
+            return Ok(found);
+        }
+        for slot_ms in [to_ms, from_ms] {
+            if self.target.is_slot(slot_ms) && self.has(&kept, slot_ms, limit).await? {
+                return self.read(&origin, (slot_ms, slot_ms), limit).await;
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// Whether another target of the tenant has the same labels.
+    fn shares_labels(&self) -> bool {
+        let name = (self.key.tenant.clone(), self.key.claim.clone());
+        self.shared
+            .same_labels
+            .lock()
+            .get(&name)
+            .is_some_and(|targets| targets.len() > 1)
+    }
+
+    /// Whether an equal target of another job keeps the usual slots, so that this one needs others.
+    fn is_outranked(&self) -> bool {
+        let name = (self.key.tenant.clone(), self.key.claim.clone());
+        let outranks = |other: &Arc<Target>| other.rank < self.target.rank && other.id() == self.target.id();
+        let same_labels = self.shared.same_labels.lock();
+        same_labels
+            .get(&name)
+            .is_some_and(|targets| targets.iter().any(outranks))
     }
 
     /// Whether a series has a sample in a slot.

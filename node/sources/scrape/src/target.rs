@@ -1,5 +1,7 @@
 //! From the labels that discovery found to what is scraped, and when.
 
+use std::sync::Arc;
+
 use quorate_query::parse::{format_duration, parse_duration};
 use quorate_series::{Labels, LabelsBuilder};
 use xxhash_rust::xxh3::xxh3_64;
@@ -64,6 +66,10 @@ pub(crate) struct Target {
     pub interval_ms: i64,
     pub timeout_ms: i64,
     pub histograms: HistogramLabels,
+    /// A hash of the job's name, or 0 if that is the label `job`. Of the targets with one [id](Target::id), that with the
+    /// lowest rank keeps the slots, and the others are [moved](Target::moved).
+    pub rank: u64,
+    pub is_moved: bool,
 }
 
 /// What labels of a target say in place of its job's keys. Each label is the key between `__`.
@@ -170,6 +176,12 @@ impl Target {
             interval_ms,
             timeout_ms,
             histograms: HistogramLabels::read(&address, &labels)?,
+            rank: if get("job") == job.name {
+                0
+            } else {
+                xxh3_64(job.name.as_bytes())
+            },
+            is_moved: false,
         }))
     }
 
@@ -180,8 +192,35 @@ impl Target {
 
     /// When the slot began that holds this time. Targets are spread over the interval.
     pub(crate) fn slot_ms(&self, time_ms: i64) -> i64 {
-        let offset_ms = (self.id() % self.interval_ms.unsigned_abs()).cast_signed();
+        let hash = self.id() ^ if self.is_moved { self.rank } else { 0 };
+        let offset_ms = (hash % self.interval_ms.unsigned_abs()).cast_signed();
         time_ms - (time_ms - offset_ms).rem_euclid(self.interval_ms)
+    }
+
+    /// The target with slots that depend on its job too, or with the usual ones.
+    pub(crate) fn moved(self: &Arc<Self>, is_moved: bool) -> Arc<Target> {
+        if is_moved == self.is_moved {
+            return self.clone();
+        }
+        Arc::new(Target {
+            is_moved,
+            ..Target::clone(self)
+        })
+    }
+
+    /// Whether one of its slots begins at this time.
+    pub(crate) fn is_slot(&self, time_ms: i64) -> bool {
+        self.slot_ms(time_ms) == time_ms
+    }
+
+    /// Whether slots of both ever begin at the same time.
+    pub(crate) fn shares_slots_with(&self, other: &Target) -> bool {
+        // The distances between their slots differ by multiples of the intervals' greatest common divisor.
+        let (mut divisor, mut rest) = (self.interval_ms, other.interval_ms);
+        while rest != 0 {
+            (divisor, rest) = (rest, divisor % rest);
+        }
+        self.slot_ms(0).rem_euclid(divisor) == other.slot_ms(0).rem_euclid(divisor)
     }
 
     /// The series of this name that has only the target's labels.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_query::parse::format_duration;
 use quorate_relabel::Relabelling;
 use quorate_series::Labels;
 use quorate_yaml::{Fields, Value};
@@ -46,8 +47,11 @@ impl Settings {
         let mut new = self.clone();
         new.interval_ms = fields.duration_ms("scrape_interval").or(self.interval_ms);
         let timeout_ms = fields.duration_ms("scrape_timeout");
-        if timeout_ms.is_some_and(|ms| ms > new.interval_ms()) {
-            fields.error("`scrape_timeout` is longer than `scrape_interval`");
+        if let Some(ms) = timeout_ms.filter(|ms| *ms > new.interval_ms()) {
+            let (timeout, interval) = (format_duration(ms), format_duration(new.interval_ms()));
+            fields.error(format!(
+                "`scrape_timeout` is longer than `scrape_interval`: {timeout} > {interval}"
+            ));
         }
         new.timeout_ms = timeout_ms.or(Some(self.timeout_ms().min(new.interval_ms())));
         let mut protocols = Vec::new();

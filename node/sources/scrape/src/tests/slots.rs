@@ -238,3 +238,90 @@ async fn only_a_target_that_is_gone_gets_markers_also_from_a_new_owner() {
     world.run("a", 5).await;
     assert_eq!(world.history(), "a a a a b b -");
 }
+
+/// [`JOB`], and a job `k` with these keys whose target has the same URL and labels.
+fn with_equal_job(keys: &str) -> String {
+    format!("{JOB}}}, {{job_name: k, {JOB}, relabel_configs: [{{target_label: job, replacement: j}}], {keys}")
+}
+
+#[tokio::test(start_paused = true)]
+async fn equal_targets_of_two_jobs_keep_their_own_slots_and_series_in_a_failover() {
+    let (world, both) = (World::new().await, with_equal_job("sample_limit: 1"));
+    let config = read(&both).unwrap();
+    let targets = [0, 1].map(|at| target(&config.jobs[at]).moved(at == 1));
+    let slots = |target: &Target| -> Vec<(i64, String)> {
+        let writers = world.0.lock().writers.clone();
+        writers
+            .into_iter()
+            .filter(|(ms, _)| target.is_slot(*ms))
+            .collect()
+    };
+    world.configure(&both);
+    world.run("a", 2).await;
+    assert_eq!(world.1[0].targets("t", true).problems, [""; 0]);
+
+    // Each job has kept another metric, which is gone in its next scrape.
+    let mut expected = Vec::new();
+    for (target, name) in targets.iter().zip(["m", "n"]) {
+        let last_ms = slots(target).last().unwrap().0;
+        for name in [name, crate::samples::KEPT] {
+            world.0.lock().samples.insert((target.series(name), last_ms), 1.0);
+        }
+        expected.push((target.series(name), last_ms + 60_000));
+    }
+    world.run("", 1).await;
+    world.run("b", 1).await;
+    let mut markers = world.0.lock().samples.clone();
+    markers.retain(|_, value| value.is_nan());
+    assert_eq!(markers.into_keys().collect::<Vec<_>>(), expected);
+
+    world.configure("");
+    world.run("b", 5).await;
+    for target in &targets {
+        let writers: Vec<String> = slots(target).into_iter().map(|(_, writer)| writer).collect();
+        assert_eq!(writers, ["a", "a", "b", "b", "-"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_job_ends_no_series_of_an_equal_target() {
+    let world = World::new().await;
+    world.run("a", 1).await;
+    let (target, last_ms) = (
+        target(&read(JOB).unwrap().jobs[0]),
+        *world.0.lock().writers.keys().last().unwrap(),
+    );
+    for name in ["m", crate::samples::KEPT] {
+        world.0.lock().samples.insert((target.series(name), last_ms), 1.0);
+    }
+    // Its first slot comes before the next one of the older job.
+    world.configure(&with_equal_job("scrape_interval: 20s"));
+    world.run("a", 1).await;
+    assert!(world.0.lock().writers.len() > 2);
+    assert!(!world.0.lock().samples.values().any(|value| value.is_nan()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn equal_targets_whose_slots_meet_are_named() {
+    let world = World::new().await;
+    // Intervals without a common divisor meet, wherever they begin.
+    world.configure(&with_equal_job("scrape_interval: 60001ms"));
+    world.run("", 1).await;
+    let problems = world.1[0].targets("t", true).problems;
+    let words = "job k: http://t.invalid/metrics has the same labels as a target of job j";
+    assert!(
+        problems.len() == 1 && problems[0].starts_with(words),
+        "{problems:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_target_without_an_equal_one_has_the_slots_of_its_labels_and_url_in_any_job() {
+    let world = World::new().await;
+    world.configure(&with_equal_job("sample_limit: 1").replacen(JOB, "static_configs: []", 1));
+    world.run("", 1).await;
+    world.run("a", 3).await;
+    let usual = target(&read(JOB).unwrap().jobs[0]);
+    let writers = world.0.lock().writers.clone();
+    assert_eq!(writers.keys().filter(|ms| usual.is_slot(**ms)).count(), 3);
+}
