@@ -221,7 +221,7 @@ async fn targets(args: &TargetsArgs) -> anyhow::Result<()> {
         return print::line(targets.collect::<Value>());
     }
     if all.jobs.is_empty() {
-        return print::line(NOTHING);
+        return print::line(without_jobs(&all.problems));
     }
     if !args.dropped {
         return print::line(format!("{}\n{summary}", describe(&all.jobs)));
@@ -230,6 +230,15 @@ async fn targets(args: &TargetsArgs) -> anyhow::Result<()> {
         print::line(format!("{:?}", BTreeMap::from_iter(&target.discovered_labels)))?;
     }
     print::line(summary)
+}
+
+/// With a problem, the cause may be another one than a missing file: jobs also come from Kubernetes.
+fn without_jobs(problems: &[String]) -> &'static str {
+    if problems.is_empty() {
+        NOTHING
+    } else {
+        "this tenant has no scrape jobs; see the warnings"
+    }
 }
 
 /// Errors quote the output of targets, which must not control the terminal.
@@ -310,4 +319,15 @@ fn as_json(job: &str, target: &ScrapeTarget) -> Value {
             "error": last.error,
         })),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_suggested_only_if_no_warning_explains_the_missing_jobs() {
+        assert!(without_jobs(&[]).contains("scrape apply"));
+        assert!(without_jobs(&["node 1 can't watch".into()]).ends_with("see the warnings"));
+    }
 }

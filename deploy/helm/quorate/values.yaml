@@ -98,7 +98,7 @@ monitors:
   # The namespaces whose monitors may send the pod's token, and select targets of other tenants. null: the release's.
   trustedNamespaces: null
   # The namespaces in which monitors may name Secrets and ConfigMaps. The pod's token can then read all Secrets there, so
-  # the release's namespace, which has the authority, is refused.
+  # the release's namespace, which has the authority, is refused. Each must exist before the chart is installed.
   secretNamespaces: []
 
 # More keys of the nodes' configuration file. A change restarts the pods one by one.

@@ -89,6 +89,7 @@ fn child_runs_the_chart() {
     sandbox::prepare();
     let api = Api::start();
     validate();
+    follow_the_migration_guide();
     done("validated");
     let release = Release::install(api);
     let load = Load::start_with(release.client());
@@ -139,6 +140,23 @@ fn validate() {
             "{value}: {errors}"
         );
     }
+}
+
+/// The guide's values need no namespace but the stack's, and its loop writes a file for each dashboard.
+fn follow_the_migration_guide() {
+    let guide = include_str!("../../../docs/guides/from-kube-prometheus-stack.md");
+    let between = |start: &str, end: &str| guide.split_once(start).unwrap().1.split_once(end).unwrap().0;
+    fs::write("guide.yaml", between("```yaml\n", "```")).unwrap();
+    let objects = output(command("helm template --namespace default --values guide.yaml quorate").arg(CHART));
+    fs::write("objects.yaml", objects).unwrap();
+    run("kubectl create --dry-run=server --filename objects.yaml");
+
+    run("kubectl create configmap two --from-literal b.json=1 --from-literal c.json=2");
+    run("kubectl label configmap two grafana_dashboard=1");
+    fs::create_dir("dashboards").unwrap();
+    output(command("sh -ec").arg(between("mkdir dashboards\n", "quorate dashboards")));
+    let read = |key: &str| fs::read_to_string(format!("dashboards/two_{key}.json")).unwrap();
+    assert_eq!(["b", "c"].map(read), ["1", "2"]);
 }
 
 fn host(pod: u64) -> String {

@@ -90,6 +90,32 @@ impl<'a> Report<'a> {
         }
     }
 
+    /// Kubernetes has answered, with no object of the operator's kinds.
+    pub(crate) fn nothing_selected(&mut self) {
+        let config = &self.config.operator;
+        if config.selector.is_empty() {
+            return;
+        }
+        let place = if config.watched_namespaces.0.is_empty() {
+            ""
+        } else {
+            " in operator.watched_namespaces"
+        };
+        let problem = format!(
+            "no ServiceMonitor, PodMonitor or PrometheusRule{place} matches operator.selector={}; compare it with their labels",
+            config.selector
+        );
+        self.tell("", problem);
+    }
+
+    /// A namespace that is mapped by its name, but isn't watched.
+    pub(crate) fn unwatched(&mut self, namespace: &str) {
+        let problem = format!(
+            "the objects of namespace {namespace} are not used: it is in operator.namespaces, but not in operator.watched_namespaces"
+        );
+        self.tell(namespace, problem);
+    }
+
     pub(crate) fn failed_watch(&mut self, kind: Kind, namespace: &str, error: &dyn Display) {
         self.failure(
             namespace,

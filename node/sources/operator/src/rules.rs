@@ -139,7 +139,7 @@ impl Rules {
                 KIND,
                 name,
                 findings,
-                "is refused, and any earlier version stays in force",
+                "is refused (if an earlier version is still loaded, it stays in force)",
             );
         }
     }

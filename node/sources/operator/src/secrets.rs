@@ -198,6 +198,11 @@ impl Secrets {
         std::mem::take(&mut self.changes)
     }
 
+    /// Whether the keys of a source are known.
+    pub(crate) fn has_data(&self, source: &Source) -> bool {
+        self.entries.get(source).is_some_and(|entry| entry.data.is_some())
+    }
+
     /// The value of a key, or why there is none. `None`: the source hasn't been read yet, which a passing failure
     /// doesn't change.
     pub(crate) fn get(&self, source: &Source, key: &str) -> Option<Result<&str, String>> {

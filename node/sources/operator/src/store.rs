@@ -200,8 +200,28 @@ impl Store {
         own.map(|(scope, watch)| (scope.namespace.as_str(), watch))
     }
 
-    /// Reports the watches that fail, and the objects of namespaces without a tenant.
+    /// Whether the API server is known to have no selected object of the operator's kinds.
+    fn selects_nothing(&self) -> bool {
+        let watches = || Kind::CUSTOM.into_iter().flat_map(|kind| self.watches(kind));
+        let is_undefined = |watch: &Watch| matches!(watch.error, Some(RequestError::Api(ApiError::NotFound)));
+        Kind::CUSTOM
+            .into_iter()
+            .all(|kind| self.all(kind).next().is_none())
+            && watches().any(|(_, watch)| watch.is_current)
+            && watches().all(|(_, watch)| watch.is_current || is_undefined(watch))
+    }
+
+    /// Reports the settings that leave objects out, the watches that fail, and the objects of namespaces without a tenant.
     pub(crate) fn report(&self, report: &mut Report<'_>) {
+        if self.selects_nothing() {
+            report.nothing_selected();
+        }
+        let watched = &self.config.operator.watched_namespaces.0;
+        for entry in &self.config.operator.namespaces.0 {
+            if !watched.is_empty() && entry.namespace != "*" && !watched.contains(&entry.namespace) {
+                report.unwatched(&entry.namespace);
+            }
+        }
         for (scope, watch) in &self.watches {
             // Kubernetes deletes the objects before their definition. While some are known, a 404 has another cause.
             let may_be_undefined =

@@ -241,12 +241,22 @@ fn a_bad_monitor_is_named_and_stops_no_other() {
         (
             json!({"relabelings": [{"regex": "("}]}),
             none(),
-            "spec.podMetricsEndpoints[0]: `regex`",
+            "spec.podMetricsEndpoints[0].relabelings[0]: `regex`",
+        ),
+        (
+            json!({"metricRelabelings": [{"targetLabel": "a"}, {"targetLabel": "a", "regex": "("}]}),
+            none(),
+            "[0].metricRelabelings[1]: `regex`",
+        ),
+        (
+            json!({"scrapeTimeout": "1h"}),
+            none(),
+            "`scrapeTimeout` is longer than the default interval, operator.scrape_interval: 1h > ",
         ),
         (
             json!({"interval": "5s", "scrapeTimeout": "6s"}),
             none(),
-            "`scrape_timeout` is longer",
+            "`scrapeTimeout` is longer than `interval`: 6s > 5s",
         ),
         (json!({"relabelings": 7}), none(), "relabelings: expected a list"),
         (json!({"noProxy": "a"}), none(), "no_proxy needs proxy_url"),

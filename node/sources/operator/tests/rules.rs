@@ -44,7 +44,7 @@ fn the_leader_copies_rules_and_a_bad_one_keeps_its_last_version() {
     );
     node.await_problem(
         "a",
-        "PrometheusRule shop/big is refused, and any earlier version stays in force: too many rules",
+        "PrometheusRule shop/big is refused (if an earlier version is still loaded, it stays in force): too many rules",
     );
 
     server.put(&rule("shop/a", "g", "sum("));

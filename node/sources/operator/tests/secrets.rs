@@ -66,3 +66,15 @@ fn jobs_go_on_while_a_new_secret_fails_to_be_read() {
     node.await_problem("a", "the account needs `get`");
     assert_eq!(node.scraper.jobs("a"), ["podMonitor/shop/n/0"]);
 }
+
+#[test]
+fn an_error_names_the_field_that_is_wrong() {
+    let server = ApiServer::start();
+    server.put(&secret("shop/login"));
+    server.put(&monitor("shop/name", "other"));
+    let endpoint = json!({"bearerTokenSecret": {"name": "login", "key": "other"}});
+    server.put(&pod_monitor("shop/key", endpoint, json!({})));
+    let node = Node::start(&server, &[("*", "a")], |_| {});
+    node.await_problem("a", "bearerTokenSecret.name: Secret shop/other doesn't exist");
+    node.await_problem("a", "bearerTokenSecret.key: Secret shop/login has no text");
+}

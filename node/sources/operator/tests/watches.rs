@@ -92,3 +92,29 @@ fn only_the_kubelets_are_found_in_a_namespace_without_a_watch() {
     );
     assert_eq!(node.problems("default").len(), 1);
 }
+
+#[test]
+fn a_selector_that_matches_nothing_and_a_mapped_namespace_without_a_watch_are_named() {
+    let server = ApiServer::start();
+    server.answer("servicemonitors", 404);
+    let node = Node::start(&server, &[("shop", "a"), ("pay", "b")], |config| {
+        config.operator.selector = "release=x".into();
+        config.operator.watched_namespaces.0 = vec!["shop".into()];
+    });
+    node.await_problem(
+        "a",
+        "in operator.watched_namespaces matches operator.selector=release=x",
+    );
+    node.await_problem(
+        "b",
+        "namespace pay are not used: it is in operator.namespaces, but",
+    );
+
+    let mut monitor = pod_monitor("shop/m", json!({}), json!({}));
+    monitor["metadata"]["labels"] = json!({"release": "x"});
+    server.put(&monitor);
+    await_eq(
+        || node.problems("a").iter().any(|it| it.contains("operator.")),
+        false,
+    );
+}

@@ -190,15 +190,20 @@ impl HttpReader<'_> {
                 );
             }
             Some(source) => {
+                let field = if self.secrets.has_data(&source) {
+                    "key"
+                } else {
+                    "name"
+                };
                 match self.secrets.get(&source, &key) {
                     Some(Ok(found)) => value = Some(found.to_owned()),
                     Some(Err(why)) if is_optional => {
                         reference.error(
-                            "name",
+                            field,
                             &format!("{why}; as for the operator, `optional` has no effect"),
                         );
                     }
-                    Some(Err(why)) => reference.error("name", &why),
+                    Some(Err(why)) => reference.error(field, &why),
                     None => self.is_waiting = true,
                 }
                 self.sources.insert(source);

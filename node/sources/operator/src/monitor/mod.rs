@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use self::fields::{Fields, Keys};
 use self::http::HttpReader;
-use self::relabelings::{TargetLabels, own_relabelings};
+use self::relabelings::{OF_RULE, TargetLabels, own_relabelings};
 use crate::object::{Kind, Name, to_yaml};
 use crate::report::Findings;
 use crate::secrets::{Secrets, Source};
@@ -100,22 +100,33 @@ impl Monitor {
             job.insert("job_name".into(), format!("{prefix}/{name}/{at}").into());
             endpoint.rename(&OF_ENDPOINT, &mut job);
             http.read(&mut endpoint, &mut job);
-            job.insert("relabel_configs".into(), labels.relabelings(&mut endpoint).into());
-            job.insert(
-                "metric_relabel_configs".into(),
-                own_relabelings(&mut endpoint, "metricRelabelings").into(),
-            );
-            written.push((endpoint.path.clone(), job));
+            let mut rules = Vec::new();
+            for (field, key, mut all) in [
+                (
+                    "relabelings",
+                    "relabel_configs",
+                    labels.relabelings(&mut endpoint),
+                ),
+                ("metricRelabelings", "metric_relabel_configs", Vec::new()),
+            ] {
+                let own = own_relabelings(&mut endpoint, field);
+                all.extend(own.iter().map(|(_, rule)| rule.clone()));
+                job.insert(key.into(), all.into());
+                rules.extend(own);
+            }
+            written.push(Endpoint {
+                path: endpoint.path.clone(),
+                job,
+                rules,
+            });
             endpoint.finish();
         }
         let (mut findings, mut jobs) = (findings.into_inner(), Vec::new());
         if findings.errors.is_empty() && !http.is_waiting {
-            for (path, job) in written {
-                match read_job(job, config, http.may_name_files) {
+            for endpoint in written {
+                match read_job(&endpoint.job, config, http.may_name_files) {
                     Ok(job) => jobs.push(job),
-                    Err(errors) => findings
-                        .errors
-                        .extend(errors.iter().map(|error| format!("{path}: {error}"))),
+                    Err(errors) => findings.errors.extend(endpoint.locate(errors, config)),
                 }
             }
         }
@@ -124,6 +135,48 @@ impl Monitor {
             findings,
             sources: http.sources,
         }
+    }
+}
+
+/// An endpoint whose job is written, but not yet checked.
+struct Endpoint {
+    path: String,
+    job: Keys,
+    /// The monitor's own relabelings in the job, each after its path.
+    rules: Vec<(String, Value)>,
+}
+
+impl Endpoint {
+    /// The errors of its job, with the paths and the names of the monitor's fields.
+    fn locate(&self, mut errors: Vec<String>, config: &Config) -> Vec<String> {
+        let mut located = Vec::new();
+        // Errors have no positions, so each rule is read alone.
+        for (path, rule) in &self.rules {
+            let mut alone = Keys::new();
+            alone.insert("job_name".into(), "rule".into());
+            alone.insert("relabel_configs".into(), json!([rule]));
+            for error in read_job(&alone, config, false).err().unwrap_or_default() {
+                errors.retain(|other| *other != error);
+                located.push(format!("{path}: {}", self.with_field_names(error)));
+            }
+        }
+        for error in errors {
+            located.push(format!("{}: {}", self.path, self.with_field_names(error)));
+        }
+        located
+    }
+
+    fn with_field_names(&self, mut error: String) -> String {
+        if !self.job.contains_key("scrape_interval") {
+            error = error.replace(
+                "`scrape_interval`",
+                "the default interval, operator.scrape_interval",
+            );
+        }
+        for (field, key) in OF_SPEC.iter().chain(&OF_ENDPOINT).chain(&OF_RULE) {
+            error = error.replace(&format!("`{key}`"), &format!("`{field}`"));
+        }
+        error
     }
 }
 
@@ -147,7 +200,7 @@ fn shared_keys(spec: &mut Fields<'_>) -> Keys {
     keys
 }
 
-fn read_job(job: Keys, config: &Config, may_name_files: bool) -> Result<FedJob, Vec<String>> {
+fn read_job(job: &Keys, config: &Config, may_name_files: bool) -> Result<FedJob, Vec<String>> {
     let (interval, timeout) = (config.operator.scrape_interval, config.operator.scrape_timeout);
     let global = json!({
         "scrape_interval": format!("{}ms", interval.as_millis()),

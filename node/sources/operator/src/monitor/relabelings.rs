@@ -41,7 +41,7 @@ impl TargetLabels {
         }
     }
 
-    /// The `relabel_configs` of an endpoint.
+    /// The `relabel_configs` that come before an endpoint's own.
     pub(super) fn relabelings(&self, endpoint: &mut Fields<'_>) -> Vec<Value> {
         let port = self.port(endpoint);
         let keep_port = port
@@ -87,7 +87,6 @@ impl TargetLabels {
         if let Some(port) = port.filter(|port| port.names_endpoint) {
             rules.push(json!({"target_label": "endpoint", "replacement": port.value}));
         }
-        rules.extend(own_relabelings(endpoint, "relabelings"));
         rules
     }
 
@@ -127,24 +126,27 @@ impl TargetLabels {
     }
 }
 
-/// The monitor's rules under a key, with Prometheus's names for their fields.
-pub(super) fn own_relabelings(endpoint: &mut Fields<'_>, key: &str) -> Vec<Value> {
-    const NAMES: [(&str, &str); 5] = [
-        ("action", "action"),
-        ("sourceLabels", "source_labels"),
-        ("targetLabel", "target_label"),
-        ("regex", "regex"),
-        ("modulus", "modulus"),
-    ];
+/// The fields of a rule, and Prometheus's names for them.
+pub(super) const OF_RULE: [(&str, &str); 5] = [
+    ("action", "action"),
+    ("sourceLabels", "source_labels"),
+    ("targetLabel", "target_label"),
+    ("regex", "regex"),
+    ("modulus", "modulus"),
+];
+
+/// The monitor's rules under a key, each after its path, with Prometheus's names for their fields.
+pub(super) fn own_relabelings(endpoint: &mut Fields<'_>, key: &str) -> Vec<(String, Value)> {
     let rules = endpoint.sections(key).into_iter().map(|mut fields| {
         let mut rule = Keys::new();
-        fields.rename(&NAMES, &mut rule);
+        fields.rename(&OF_RULE, &mut rule);
         // For these two, an empty text differs from the default.
         for key in ["separator", "replacement"] {
             rule.extend(fields.take_exactly(key).map(|value| (key.to_owned(), value)));
         }
+        let path = fields.path.clone();
         fields.finish();
-        Value::Object(rule)
+        (path, Value::Object(rule))
     });
     rules.collect()
 }
