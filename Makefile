@@ -101,15 +101,19 @@ endif
 test test-long test-conda: export QUORATE_TEST_REQUIRE := 1
 
 # The runner comes last, so that its summary is the last line. The web UI is tested with the program that was built for
-# the runner.
+# the runner. BESIDE names a target to run at the same time as the web UI's tests.
 .PHONY: test
 test: export QUORATE_SIM_SECONDS ?= 20
 test: ## Run the quick tests: all unit tests, the simulation, the web UI, and a cluster test of each capability
 	@scripts/setup.sh test
 	@$(RUN_TESTS) --no-run
 	@$(CARGO) test $(LOCKED) --workspace --doc --quiet
-	@scripts/ui.sh test
+	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target test-ui $(BESIDE)
 	@$(RUN_TESTS)
+
+.PHONY: test-ui
+test-ui: ## Run the tests of the web UI, against the binary of `make build`
+	@scripts/ui.sh test
 
 # A long test is an ignored one, unless the start of its name says that it is ignored for another reason.
 .PHONY: test-long
