@@ -50,7 +50,10 @@ const ONLY_PARSED: &[(&str, &str)] = &[
     ("quorate cert", "makes folders, once"),
     ("quorate diagnose Slow", "needs an alert; diagnose.rs runs it"),
     ("quorate diagnose 'Slow", "the same"),
-    ("quorate alerts ack", "needs a firing alert; escalation.rs runs it"),
+    (
+        "quorate alerts ack",
+        "needs a firing alert; escalation.rs runs it",
+    ),
     ("quorate alerts unack", "the same"),
     ("quorate alerts test", "tells a receiver"),
     (

@@ -220,31 +220,6 @@ fn each_contradiction_is_named_with_its_line() {
             "kafka: {topics: a=avro}\n",
             "q.yaml:3:17: kafka.topics: expected one of remote_write",
         ),
-        (
-            ONE,
-            "operator: {namespaces: shop}\n",
-            "expected namespaces with their tenants",
-        ),
-        (
-            ONE,
-            "operator: {namespaces: [a=x, a=y]}\n",
-            "expected each namespace once",
-        ),
-        (
-            ONE,
-            "operator: {namespaces: a=x, trusted_namespaces: b}\n",
-            "expected a tenant for b",
-        ),
-        (
-            ONE,
-            "operator: {watched_namespaces: a/b}\n",
-            "expected the name of a namespace",
-        ),
-        (
-            ONE,
-            "operator: {kubelet_service: kubelet}\n",
-            "expected NAMESPACE/NAME",
-        ),
         (ONE, "kafka: {tls_ca_file: a}\n", "kafka.tls: expected true"),
         (
             ONE,
@@ -412,6 +387,26 @@ fn each_contradiction_is_named_with_its_line() {
             "grpc_advertise: expected a:1, as peers says for this node",
         ),
         ("peers: []\n", "peers: expected once, found again"),
+        (
+            "operator: {namespaces: shop}\n",
+            "expected namespaces with their tenants",
+        ),
+        (
+            "operator: {namespaces: [a=x, a=y]}\n",
+            "expected each namespace once",
+        ),
+        (
+            "operator: {namespaces: a=x, trusted_namespaces: b}\n",
+            "expected a tenant for b",
+        ),
+        (
+            "operator: {watched_namespaces: a/b}\n",
+            "expected the name of a namespace",
+        ),
+        (
+            "operator: {kubelet_service: kubelet}\n",
+            "expected NAMESPACE/NAME",
+        ),
     ] {
         let found = errors(&format!("node_id: 1\n{peers}{added}"));
         assert!(

@@ -274,21 +274,12 @@ impl WritePath {
                     return (outcome, learnt);
                 }
             };
-            for mut rejection in committed.outcome.rejections {
-                if rejection.reason == RejectReason::TenantSeriesLimit {
-                    if more_quota {
-                        undecided += rejection.samples;
-                        continue;
-                    }
-                    rejection.first += &tenant_limit_advice(view, placer.tenant);
-                } else if rejection.reason == RejectReason::SeriesLimit {
-                    rejection.first +=
-                        "; to raise the limit: quorate cluster limits set max_series_per_shard=N";
+            for rejection in committed.outcome.rejections {
+                if more_quota && rejection.reason == RejectReason::TenantSeriesLimit {
+                    undecided += rejection.samples;
+                } else {
+                    report_rejection(&mut outcome.report.rejections, rejection, view, placer.tenant);
                 }
-                let reason = rejection.reason.as_str();
-                refuse(&mut outcome.report.rejections, reason, rejection.samples, || {
-                    rejection.first
-                });
             }
             // They are in ascending order.
             let unknown = &committed.outcome.unknown_ids;
@@ -440,6 +431,18 @@ fn advise_backfill(refusals: &mut [Refused], format_level: u32) {
             "; filling in the past needs a newer format level: upgrade all nodes, then run `quorate cluster finalize`"
         };
     }
+}
+
+/// Adds a shard's rejection to the report, with advice if a limit of series has caused it.
+fn report_rejection(refused: &mut Vec<Refused>, mut rejection: Rejection, view: &View, tenant: &str) {
+    if rejection.reason == RejectReason::TenantSeriesLimit {
+        rejection.first += &tenant_limit_advice(view, tenant);
+    } else if rejection.reason == RejectReason::SeriesLimit {
+        rejection.first += "; to raise the limit: quorate cluster limits set max_series_per_shard=N";
+    }
+    refuse(refused, rejection.reason.as_str(), rejection.samples, || {
+        rejection.first
+    });
 }
 
 fn tenant_limit_advice(view: &View, tenant: &str) -> String {

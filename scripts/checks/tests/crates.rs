@@ -111,6 +111,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "operator",
         &[
+            "yaml",
             "proto",
             "series",
             "alerting",
