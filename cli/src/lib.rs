@@ -38,6 +38,7 @@ pub mod rules;
 pub mod scrape;
 pub mod series;
 mod state_file;
+mod stoppage;
 mod table;
 mod time;
 pub mod traces;

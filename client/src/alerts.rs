@@ -6,6 +6,9 @@ use crate::query::ReadLevel;
 use quorate_proto::v1;
 use std::collections::HashMap;
 
+/// In the response of `SearchRules`: why alerting has stopped, if it has.
+const STOPPAGE_HEADER: &str = "quorate-alerting-stoppage";
+
 /// Defines methods that send one request and return its response.
 macro_rules! calls {
     ($($name:ident($message:ident) -> $answer:ident;)*) => {
@@ -89,6 +92,22 @@ impl Client {
                 groups.extend(message.groups);
             }
             Ok(groups)
+        })
+        .await
+    }
+
+    /// Why no rules are evaluated or no notifications are sent, if that is so. Alerts may then be out of date.
+    pub async fn alerting_stoppage(&self) -> Result<Option<String>, ClientError> {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
+            let few = v1::SearchRulesRequest {
+                only_failed: true,
+                ..v1::SearchRulesRequest::default()
+            };
+            let request = self.request(few, Some(attempt.timeout));
+            let reply = attempt.alerts().search_rules(request).await;
+            let reply = reply.map_err(|status| attempt.error(&status))?;
+            let why = reply.metadata().get(STOPPAGE_HEADER);
+            Ok(why.and_then(|why| why.to_str().ok()).map(str::to_owned))
         })
         .await
     }

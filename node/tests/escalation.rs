@@ -80,6 +80,7 @@ fn an_acknowledgement_and_the_wait_for_an_escalation_outlive_their_leader() {
         [&counts["firing"], &counts["unhandled"], &counts["acknowledged"]],
         [3, 1, 2]
     );
+    assert!(counts["stoppage"].is_null(), "{counts}");
     let history = data(
         &other,
         "/api/v1/alert_events",

@@ -48,8 +48,19 @@ pub(super) async fn run(args: HistoryArgs) -> anyhow::Result<()> {
     let since_ms = args
         .since
         .map_or(i64::MIN, |since| now_ms().saturating_sub(millis(since)));
-    let mut events = args.connect.client().await?.alert_events().await?;
+    let client = args.connect.client().await?;
+    let mut events = client.alert_events().await?;
+    crate::stoppage::warn(&client).await;
     let recorded = events.len();
+    if let Some(oldest) = events
+        .first()
+        .filter(|oldest| !args.json && oldest.time_ms > since_ms)
+    {
+        print::note(format_args!(
+            "the history begins at {}; only the newest events are kept (alerting.max_events)",
+            show_second(oldest.time_ms)
+        ));
+    }
     if !matchers.is_empty() {
         keep_matching(&mut events, &matchers);
     }

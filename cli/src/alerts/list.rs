@@ -43,7 +43,9 @@ pub(super) async fn run(args: ListArgs) -> anyhow::Result<()> {
         state: args.state.unwrap_or_default(),
         limit: args.limit.or((!args.json).then_some(TABLE_ROWS)),
     };
-    let (alerts, counts) = search(&args.connect.client().await?, &wanted).await?;
+    let client = args.connect.client().await?;
+    let (alerts, counts) = search(&client, &wanted).await?;
+    crate::stoppage::warn(&client).await;
     if args.json {
         // Serialise each alert immediately, because a JSON tree takes many times the memory.
         let alerts: Vec<String> = alerts

@@ -25,7 +25,7 @@ use crate::group::RULES_TABLE;
 use crate::message::{Call, Message, is_read};
 use crate::plan::may_call;
 use crate::ruler::Ruler;
-use crate::{counts, questions};
+use crate::{counts, questions, stoppage};
 
 /// Longest wait for an answer, elections included.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -62,6 +62,7 @@ impl RulerApi for Ruler {
                         .await
                         .map(RulerResponse::Counts);
                 }
+                RulerRequest::Stoppage => return self.stoppage(&name).await.map(RulerResponse::Stoppage),
                 request if view.level >= level::STAGED_CHANGES && is_read(&request) => {
                     self.call(Message::Packed { tenant, request }).await
                 }
@@ -82,6 +83,10 @@ impl RulerApi for Ruler {
         }
         .boxed()
     }
+}
+
+fn unexpected() -> ApiError {
+    ApiError::new(ErrorCode::Internal, "an unexpected answer about alerts")
 }
 
 /// During an upgrade the leader may be of a release that can't evaluate Quorate's own functions.
@@ -112,16 +117,28 @@ pub(crate) fn refuse_own_functions(request: &RulerRequest) -> Result<(), ApiErro
 impl Ruler {
     async fn count(&self, tenant: &Arc<str>) -> Result<AlertCounts, ApiError> {
         let ask = |request| self.ask(tenant.clone(), request);
-        match tokio::try_join!(ask(RulerRequest::Alerts), ask(RulerRequest::RuleGroups))? {
-            (RulerResponse::Alerts(alerts), RulerResponse::Rules(groups)) => {
-                Ok(off_worker(!alerts.is_empty(), move || {
-                    counts::count(&alerts, &groups)
-                }))
-            }
-            _ => Err(ApiError::new(
-                ErrorCode::Internal,
-                "an unexpected answer about alerts",
-            )),
+        let (alerts, groups, stopped) = tokio::join!(
+            ask(RulerRequest::Alerts),
+            ask(RulerRequest::RuleGroups),
+            stoppage::of_cluster(self)
+        );
+        let (RulerResponse::Alerts(alerts), RulerResponse::Rules(groups)) = (alerts?, groups?) else {
+            return Err(unexpected());
+        };
+        let now_ms = self.clock.now_ms();
+        Ok(off_worker(!alerts.is_empty(), move || AlertCounts {
+            stoppage: stopped.or_else(|| stoppage::of_rules(&groups)),
+            ..counts::count(&alerts, &groups, now_ms)
+        }))
+    }
+
+    async fn stoppage(&self, tenant: &Arc<str>) -> Result<Option<String>, ApiError> {
+        if let Some(why) = stoppage::of_cluster(self).await {
+            return Ok(Some(why));
+        }
+        match self.ask(tenant.clone(), RulerRequest::RuleGroups).await? {
+            RulerResponse::Rules(groups) => Ok(stoppage::of_rules(&groups)),
+            _ => Err(unexpected()),
         }
     }
 

@@ -17,6 +17,8 @@ const MAX_SEVERITY: usize = 64;
 /// An answer is reused for this many times as long as it took, up to [`MAX_REUSE`].
 const REUSE_FACTOR: u32 = 10;
 const MAX_REUSE: Duration = Duration::from_secs(5);
+/// A group is late once two intervals, its last evaluation's duration and this much have passed.
+const GRACE_MS: i64 = 60_000;
 
 /// An answer and its end. Whoever computes it holds the lock.
 type Slot = Arc<tokio::sync::Mutex<Option<(AlertCounts, Instant)>>>;
@@ -62,7 +64,7 @@ impl CountsCache {
     }
 }
 
-pub(crate) fn count(alerts: &[ToldAlert], groups: &[LoadedGroup]) -> AlertCounts {
+pub(crate) fn count(alerts: &[ToldAlert], groups: &[LoadedGroup], now_ms: i64) -> AlertCounts {
     let rules = || groups.iter().flat_map(|group| &group.rules);
     let mut counts = AlertCounts {
         failing_receivers: failing_receivers(alerts),
@@ -70,6 +72,18 @@ pub(crate) fn count(alerts: &[ToldAlert], groups: &[LoadedGroup]) -> AlertCounts
         failing_rules: rules().filter(|rule| !rule.last_error.is_empty()).count(),
         ..AlertCounts::default()
     };
+    for group in groups {
+        let sound = group
+            .rules
+            .iter()
+            .filter(|rule| rule.last_error.is_empty())
+            .count();
+        if group.last_tick_ms == 0 {
+            counts.new_rules += sound;
+        } else if is_late(group, now_ms) {
+            counts.late_rules += sound;
+        }
+    }
     let mut severities: BTreeMap<(Severity, String), (usize, usize)> = BTreeMap::new();
     for told in alerts {
         let rank = Severity::of(&told.alert.labels);
@@ -101,6 +115,17 @@ pub(crate) fn count(alerts: &[ToldAlert], groups: &[LoadedGroup]) -> AlertCounts
     counts
 }
 
+fn is_late(group: &LoadedGroup, now_ms: i64) -> bool {
+    let took_ms = group
+        .rules
+        .iter()
+        .map(|rule| i64::try_from(rule.evaluation_us / 1_000).unwrap_or(i64::MAX));
+    let allowed_ms = took_ms
+        .chain([group.interval_ms; 2])
+        .fold(GRACE_MS, i64::saturating_add);
+    now_ms.saturating_sub(group.last_tick_ms) > allowed_ms
+}
+
 fn failing_receivers(alerts: &[ToldAlert]) -> Vec<FailingReceiver> {
     let mut failing: BTreeMap<(&str, &str), (usize, &str)> = BTreeMap::new();
     let deliveries = alerts.iter().flat_map(|told| &told.deliveries);
@@ -121,6 +146,8 @@ fn failing_receivers(alerts: &[ToldAlert]) -> Vec<FailingReceiver> {
 #[cfg(test)]
 mod tests {
     use quorate_alerting::notify::{Acknowledgement, Alert, Delivery};
+    use quorate_alerting::rules::RuleGroup;
+    use quorate_ruler_api::LoadedRule;
     use quorate_series::Labels;
     use tokio::time::sleep;
 
@@ -168,7 +195,7 @@ mod tests {
             }));
         }
         alerts[3].inhibited_by = Some(1);
-        let counts = count(&alerts, &[]);
+        let counts = count(&alerts, &[], 0);
         assert_eq!(
             [
                 counts.firing,
@@ -191,6 +218,19 @@ mod tests {
             .map(|one| (one.severity.as_str(), one.firing, one.unhandled));
         assert!(first.eq([("critical", 2, 1), ("page", 1, 0), ("warning", 1, 1)]));
         assert_eq!(counts.failing_receivers[0].last_error, "503");
+    }
+
+    #[test]
+    fn rules_that_are_not_evaluated_count_as_new_or_late() {
+        let groups = [0, 1_000, 1_001].map(|last_tick_ms| LoadedGroup {
+            namespace: String::new(),
+            group: RuleGroup::default(),
+            interval_ms: 10_000,
+            last_tick_ms,
+            rules: vec![LoadedRule::default()],
+        });
+        let counts = count(&[], &groups, 1_001 + 20_000 + GRACE_MS);
+        assert_eq!([counts.rules, counts.new_rules, counts.late_rules], [3, 1, 1]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -21,6 +21,7 @@ mod ruler;
 mod run;
 mod schedule;
 mod send;
+mod stoppage;
 mod tenant;
 #[cfg(test)]
 mod tests;

@@ -50,6 +50,18 @@ fn is_quiet_until_resumed(nodes: &Nodes, hook: &Hook) {
     let scrapes = || value(nodes, 1, "count_over_time(answer[1h])");
     let restored = scrapes();
     assert!(nodes.run("cluster status").contains("is quiet"));
+    let counts = data(nodes.http(3), "/api/v1/alert_counts", &[]);
+    assert!(
+        counts["stoppage"].as_str().unwrap().contains("is quiet"),
+        "{counts}"
+    );
+    for line in ["alerts list", "alerts history", "rules list"] {
+        let stderr = nodes.try_run(line).stderr;
+        assert!(
+            stderr.contains("warning: no rules are evaluated"),
+            "{line}: {stderr}"
+        );
+    }
     assert_eq!(nodes.run("dashboards show hosts"), crate::dashboards::FILE);
     nodes.assert_refused("backup create", "quorate cluster resume");
     write(nodes, 2, "later", 1);

@@ -25,10 +25,14 @@ use quorate_proto::v1::{
 };
 use quorate_ruler_api::{NotifySource, RulerRequest, RulerResponse, ToldAlert, alert_preview};
 use quorate_runtime::{Clock as _, SystemClock, off_worker};
+use tonic::metadata::AsciiMetadataValue;
 use tonic::{Request, Response, Status};
 
 use super::Frontend;
 use super::caller::{caller, grant};
+
+/// In the response of `SearchRules`: why alerting has stopped, if it has.
+const STOPPAGE_HEADER: &str = "quorate-alerting-stoppage";
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The largest request has rule files, and the names of their namespaces.
@@ -194,9 +198,16 @@ impl Alerts for AlertsService {
     ) -> Result<Response<Self::SearchRulesStream>, Status> {
         let groups = self.groups(&request, RulerRequest::Rules).await?;
         let groups = off_worker(true, || rules::search(groups, request.get_ref()));
-        Ok(Response::new(batches(groups.into_iter(), |groups| {
-            v1::SearchRulesResponse { groups }
-        })))
+        let stoppage = self.ask(&request, RulerRequest::Stoppage).await?;
+        let mut response = Response::new(batches(groups.into_iter(), |groups| v1::SearchRulesResponse {
+            groups,
+        }));
+        if let RulerResponse::Stoppage(Some(why)) = stoppage
+            && let Ok(why) = AsciiMetadataValue::try_from(why.as_str())
+        {
+            response.metadata_mut().insert(STOPPAGE_HEADER, why);
+        }
+        Ok(response)
     }
 
     async fn apply_rule_files(

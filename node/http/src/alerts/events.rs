@@ -2,7 +2,8 @@
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_alerting::notify::{Event, EventKind, NotifyConfig, keep_history_of};
+use http::HeaderValue;
+use quorate_alerting::notify::{Event, EventKind, NotifyConfig, keep_history_of, show_time};
 use quorate_api::ApiError;
 use quorate_ruler_api::{RulerRequest, RulerResponse};
 use quorate_runtime::off_worker;
@@ -15,6 +16,9 @@ use super::{RulerCall, success, unexpected};
 use crate::app::App;
 use crate::params::{Params, invalid};
 
+/// Without it, an event that was dropped would pass for one that never happened.
+const START_HEADER: &str = "quorate-history-start";
+
 #[derive(Serialize)]
 struct EventJson<'a> {
     time: Time,
@@ -26,6 +30,7 @@ struct EventJson<'a> {
 
 /// The newest first.
 pub(crate) async fn events(State(app): State<App>, request: Request) -> Response {
+    let mut start = None;
     let events = async {
         let call = RulerCall::read(&app, request).await?;
         let params = call.params()?;
@@ -33,6 +38,7 @@ pub(crate) async fn events(State(app): State<App>, request: Request) -> Response
             RulerResponse::Events(events) => events,
             other => return Err(unexpected(&other)),
         };
+        start = events.first().map(|event| show_time(event.at_ms));
         if let Some(labels) = one_alert(&params)? {
             let source = call.config(&app).await?;
             off_worker(true, || {
@@ -43,7 +49,11 @@ pub(crate) async fn events(State(app): State<App>, request: Request) -> Response
         }
         off_worker(true, move || show(&params, &events))
     };
-    success(events.await)
+    let mut response = success(events.await);
+    if let Some(start) = start.and_then(|time| HeaderValue::from_str(&time).ok()) {
+        response.headers_mut().insert(START_HEADER, start);
+    }
+    response
 }
 
 /// The labels in the parameter `alert`.

@@ -5,7 +5,7 @@ use super::description::{Body, ErrorFormat, Parameter, optional, required};
 use super::parameters::{END, LIMIT, START};
 use super::route::Method::{Delete, Get, Post};
 use super::route::{READ, RULES, Section, route};
-use super::schema::Schema::{Array, Boolean, Enum, Integer, Named, Null, Number, Object, Text, Time};
+use super::schema::Schema::{AnyOf, Array, Boolean, Enum, Integer, Named, Null, Number, Object, Text, Time};
 use super::schema::{LABELS, Schema, TEXTS};
 use crate::alerts::{acknowledge, events, prometheus, ruler, summary};
 
@@ -270,6 +270,9 @@ const COUNTS: Schema = Named(
         ),
         ("rules", Integer),
         ("failingRules", Integer),
+        ("newRules", Integer),
+        ("lateRules", Integer),
+        ("stoppage", AnyOf(&[Text, Null])),
     ]),
 );
 const ACKNOWLEDGED: Schema = Object(&[("matched", Integer), ("changed", Integer)]);
@@ -294,7 +297,11 @@ pub(super) fn alerts() -> Section {
         route(&[Get], "/api/v1/alert_counts", summary::counts)
             .guard(READ, "alerts")
             .describe("Count firing alerts, failing receivers and failing rules", 200, Data(COUNTS))
-            .details("Alerts with the severity `none` are not counted. In a storm, a node reuses its response for up to 5 seconds."),
+            .details(
+                "Alerts with the severity `none` are not counted. In a storm, a node reuses its response for up to 5 seconds. \
+                 `newRules` wait for their first evaluation, and that of `lateRules` is overdue. `stoppage` says why no \
+                 rules are evaluated or no notifications are sent; the counts may then be out of date.",
+            ),
         route(&[Post], "/api/v1/alerts/acknowledge", acknowledge::acknowledge)
             .guard(RULES, "alerts")
             .describe("Acknowledge firing alerts", 200, Data(ACKNOWLEDGED))
@@ -314,7 +321,7 @@ pub(super) fn alerts() -> Section {
         route(&[Get], "/api/v1/alert_events", events::events)
             .guard(READ, "alert_events")
             .describe("List the history of alerts and notifications", 200, Data(Array(&EVENT)))
-            .details("The newest event comes first.")
+            .details("The newest event comes first. The header `Quorate-History-Start` has the time of the oldest event that the tenant keeps, whatever the filters.")
             .parameters(&[START, END, optional("kind", Array(&EVENT_KIND), "Return only events of these kinds."), RECEIVER, SEARCH, LIMIT])
             .parameters(&[optional("alert", Text, "All labels of one alert, such as `{alertname=\"DiskFull\",job=\"node\"}`. Return only its events, and those of its groups while it fired.")]),
     ];

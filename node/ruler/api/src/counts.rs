@@ -58,6 +58,12 @@ pub struct AlertCounts {
     pub rules: usize,
     /// Rules whose last evaluation has failed.
     pub failing_rules: usize,
+    /// Rules that wait for their first evaluation.
+    pub new_rules: usize,
+    /// Rules that don't fail, but whose last evaluation is overdue.
+    pub late_rules: usize,
+    /// Why no rules are evaluated or no notifications are sent. While it is set, the counts may be out of date.
+    pub stoppage: Option<String>,
 }
 
 /// The alerts of one severity.

@@ -72,6 +72,8 @@ pub enum RulerRequest {
     Acknowledge(AcknowledgeChange),
     /// How many alerts fire. The answer may be a few seconds old. It is never sent to another node.
     Counts,
+    /// Whether alerting has stopped, as in [`AlertCounts::stoppage`]. It is never sent to another node.
+    Stoppage,
 }
 
 /// Alertmanager's configuration with its templates.
@@ -111,6 +113,8 @@ pub enum RulerResponse {
     },
     /// To `Counts`.
     Counts(AlertCounts),
+    /// To `Stoppage`.
+    Stoppage(Option<String>),
 }
 
 /// A rule group and how it is.

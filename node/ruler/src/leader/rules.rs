@@ -15,6 +15,7 @@ use super::worker::Worker;
 use crate::evaluate::{AlertChange, Job, Scope, Transition, bytes_of, changes, stale_marker};
 use crate::message::Message;
 use crate::rows::Formats;
+use crate::stoppage::NOT_EVALUATED;
 use crate::tenant::{GroupName, Progress};
 
 /// A group is suspended after this many evaluations in a row during which the leader died.
@@ -153,7 +154,7 @@ impl Worker {
         let (ruler, name) = (self.leadership.ruler.clone(), &job.version.name);
         let why = if !ruler.options.evaluates_rules {
             let node = ruler.client.network().own();
-            format!("not evaluated: node {node} leads, and was started with alerting.evaluate_rules: false")
+            format!("{NOT_EVALUATED}node {node} leads, and was started with alerting.evaluate_rules: false")
         } else if self.unfinished(name) >= MAX_UNFINISHED {
             tracing::error!(
                 tenant = &*self.name,

@@ -1,0 +1,55 @@
+//! Finds out whether alerting has stopped. Reads still succeed then, and an empty list of alerts would look like good news.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_proto::ErrorCode;
+use quorate_ruler_api::LoadedGroup;
+use tokio::time::Instant;
+
+use crate::message::Message;
+use crate::ruler::Ruler;
+
+/// The beginning of each rule's error while a node that evaluates no rules leads.
+pub(crate) const NOT_EVALUATED: &str = "not evaluated: ";
+/// How long the majority may take to answer. An election fits into it.
+const MAJORITY_WITHIN: Duration = Duration::from_secs(2);
+
+const QUIET: &str = "no rules are evaluated and no notifications are sent: the cluster was restored from a backup, and \
+                     is quiet until an administrator runs `quorate cluster resume`";
+const NO_MAJORITY: &str = "alerts may be out of date: this node reaches no majority of the cluster, and unless other \
+                           nodes have one, no rules are evaluated and no notifications are sent";
+
+/// What stops the alerting of all tenants, if anything does.
+pub(crate) async fn of_cluster(ruler: &Ruler) -> Option<String> {
+    if ruler.is_quiet() {
+        return Some(QUIET.to_owned());
+    }
+    (!reaches_majority(ruler).await).then(|| NO_MAJORITY.to_owned())
+}
+
+/// Only the leader knows that it evaluates no rules, and it says so in their errors.
+pub(crate) fn of_rules(groups: &[LoadedGroup]) -> Option<String> {
+    let mut rules = groups.iter().flat_map(|group| &group.rules);
+    let rule = rules.find(|rule| rule.last_error.starts_with(NOT_EVALUATED))?;
+    Some(format!("rules are {}", rule.last_error))
+}
+
+async fn reaches_majority(ruler: &Ruler) -> bool {
+    let here = ruler.replica.lock().clone();
+    if let Some((_, log)) = here.filter(|(_, log)| log.answers_stale_reads()) {
+        return log.catch_up(MAJORITY_WITHIN).await.is_ok();
+    }
+    // A node without a replica can only see whether those with one respond.
+    let (probe, deadline) = (Message::IsQuiet, Instant::now() + MAJORITY_WITHIN);
+    let mut calls = Vec::new();
+    for node in ruler.client.network().holders() {
+        calls.push(ruler.client.call_node(node, &probe, deadline));
+    }
+    let answers = join_all(calls).await;
+    let silent = answers.iter().filter(|answer| {
+        // A node that is sending notifications refuses the probe with this code.
+        matches!(answer, Err(failure) if failure.error.code != ErrorCode::Overloaded)
+    });
+    2 * silent.count() < answers.len()
+}
