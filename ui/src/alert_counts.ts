@@ -22,6 +22,12 @@ export interface Counts {
   failingReceivers: { receiver: string; integration: string; alerts: number; lastError: string }[];
   rules: number;
   failingRules: number;
+  /** Those that wait for their first evaluation. */
+  newRules: number;
+  /** Those whose evaluation is overdue. */
+  lateRules: number;
+  /** Why no rules are evaluated or no notifications are sent. The counts may then be out of date. */
+  stoppage: string | null;
 }
 
 const POLL_MS = 10_000;
@@ -40,19 +46,33 @@ export const useCountsPolling = (isReady: boolean) =>
   );
 
 /** An acknowledged alert is still a problem. A suppressed one is none, but isn't good news either. */
-export function firingState({ firing, suppressed, unhandledCritical }: Counts): State {
+export function firingState({ firing, suppressed, unhandledCritical, stoppage }: Counts): State {
   if (unhandledCritical > 0) return 'bad';
-  if (firing > suppressed) return 'warn';
+  if (firing > suppressed || stoppage) return 'warn';
   return firing > 0 ? 'unknown' : 'good';
 }
 
-export function firingText({ firing, critical, unhandled, acknowledged, suppressed }: Counts): string {
-  if (firing === 0) return 'No alerts are firing.';
+export function firingText({
+  firing,
+  critical,
+  unhandled,
+  acknowledged,
+  suppressed,
+  stoppage,
+}: Counts): string {
+  if (firing === 0) return stoppage ? 'It is unknown whether alerts should fire.' : 'No alerts are firing.';
   const all = `${plural(firing, `${critical === firing ? 'critical ' : ''}alert`)} ${firing === 1 ? 'is' : 'are'} firing`;
   if (unhandled > 0)
     return critical > 0 && critical < firing ? `${all}, ${count(critical)} critical.` : `${all}.`;
   const how = [acknowledged > 0 && 'acknowledged', suppressed > 0 && 'muted'].filter(Boolean).join(' or ');
   return `${all}, ${firing === 1 ? 'and is' : 'all'} ${how}.`;
+}
+
+/** The number in the bar and in the tab's title. Muted alerts are not counted, and `?` marks what isn't known. */
+export function badgeText({ data, error }: Loaded<Counts>): string {
+  if (error) return '?';
+  const firing = data ? data.firing - data.suppressed : 0;
+  return `${firing > 999 ? '999+' : firing || ''}${data?.stoppage ? '?' : ''}`;
 }
 
 export const failingReceiversOf = ({ failingReceivers }: Counts) =>

@@ -1,6 +1,6 @@
 // Requests for alerts, acknowledgements and silences, and the types of their responses.
 
-import { get, type Labels, type Params, request } from './api';
+import { ApiError, get, type Labels, type Params, request } from './api';
 import { OWN_NAME } from './caller';
 import type { State } from './components';
 import type { Matcher } from './matchers';
@@ -80,8 +80,9 @@ export interface Silence {
 
 /** The most alerts that the node lists at once. */
 export const MAX_LISTED = 1_000;
-/** The most alerts that the node acknowledges at once. */
+/** The most alerts that the node acknowledges at once by their fingerprints. */
 const MAX_ACKNOWLEDGED = 10_000;
+const EVERY_ALERT = 'alertname=~"(?s).*"';
 
 /** Lists alerts by severity, and then the newest first. */
 export const fetchSummary = (params: Params, signal?: AbortSignal) =>
@@ -104,31 +105,55 @@ const ownName = () => localStorage.getItem(OWN_NAME) || 'web UI';
 
 /** Acknowledges alerts, or takes that back. Only `takesOver` replaces the acknowledgement of somebody else. */
 export async function setAcknowledged(
-  fingerprints: string[],
+  alerts: string[] | { filter: string[] },
   isOn: boolean,
   { comment = '', takesOver = false } = {},
 ): Promise<{ matched: number; changed: number }> {
-  const body = { fingerprints, by: ownName(), ...(isOn && { comment, ifUnacknowledged: !takesOver }) };
-  const response = await request(`./api/v1/alerts/${isOn ? '' : 'un'}acknowledge`, { method: 'POST', body });
+  const selection = Array.isArray(alerts) ? { fingerprints: alerts } : alerts;
+  const body = { ...selection, by: ownName(), ...(isOn && { comment, ifUnacknowledged: !takesOver }) };
+  const verb = `${isOn ? '' : 'un'}acknowledge`;
+  const response = await request(`./api/v1/alerts/${verb}`, { method: 'POST', body }).catch((error) => {
+    // Without a majority, the node can't tell whether the change will still be committed.
+    if (error instanceof ApiError && (error.status === 0 || error.status >= 500))
+      error.message = `Not confirmed, so don’t count on it being ${verb}d: ${error.message}`;
+    throw error;
+  });
   return (await response.json()).data;
 }
 
 export interface Changed {
-  /** The alerts that were sent to the node. */
+  /** The alerts that were sent to the node. None if matchers have selected them. */
   fingerprints: string[];
-  /** How many of them it has changed. The others had resolved, or somebody else was faster. */
+  /** How many it has changed. The others had resolved, or somebody else was faster. */
   changed: number;
   /** Whether more alerts pass the filters. */
   hasMore: boolean;
 }
 
+/** Whether the matchers of `filters` alone select the alerts to change, and these are too many for one list. */
+async function isForMatchers({ filter, search, receiver }: Params, state: Params[string], isOn: boolean) {
+  if (search || receiver || state !== (isOn ? 'unhandled' : 'acknowledged')) return false;
+  const matched = async (state: Params[string]) =>
+    (await fetchSummary({ filter, state, limit_alerts: 0 })).matched;
+  // A muted alert that is acknowledged along with the others would not escalate when its silence ends.
+  return (await matched(state)) > MAX_LISTED && !(isOn && (await matched(['silenced', 'inhibited'])) > 0);
+}
+
 /**
- * Does the same for the alerts that pass `filters`. It lists them first, because acknowledging by matchers would ignore
- * the other filters.
+ * Does the same for the alerts that pass `filters`. Unless matchers can select them, it lists them batch by batch, and
+ * each list costs the node as much as all alerts of the tenant.
  */
-export async function setAllAcknowledged(filters: Params, isOn: boolean): Promise<Changed> {
+export async function setAllAcknowledged(
+  filters: Params,
+  isOn: boolean,
+  onProgress: (changed: number) => void,
+): Promise<Changed> {
   const wantedState = isOn ? 'unhandled' : 'acknowledged';
   const state = (filters['state'] ?? 'firing') === 'firing' ? wantedState : filters['state'];
+  if (await isForMatchers(filters, state, isOn)) {
+    const { changed } = await setAcknowledged({ filter: [String(filters['filter'] ?? EVERY_ALERT)] }, isOn);
+    return { fingerprints: [], changed, hasMore: false };
+  }
   const result: Changed = { fingerprints: [], changed: 0, hasMore: true };
   while (result.hasMore && result.fingerprints.length + MAX_LISTED <= MAX_ACKNOWLEDGED) {
     const { alerts, matched } = await fetchSummary({ ...filters, state, limit_alerts: MAX_LISTED });
@@ -138,6 +163,7 @@ export async function setAllAcknowledged(filters: Params, isOn: boolean): Promis
     if (fingerprints.length === 0) break;
     result.changed += (await setAcknowledged(fingerprints, isOn)).changed;
     result.fingerprints.push(...fingerprints);
+    onProgress(result.changed);
   }
   return result;
 }

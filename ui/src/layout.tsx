@@ -1,10 +1,10 @@
 // The layout around every view: header, login dialog, keyboard help and footer.
 
 import { useContext, useEffect, useState } from 'preact/hooks';
-import { AlertCounts } from './alert_counts';
+import { AlertCounts, badgeText } from './alert_counts';
 import { logIn, loginPrompt } from './api';
 import { clockOffsetMs } from './clock';
-import { Icon, isShortcut, Notes, useModal } from './components';
+import { Icon, isShortcut, Notes, StatusIcon, useModal } from './components';
 import { Account, Navigation } from './navigation';
 import { ROUTES } from './routes';
 import { useStore } from './store';
@@ -24,11 +24,24 @@ export function ClockWarning() {
   return <Notes notes={[`This device’s clock is ${how} the node’s. The web UI uses the node’s time.`]} />;
 }
 
+/** It is in every view, because whoever gets no notification believes that all is well. */
+export function StoppageWarning() {
+  const { data, error } = useContext(AlertCounts);
+  if (error || !data?.stoppage) return null;
+  return (
+    <section class="note bad" aria-label="Alerting" aria-live="polite">
+      <StatusIcon state="bad" />
+      <div class="sentence">
+        {data.stoppage.split('`').map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))}.
+      </div>
+    </section>
+  );
+}
+
 function useTabTitle() {
   const { view } = useUrlState();
-  const { data, error } = useContext(AlertCounts);
   const name = useStore(viewTitle) ?? (view === 'overview' ? '' : ROUTES[view].title);
-  const firing = error ? '?' : data && data.firing - data.suppressed;
+  const firing = badgeText(useContext(AlertCounts));
   const title = `${firing ? `(${firing}) ` : ''}${name && `${name} – `}Quorate`;
   useEffect(() => {
     document.title = title;

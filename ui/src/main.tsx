@@ -2,7 +2,7 @@ import { render } from 'preact';
 import './styles/all.css';
 import { AlertCounts, useCountsPolling } from './alert_counts';
 import { useCallerPolling } from './caller';
-import { ClockWarning, Footer, Header, Login } from './layout';
+import { ClockWarning, Footer, Header, Login, StoppageWarning } from './layout';
 import { Lazy } from './lazy';
 import type { View } from './routes';
 import { followLinks, useUrlState } from './url_state';
@@ -27,6 +27,7 @@ function Page({ view, isReady }: { view: View; isReady: boolean }) {
     <AlertCounts.Provider value={useCountsPolling(isReady)}>
       <Header />
       <main id="content" tabIndex={-1} class={`view-${view}`}>
+        <StoppageWarning />
         <ClockWarning />
         {isReady && <Content view={view} />}
       </main>

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useContext, useEffect, useRef, useState } from 'preact/hooks';
-import { AlertCounts, firingState, firingText } from './alert_counts';
+import { AlertCounts, badgeText, firingState, firingText } from './alert_counts';
 import { isLoggedIn, loginPrompt, logOut } from './api';
 import { caller, OWN_NAME } from './caller';
 import { chooseTheme, THEMES, theme } from './colours';
@@ -53,20 +53,20 @@ function Menu({ label, children, name = '', isCurrent }: MenuProps) {
   );
 }
 
-/** Muted alerts are not counted. If the counts are unknown, it says so rather than show none. */
 function AlertBadge() {
-  const { data, error } = useContext(AlertCounts);
-  const firing = data ? data.firing - data.suppressed : 0;
+  const counts = useContext(AlertCounts);
+  const { data, error } = counts;
+  const text = badgeText(counts);
   if (error)
     return (
       <span class="badge" title={`Alerts could not be checked: ${error.message}`}>
-        ?
+        {text}
       </span>
     );
-  if (!data || firing === 0) return null;
+  if (!data || !text) return null;
   return (
-    <span class={`badge ${firingState(data)}`} title={firingText(data)}>
-      {firing > 999 ? '999+' : firing}
+    <span class={`badge ${firingState(data)}`} title={data.stoppage ?? firingText(data)}>
+      {text}
     </span>
   );
 }

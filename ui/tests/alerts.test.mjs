@@ -183,6 +183,7 @@ test('a silence shows what it would match, and is extended, edited and expired',
 test('the history has what happened to all alerts', async () => {
   await page.getByRole('link', { name: 'History' }).click();
   assert.match(await page.getByRole('list', { name: 'History' }).innerText(), /Notified on-call[\s\S]*Fired/);
+  await page.getByText(/^The history begins at \d/).waitFor();
   await assertAccessible(page, 'alert-history');
 });
 
@@ -255,6 +256,14 @@ test('a group is acknowledged as far as the search shows it, and leaves others t
   await page.getByText(/^9\s999 unhandled, 1 acknowledged$/).waitFor();
 });
 
+test('a storm is acknowledged by one request', async () => {
+  await page.goto(`${cluster.url()}/alerts?tenant=storm&group=-`);
+  const sent = page.waitForRequest('**/alerts/acknowledge');
+  await button(page, 'Acknowledge all').click();
+  assert.equal((await sent).postDataJSON().fingerprints, undefined);
+  await page.getByText(/^Acknowledged 9\s999 alerts\.$/).waitFor();
+});
+
 test('a read-only user is asked to log in again, and then acknowledges and silences by that login', async () => {
   const admin = cluster.token('admin', 'admin@*');
   const reader = cluster.token('reader', 'read@*', admin);
@@ -268,8 +277,12 @@ test('a read-only user is asked to log in again, and then acknowledges and silen
     await page.getByRole('textbox', { name: 'Token' }).fill(token);
     await page.keyboard.press('Enter');
   };
-  await page.goto(`${cluster.url()}/alerts`);
+  // A notification's link asks for the login first, and keeps its matchers.
+  await page.goto(`${cluster.url()}/#/silences/new?filter=${encodeURIComponent('{alertname="DiskFull"}')}`);
+  await page.getByRole('textbox', { name: 'Token' }).click();
   await logIn(reader);
+  await editor().getByText('1 alert matches at present.').waitFor();
+  await button(editor(), 'Cancel').click();
   await button(row('DiskFull'), 'Acknowledge').click();
   await logIn(admin);
   await row('DiskFull').getByText('acknowledged by token admin').waitFor();

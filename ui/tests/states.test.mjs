@@ -167,6 +167,20 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     assert.equal(await received.getByRole('alert').count(), 0);
   });
 
+  await t.test('no view looks all clear while no rules are evaluated', async () => {
+    const warning = page.getByRole('region', { name: 'Alerting' });
+    await warning.getByText(/reaches no majority/).waitFor();
+    assert.doesNotMatch(
+      await page.getByRole('list', { name: 'Checks' }).innerText(),
+      /none firing|none failing/,
+    );
+    await page.getByRole('link', { name: 'Alerts ?' }).click();
+    await says('It is unknown whether alerts should fire.');
+    await warning.waitFor();
+    assert.equal(await page.title(), '(?) Alerts – Quorate');
+    await page.goBack();
+  });
+
   await t.test('a query that needs a majority offers local data', async () => {
     await received.getByRole('link', { name: /^Explore/ }).click();
     await page.getByRole('button', { name: 'Query local data' }).click();

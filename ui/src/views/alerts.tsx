@@ -19,10 +19,10 @@ const TABS = [
 ] as const;
 
 function Headline({ counts }: { counts: Counts }) {
-  const { firing, unhandled, acknowledged, suppressed, failingRules } = counts;
+  const { firing, unhandled, acknowledged, suppressed, failingRules, lateRules } = counts;
   const parts = Object.entries({ unhandled, acknowledged, muted: suppressed }).filter(([, some]) => some > 0);
-  // A rule that fails may be the one that should fire.
-  const state = firing === 0 && failingRules > 0 ? 'warn' : firingState(counts);
+  // A rule that fails or is overdue may be the one that should fire.
+  const state = firing === 0 && (failingRules > 0 || lateRules > 0) ? 'warn' : firingState(counts);
   return (
     <div class="alerts-headline" role="status">
       <h1>
@@ -34,6 +34,7 @@ function Headline({ counts }: { counts: Counts }) {
       {failingRules > 0 && (
         <a href={urlOf('rules')}>{plural(failingRules, 'rule is', 'rules are')} failing</a>
       )}
+      {lateRules > 0 && <a href={urlOf('rules')}>{plural(lateRules, 'rule is', 'rules are')} overdue</a>}
     </div>
   );
 }

@@ -1,6 +1,7 @@
 // The Rules view: the recording and alerting rules, and whether they are evaluated.
 
-import { useMemo } from 'preact/hooks';
+import { useContext, useMemo } from 'preact/hooks';
+import { AlertCounts as TenantCounts } from '../alert_counts';
 import { Empty, ErrorMessage, Notes, Placeholder, Search, type State, StatusIcon } from '../components';
 import { LOCAL, query, useRequest } from '../query';
 import { useApi } from '../status/load';
@@ -78,6 +79,7 @@ function GroupSection({ group, nowMs, open }: { group: Group; nowMs: number; ope
 
 function Groups({ groups, nowMs }: { groups: RuleGroup[]; nowMs: number }) {
   const { params } = useUrlState();
+  const isStopped = !!useContext(TenantCounts).data?.stoppage;
   const [namespace, search] = [params.get('namespace') ?? '', params.get('search') ?? ''];
   const health = Object.keys(FILTERS).find((one) => one === params.get('health')) ?? '';
   const all = useMemo(() => groupsOf(groups, nowMs), [groups, nowMs]);
@@ -93,6 +95,11 @@ function Groups({ groups, nowMs }: { groups: RuleGroup[]; nowMs: number }) {
   const total = { err: 0, ok: 0, unknown: 0 };
   for (const { rules } of chosen) for (const rule of rules) total[rule.health]++;
   const rules = plural(total.err + total.ok + total.unknown, 'rule');
+  const [some, word] = total.err > 0 ? [total.err, 'failing'] : [total.ok, 'healthy'];
+  const verdict =
+    some > 0
+      ? `${count(some)} of ${rules} ${some === 1 ? 'is' : 'are'} ${word}.`
+      : 'No rule has been evaluated yet.';
   const behind = chosen.filter(isBehind).length;
   const tabs = (Object.entries(FILTERS) as [keyof typeof FILTERS, string][])
     .filter(([key]) => total[key] > 0 || key === 'err' || key === health)
@@ -110,10 +117,8 @@ function Groups({ groups, nowMs }: { groups: RuleGroup[]; nowMs: number }) {
   return (
     <>
       <div>
-        <Verdict state={stateOf(chosen)}>
-          {total.err > 0
-            ? `${count(total.err)} of ${rules} ${total.err === 1 ? 'is' : 'are'} failing.`
-            : `${count(total.ok)} of ${rules} ${total.ok === 1 ? 'is' : 'are'} healthy.`}
+        <Verdict state={isStopped ? 'bad' : stateOf(chosen)}>
+          {isStopped ? 'Rules are not being evaluated. These are their last results.' : verdict}
           {behind > 0 && ` ${plural(behind, 'group misses', 'groups miss')} evaluations.`}
         </Verdict>
         <MissedInCluster nowMs={nowMs} />

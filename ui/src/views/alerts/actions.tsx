@@ -20,6 +20,7 @@ interface Outcome {
   /** The action is still running while neither this nor `error` is set. */
   done?: Done;
   error?: ApiError;
+  progress?: string;
 }
 
 export const outcome = new Store<Outcome | undefined>(undefined);
@@ -35,6 +36,12 @@ export async function runAction(action: Action) {
     outcome.set({ action, error });
     if (error.needsLogin) loginPrompt.set(error.message);
   }
+}
+
+/** Says how far the running action is. */
+export function showProgress(progress: string) {
+  const running = outcome.get();
+  if (running && !running.done && !running.error) outcome.set({ ...running, progress });
 }
 
 export function Notice() {
@@ -58,7 +65,7 @@ export function Notice() {
       {last?.error && <ErrorMessage error={last.error}>{dismiss}</ErrorMessage>}
       {last && !last.error && (
         <div class="note">
-          <div>{last.done?.text ?? 'Saving…'}</div>
+          <div>{last.done?.text ?? `Saving… ${last.progress ?? ''}`}</div>
           {undo && (
             <button type="button" class="link" onClick={() => runAction(undo)}>
               Undo

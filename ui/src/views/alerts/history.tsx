@@ -1,7 +1,7 @@
 // What has happened to alerts and their notifications, the newest first.
 
 import type { AlertEvent } from '../../alerts';
-import { get, type Params } from '../../api';
+import { type Params, request, withParams } from '../../api';
 import { Empty, ErrorMessage, Placeholder, Search, type State, StatusIcon } from '../../components';
 import { usePolled } from '../../polling';
 import { timeText, useTimeRange } from '../../time';
@@ -23,9 +23,22 @@ const KINDS: Record<string, [State, string]> = {
 };
 
 const useEvents = (params: Params) =>
-  usePolled(POLL_MS, JSON.stringify(params), (signal) =>
-    get<AlertEvent[]>('alert_events', params, { signal }),
+  usePolled(POLL_MS, JSON.stringify(params), async (signal) => {
+    const response = await request(withParams('alert_events', params), { signal });
+    const events: AlertEvent[] = (await response.json()).data;
+    return { events, start: response.headers.get('Quorate-History-Start') };
+  });
+
+/** A storm pushes older events out, which must not read as if they had never happened. */
+function Start({ time }: { time: string | null | undefined }) {
+  const { utc } = useTimeRange();
+  if (!time) return null;
+  return (
+    <p class="faint">
+      The history begins at {timeText(Date.parse(time), utc)}. Only the newest events are kept.
+    </p>
   );
+}
 
 function Events({ events, withSubject }: { events: AlertEvent[]; withSubject?: boolean }) {
   const { utc } = useTimeRange();
@@ -55,26 +68,38 @@ export function AlertHistory({ labels }: { labels: string }) {
   const { data, error } = useEvents({ alert: labels, limit: MAX_OF_ALERT });
   if (error) return <ErrorMessage error={error} />;
   if (!data) return <p class="faint loading">Loading…</p>;
-  return data.length > 0 ? <Events events={data} /> : <p class="faint">No events of this alert are kept.</p>;
+  const { events, start } = data;
+  return (
+    <>
+      {events.length > 0 ? (
+        <Events events={events} />
+      ) : (
+        <p class="faint">No events of this alert are kept.</p>
+      )}
+      {events.length < MAX_OF_ALERT && !events.some(({ kind }) => kind === 'fired') && <Start time={start} />}
+    </>
+  );
 }
 
 export function History() {
   const search = useUrlState().params.get('search') || undefined;
   const { data, error } = useEvents({ search, limit: MAX_OF_TENANT });
+  const events = data?.events;
   return (
     <>
       <Search param="search" label="Search the history" />
       {error && <ErrorMessage error={error} />}
       {!data && !error && <Placeholder height={120} />}
-      {data?.length === 0 && <Empty>{search ? 'No events match.' : 'No alert has fired yet.'}</Empty>}
-      {!!data?.length && (
+      {events?.length === 0 && <Empty>{search ? 'No events match.' : 'No alert has fired yet.'}</Empty>}
+      {!!events?.length && (
         <div class="sheet">
-          <Events events={data} withSubject />
+          <Events events={events} withSubject />
         </div>
       )}
-      {data?.length === MAX_OF_TENANT && (
+      {events?.length === MAX_OF_TENANT && (
         <p class="faint">These are the newest {MAX_OF_TENANT} events. The search covers older ones too.</p>
       )}
+      <Start time={data?.start} />
     </>
   );
 }

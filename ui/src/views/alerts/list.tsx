@@ -10,7 +10,7 @@ import { usePolled } from '../../polling';
 import { lengthText } from '../../time';
 import { count, plural } from '../../units';
 import { setParams, useUrlState } from '../../url_state';
-import { runAction } from './actions';
+import { runAction, showProgress } from './actions';
 import { AlertDetails, diagnosisUrl, escalationText, isWebUrl } from './details';
 import { FilterBar, type Filters, filtersOf, groupingOf, UNGROUPED } from './filters';
 
@@ -157,7 +157,13 @@ function AlertGroup({ title, filters, group, isOnly, onShowAll }: GroupProps) {
               {(isOn || owners.length > 0) && (
                 <button
                   type="button"
-                  onClick={() => acknowledge(isOn, () => api.setAllAcknowledged(filters, isOn))}
+                  onClick={() =>
+                    acknowledge(isOn, () =>
+                      api.setAllAcknowledged(filters, isOn, (changed) =>
+                        showProgress(`${count(changed)} done`),
+                      ),
+                    )
+                  }
                 >
                   {isOn ? 'Acknowledge all' : 'Unacknowledge all'}
                 </button>

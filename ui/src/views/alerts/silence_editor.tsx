@@ -3,6 +3,8 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import * as api from '../../alerts';
+import { loginPrompt } from '../../api';
+import { caller } from '../../caller';
 import { nodeNow } from '../../clock';
 import { ErrorMessage, Placeholder, StatusIcon, useModal } from '../../components';
 import { LabelList } from '../../labels';
@@ -229,10 +231,15 @@ function Existing({ id }: { id: string }) {
 export function SilenceEditor() {
   const { params } = useUrlState();
   const [id, matchers] = [params.get('silence_id'), params.get('silence')];
+  const [who, prompt] = [useStore(caller), useStore(loginPrompt)];
+  // A link is usually opened in a new tab, where this dialog would cover that of the login.
+  if (!who && prompt !== undefined) return null;
   if (id) return <Existing key={id} id={id} />;
   if (matchers === null) return null;
+  // A link without a tenant leads to the user's own, which need not be that of the notification.
+  const tenant = params.get('tenant') || who?.tenant || 'default';
   return (
-    <Dialog key={matchers} title="New silence">
+    <Dialog key={matchers} title={tenant === 'default' ? 'New silence' : `New silence in tenant ${tenant}`}>
       <Form matchers={matchers} comment={params.get('comment') ?? ''} />
     </Dialog>
   );

@@ -59,16 +59,25 @@ function share(
   return { state, value: `${count(failed)} ${word}`, problem };
 }
 
+const UNKNOWN: Finding = { state: 'warn', value: 'unknown' };
+
 function judgeAlerts(counts: Counts): Finding {
-  if (counts.firing === 0) return { state: 'good', value: 'none firing' };
+  if (counts.firing === 0) return counts.stoppage ? UNKNOWN : { state: 'good', value: 'none firing' };
   const value = counts.severities.map(({ severity, firing }) => `${count(firing)} ${severity || 'other'}`);
   return { state: firingState(counts), value: value.join(', '), problem: firingText(counts) };
 }
 
 function judgeReceivers(counts: Counts): Finding {
   const failing = failingReceiversOf(counts);
-  if (failing === 0) return { state: 'good', value: 'none failing' };
+  if (failing === 0) return counts.stoppage ? UNKNOWN : { state: 'good', value: 'none failing' };
   return share(failing, failing, 'receiver', 'failing', '', 'bad');
+}
+
+function judgeRules({ rules, failingRules, lateRules, newRules, stoppage }: Counts): Finding {
+  if (stoppage) return { state: 'bad', value: 'not evaluated', problem: 'Rules are not being evaluated.' };
+  if (failingRules > 0) return share(failingRules, rules, 'rule', 'failing', '', 'bad');
+  if (rules > 0 && newRules === rules) return { state: 'unknown', value: 'not evaluated yet' };
+  return share(lateRules, rules - newRules, 'rule', 'overdue', 'healthy', 'warn');
 }
 
 /** `up` covers the targets that Quorate scrapes, and those of agents that write to it. */
@@ -134,9 +143,7 @@ export function Checks({ cluster }: { cluster: Health | 'hidden' | undefined }) 
       counts,
       judgeReceivers,
     ),
-    check('Rules', urlOf('rules'), counts, ({ failingRules, rules }) =>
-      share(failingRules, rules, 'rule', 'failing', 'healthy', 'bad'),
-    ),
+    check('Rules', urlOf('rules'), counts, judgeRules),
     check(
       'Targets',
       hasOnlyAgents ? urlOf('explore', { q: 'up' }) : urlOf('targets'),

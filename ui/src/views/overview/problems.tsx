@@ -139,12 +139,12 @@ interface TargetsProps {
 }
 
 function Targets({ down, scrapePools }: TargetsProps) {
-  const { data: points = [] } = usePolled(POLL_MS, `down ${down}`, (signal) =>
+  const { data: points } = usePolled(POLL_MS, `down ${down}`, (signal) =>
     query(`topk(${MAX_SHOWN}, up == 0)`, nodeNow(), { signal }),
   );
   return (
     <>
-      {points.map(({ labels: { job = '', instance = '' } }, at) => {
+      {points?.map(({ labels: { job = '', instance = '' } }, at) => {
         const href = scrapePools.includes(job)
           ? urlOf('targets', { search: instance })
           : urlOf('explore', { q: `up${matchersText(matchersFor({ job, instance }))}` });
@@ -152,7 +152,9 @@ function Targets({ down, scrapePools }: TargetsProps) {
           <Row key={at} state="warn" href={href} name={`Target ${instance}`} what={`is down in job ${job}`} />
         );
       })}
-      <More href={urlOf('explore', { q: 'up == 0' })} left={down - points.length} thing="target" />
+      {points && (
+        <More href={urlOf('explore', { q: 'up == 0' })} left={down - points.length} thing="target" />
+      )}
     </>
   );
 }
