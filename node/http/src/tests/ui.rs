@@ -53,7 +53,13 @@ fn a_link_of_grafana_leads_to_the_dashboard() {
         ("/d/a-B_1", "../dashboards?uid=a-B_1"),
         ("/d/x/hosts?var-job=a%26b", "../../dashboards?uid=x&var-job=a%26b"),
     ] {
-        let reply = server.get(path);
+        let request = server
+            .agent
+            .get(server.url(path))
+            .config()
+            .max_redirects(0)
+            .build();
+        let reply = Server::read(request.call());
         assert_eq!((reply.status, reply.header("location")), (302, location));
     }
     assert_eq!(server.get("/d/x&tenant=other").status, 404);
