@@ -44,12 +44,7 @@ fn describe_caller(app: &App, request: &Request) -> Result<Value, ApiError> {
     if grant.reads_all {
         tenants.insert(tenant.clone());
         // A starting node knows no others yet, and the web UI must still learn who is logged in.
-        tenants.extend(
-            app.backend
-                .apis()
-                .and_then(|apis| named_tenants(apis))
-                .unwrap_or_default(),
-        );
+        tenants.extend(app.backend.apis().and_then(named_tenants).unwrap_or_default());
     }
     let time = SystemClock.now_ms();
     Ok(json!({"name": name, "scopes": texts(&scopes), "tenant": tenant, "tenants": tenants, "time": time}))
