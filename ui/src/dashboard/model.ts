@@ -2,7 +2,7 @@
 
 import type { Json } from './frame';
 import { type Box, COLUMNS, fitted, heightOf, inReadingOrder, stacked } from './grid';
-import { isObject, list, number, object, text } from './read';
+import { isObject, list, number, object, objects, text } from './read';
 
 /** The height of a row of the grid with its gap, in pixels. */
 export const ROW_PX = 38;
@@ -13,6 +13,8 @@ export interface Panel {
   /** The JSON pointer by which the node's report names it. */
   path: string;
   json: Json;
+  /** What the file has in place of a library panel. It is written back for as long as `json` is the model. */
+  library?: { reference: Json; model: Json };
   /** Relative to the top of its section. */
   box: Box;
 }
@@ -24,8 +26,8 @@ export interface Section {
 }
 
 export interface Model {
-  /** The response of Grafana's API that contains the dashboard, if the file is one. */
-  wrapper?: Json;
+  /** The response or resource of Grafana's API that has the dashboard at `key`, if the file is one. */
+  wrapper?: { file: Json; key: 'dashboard' | 'spec' };
   dashboard: Json;
   sections: Section[];
 }
@@ -118,27 +120,45 @@ function assignIds(parts: Panel[]) {
   }
 }
 
+/** Replaces references to library panels by the models that the file was exported with, as the node's check does. */
+function resolveLibrary(parts: Panel[], { __elements: elements }: Json) {
+  const models = new Map<string, Json>();
+  for (const element of objects(isObject(elements) ? Object.values(elements) : elements)) {
+    // Once it is edited, the panel must not refer to the library, or Grafana would discard the change.
+    const { libraryPanel: _, ...model } = object(element['model']);
+    const uid = text(element['uid']);
+    if (uid && !['', 'row'].includes(text(model['type']))) models.set(uid, model);
+  }
+  for (const part of parts) {
+    const model = models.get(text(object(part.json['libraryPanel'])['uid']));
+    if (!model || text(part.json['type'])) continue;
+    part.library = { reference: part.json, model };
+    part.json = model;
+  }
+}
+
 /** Reads a file that the node has accepted. */
 export function modelOf(source: string): Model {
   const file = object(JSON.parse(source.replace(/^\ufeff/, '')));
-  const isWrapped = isObject(file['dashboard']);
-  const dashboard = isWrapped ? object(file['dashboard']) : file;
+  const isResource = file['kind'] === 'Dashboard' && isObject(file['spec']);
+  const key = isObject(file['dashboard']) ? 'dashboard' : isResource ? 'spec' : undefined;
+  const dashboard = key ? object(file[key]) : file;
   const all = [...sectionsOf(dashboard), ...oldSections(dashboard)];
   const sections = all
     .filter(({ row, panels }) => row || panels.length > 0)
     .map((section) => ({ ...section, panels: stacked(section.panels) }));
   assignIds(partsOf(sections));
-  return { ...(isWrapped ? { wrapper: file } : {}), dashboard, sections };
+  resolveLibrary(partsOf(sections), dashboard);
+  return { ...(key ? { wrapper: { file, key } } : {}), dashboard, sections };
 }
 
 /** Writes the file of a model. Old rows become today's; every other key stays as it is. */
 export function sourceOf({ wrapper, dashboard, sections }: Model): string {
   let top = 0;
-  const written = ({ id, json, box }: Panel): Json => ({
-    ...json,
-    id,
-    gridPos: { ...object(json['gridPos']), ...box, y: top + box.y },
-  });
+  const written = ({ id, json, library, box }: Panel): Json => {
+    const own = json === library?.model ? library.reference : json;
+    return { ...own, id, gridPos: { ...object(own['gridPos']), ...box, y: top + box.y } };
+  };
   const panels = sections.flatMap(({ row, panels }) => {
     const head = row && written({ ...row, box: ROW_BOX });
     if (row) top++;
@@ -148,5 +168,5 @@ export function sourceOf({ wrapper, dashboard, sections }: Model): string {
     return head ? [{ ...head, panels: [] }, ...own] : own;
   });
   const changed = { ...dashboard, rows: undefined, panels };
-  return `${JSON.stringify(wrapper ? { ...wrapper, dashboard: changed } : changed, null, 2)}\n`;
+  return `${JSON.stringify(wrapper ? { ...wrapper.file, [wrapper.key]: changed } : changed, null, 2)}\n`;
 }

@@ -64,14 +64,18 @@ pub struct Dashboard {
 }
 
 impl Dashboard {
-    /// Parses a dashboard, or the object around it that Grafana's API has. A byte order mark is skipped.
+    /// Parses a dashboard, or an object around it that one of Grafana's APIs has. A byte order mark is skipped.
     pub fn parse(file: &str) -> Result<Dashboard, Error> {
         if file.len() > MAX_BYTES {
             return Err(Error::TooLarge(file.len()));
         }
         let mut json: Value = serde_json::from_str(file.trim_start_matches('\u{feff}'))?;
+        let mut resource_name = Value::Null;
         if json["dashboard"].is_object() {
             json = json["dashboard"].take();
+        } else if json["kind"] == "Dashboard" && json["spec"].is_object() {
+            resource_name = json["metadata"]["name"].clone();
+            json = json["spec"].take();
         }
         if json["elements"].is_object() || json["spec"]["elements"].is_object() {
             return Err(Error::SchemaV2);
@@ -92,7 +96,9 @@ impl Dashboard {
         if tags.len() > MAX_TAGS || tags.iter().any(|tag| tag.chars().count() > MAX_TAG_CHARS) {
             return Err(Error::Tags);
         }
-        let uid = uid_of(&json["uid"], &title)?;
+        // Grafana moves the uid of a resource into its name.
+        let has_uid = !json["uid"].is_null() && json["uid"] != "";
+        let uid = uid_of(if has_uid { &json["uid"] } else { &resource_name }, &title)?;
         Ok(Dashboard {
             json,
             uid,
@@ -101,7 +107,7 @@ impl Dashboard {
         })
     }
 
-    /// The file's `uid`, or one that is derived from its title.
+    /// The file's `uid`, the name of its resource, or a uid that is derived from its title.
     pub fn uid(&self) -> &str {
         &self.uid
     }

@@ -1,8 +1,10 @@
 //! Finds the panels of a dashboard.
 
+use std::collections::HashMap;
+
 use serde_json::Value;
 
-use crate::json::list;
+use crate::json::{list, text};
 
 /// A panel or a row.
 pub(crate) struct Panel<'a> {
@@ -14,6 +16,34 @@ pub(crate) struct Panel<'a> {
 impl Panel<'_> {
     pub(crate) fn is_row(&self) -> bool {
         self.json["type"] == "row"
+    }
+}
+
+/// The models of the library panels that a file was exported with, by their uids.
+pub(crate) struct Library<'a>(HashMap<&'a str, &'a Value>);
+
+impl<'a> Library<'a> {
+    /// `__elements` is an object, or in older files a list. As in the web UI, the `uid` inside an element counts.
+    pub(crate) fn of(dashboard: &'a Value) -> Library<'a> {
+        let elements = &dashboard["__elements"];
+        let keyed = elements.as_object().into_iter().flat_map(|all| all.values());
+        let mut models = HashMap::new();
+        for element in keyed.chain(list(elements)) {
+            let (uid, model) = (text(&element["uid"]), &element["model"]);
+            if !uid.is_empty() && !matches!(text(&model["type"]), "" | "row") {
+                models.insert(uid, model);
+            }
+        }
+        Library(models)
+    }
+
+    /// The uid and the model of the library panel that `panel` only refers to, if the file has it.
+    pub(crate) fn find(&self, panel: &'a Value) -> Option<(&'a str, &'a Value)> {
+        if !text(&panel["type"]).is_empty() {
+            return None;
+        }
+        let uid = text(&panel["libraryPanel"]["uid"]);
+        self.0.get(uid).map(|model| (uid, *model))
     }
 }
 

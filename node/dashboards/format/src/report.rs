@@ -1,10 +1,12 @@
 //! Which panels of a dashboard the web UI shows.
 
+use std::collections::HashMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::json::{Missing, list, shortened, text};
-use crate::panels::{Panel, panels_of};
+use crate::panels::{Library, Panel, panels_of};
 use crate::sources::Sources;
 use crate::{display, transformations};
 
@@ -41,15 +43,27 @@ impl Report {
         let mut panels = panels_of(dashboard);
         panels.retain(|panel| !panel.is_row());
         let sources = Sources::of(dashboard);
-        let problem = |panel: &Panel<'_>| {
-            let missing = missing_of(panel.json, &sources);
-            (!missing.is_empty()).then(|| Problem {
-                path: panel.path.clone(),
-                title: shortened(text(&panel.json["title"])),
-                missing,
-            })
-        };
-        let problems: Vec<Problem> = panels.iter().filter_map(problem).collect();
+        let library = Library::of(dashboard);
+        // Every panel may refer to the same large model, so each model is checked only once.
+        let mut checked: HashMap<&str, Vec<String>> = HashMap::new();
+        let mut problems = Vec::new();
+        for panel in &panels {
+            let (json, missing) = match library.find(panel.json) {
+                Some((key, model)) => {
+                    let missing = checked.entry(key).or_insert_with(|| missing_of(model, &sources));
+                    (model, missing.clone())
+                }
+                None => (panel.json, missing_of(panel.json, &sources)),
+            };
+            if !missing.is_empty() {
+                let name = text(&panel.json["libraryPanel"]["name"]);
+                problems.push(Problem {
+                    path: panel.path.clone(),
+                    title: shortened(json["title"].as_str().unwrap_or(name)),
+                    missing,
+                });
+            }
+        }
         Report {
             uid: uid.to_owned(),
             title: title.to_owned(),

@@ -18,6 +18,40 @@ fn a_dashboard_is_read_alone_or_inside_the_wrapper_of_the_api() {
 }
 
 #[test]
+fn a_resource_is_read_from_its_spec() {
+    let resource =
+        |spec: Value| parse(&json!({"kind": "Dashboard", "metadata": {"name": "x"}, "spec": spec}));
+    let named = resource(json!({"title": "a", "panels": [{"type": "geomap"}]})).unwrap();
+    assert_eq!(named.uid(), "x");
+    assert_eq!(named.report().problems[0].path, "/panels/0");
+    let with_uid = resource(json!({"uid": "y", "title": "a", "panels": []})).unwrap();
+    assert_eq!(with_uid.uid(), "y");
+    assert!(matches!(resource(json!({"elements": {}})), Err(Error::SchemaV2)));
+}
+
+#[test]
+fn a_library_panel_is_checked_by_its_model_in_the_file() {
+    let good = json!({"uid": "a", "model": {"type": "stat"}});
+    let bad = json!({"uid": "b", "model": {"type": "geomap", "title": "Map"}});
+    let panels = ["a", "b", "c"].map(|uid| json!({"libraryPanel": {"uid": uid, "name": "L"}}));
+    for elements in [json!({"a": good, "b": bad}), json!([good, bad])] {
+        let dashboard = json!({"title": "a", "__elements": elements, "panels": panels});
+        let problems = parse(&dashboard).unwrap().report().problems;
+        let found: Vec<String> = problems
+            .iter()
+            .map(|problem| format!("{} {}: {}", problem.path, problem.title, problem.missing[0]))
+            .collect();
+        assert_eq!(
+            found,
+            [
+                "/panels/1 Map: the panel type \"geomap\"",
+                "/panels/2 L: the library panel \"L\""
+            ]
+        );
+    }
+}
+
+#[test]
 fn a_missing_uid_is_derived_from_the_whole_title() {
     let uid = |title: &str| {
         parse(&json!({"title": title, "rows": []}))
