@@ -632,3 +632,37 @@ test('only http, https and relative links have an address', () => {
   assert.equal(address('/d/abc/slug?var-a=2'), './dashboards?uid=abc&var-a=2&from=now-1h&tenant=t');
   assert.equal(address('https://wiki.example/x'), 'https://wiki.example/x?var-a=1&from=now-1h');
 });
+
+test('a resource is read from its spec, and written back into it', () => {
+  const file = {
+    kind: 'Dashboard',
+    metadata: { name: 'x' },
+    spec: { title: 'a', panels: [{ type: 'text' }] },
+  };
+  const model = modelOf(JSON.stringify(file));
+  assert.equal(model.sections[0].panels[0].path, '/panels/0');
+  const { metadata, spec } = JSON.parse(sourceOf(edit.withSettings(model, { title: 'b' })));
+  assert.deepEqual([metadata, spec.title, spec.panels.length], [file.metadata, 'b', 1]);
+});
+
+test('a library panel is shown by its model, and stays a reference until it is edited', () => {
+  const libraryPanel = { uid: 'u', name: 'L' };
+  const element = { uid: 'u', model: { id: 9, type: 'stat', gridPos: { w: 3 }, libraryPanel } };
+  const reference = { id: 4, gridPos: { x: 0, y: 0, w: 12, h: 8 }, libraryPanel };
+  for (const __elements of [{ u: element }, [element]]) {
+    const model = modelOf(JSON.stringify({ __elements, panels: [reference] }));
+    const { path, json, box } = edit.panelOf(model, 4);
+    assert.deepEqual([path, json.type, box.w], ['/panels/0', 'stat', 12]);
+    assert.deepEqual(JSON.parse(sourceOf(model)).panels, [reference]);
+    const edited = edit.withPanelJson(model, 4, { ...json, title: 'Mine' });
+    assert.deepEqual(JSON.parse(sourceOf(edited)).panels, [
+      { id: 4, type: 'stat', title: 'Mine', gridPos: reference.gridPos },
+    ]);
+  }
+});
+
+test('a saved chart writes the name of a metric before its labels', () => {
+  const legendOf = (hasNames) =>
+    panelOfChart({ queries: ['up'], shape: 'lines', unit: 'plain', hasNames }, '').targets[0].legendFormat;
+  assert.deepEqual([legendOf(true), legendOf(false)], ['', '__auto']);
+});

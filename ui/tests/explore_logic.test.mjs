@@ -14,8 +14,9 @@ const { rateIntervalMs, withIntervals } = await load('intervals');
 const { fromText } = await load('matrix');
 const { exactValue, formatValue, tickTexts, unitOf } = await load('units');
 const { merged } = await load('views/explore/merged');
+const { variableIn } = await load('views/explore/variables');
 const { samplesCsv, stepsCsv } = await load('views/explore/samples');
-const { logTicks, stack } = await load('views/explore/scales');
+const { closed, logTicks, stack } = await load('views/explore/scales');
 const { groupsOf } = await load('views/rules/groups');
 
 const GRID = { start: 60, step: 60, count: 3 };
@@ -109,6 +110,30 @@ test('a stack closes over gaps, and grows downwards for negative values', () => 
     { of: 1, from: [0, 0, 0], to: [-1, 0, -3] },
     { of: 2, from: [-1, 0, -3], to: [-1, 0, -5] },
   ]);
+});
+
+test('an area narrows to nothing in a gap below another of its direction', () => {
+  const areas = closed(
+    stack([
+      [null, null, 1],
+      [null, 2, 2],
+      [-1, -1, -1],
+    ]),
+  );
+  assert.deepEqual(
+    areas.map(({ to }) => to),
+    [
+      [null, 0, 1],
+      [null, 2, 3],
+      [-1, -1, -1],
+    ],
+  );
+});
+
+test('a variable of a dashboard is found in a query', () => {
+  assert.equal(variableIn('rate(a{b="$node"}[1m])'), '$node');
+  assert.equal(variableIn('rate(a{b=~"c$"}[1m])'), undefined);
+  assert.equal(variableIn('label_replace(a, "b", "$1 $name", "c", "(?P<name>.*)")'), undefined);
 });
 
 test('a logarithmic axis covers its values with few ticks', () => {

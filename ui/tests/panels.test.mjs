@@ -21,9 +21,10 @@ const { markupOf, MAX_CHARS } = await load('markup');
 const { migrate } = await load('migrate');
 const { oldTable } = await load('old_table');
 const { colourNamed, contrast, filled, parsed, readable } = await load('palette');
-const { MAX_READINGS, readingsOf } = await load('readings');
-const { scalesOf } = await load('scales');
+const { affixed, briefNames, MAX_READINGS, readingsOf } = await load('readings');
+const { scalesOf, timeStep } = await load('scales');
 const { aligned, linesOf } = await load('series');
+const { entriesOf, statesOf, toldApart } = await load('states');
 const { check, MAX_RULES } = await load('support');
 const { MAX_EXPANDED } = await load('templates');
 const { format, joined } = await load('units');
@@ -630,4 +631,74 @@ test('no text of the greatest length takes long or nests deeply', () => {
     assert.ok(depthOf(markupOf(htmlOf(part.repeat(MAX_CHARS / part.length)))) <= 32, part);
     assert.ok(process.cpuUsage(before).user < 1e6, part);
   }
+});
+
+test('a stacked area narrows to nothing in a gap below another series, and only there', () => {
+  const panel = panelOf('timeseries', { custom: { stacking: { mode: 'normal' } } });
+  const frames = [series('a', [null, 1, 1]), series('b', [null, null, 2]), series('c', [null, 4, null])];
+  const { times, series: all } = aligned(numeric(panel, frames));
+  assert.deepEqual(
+    linesOf(all, times).map(({ outline }) => outline),
+    [
+      [null, 1, 1],
+      [null, 1, 3],
+      [null, 5, null],
+    ],
+  );
+});
+
+test('a prefix and a postfix go with numbers, and do not repeat the unit', () => {
+  const written = (defaults, value, postfix) => {
+    const column = columnWith(defaults);
+    return joined(affixed({ column, shown: column.show(value) }, '~', postfix));
+  };
+  assert.equal(written({ unit: 's' }, 30_000, 's'), '~8.33 hours');
+  assert.equal(written({ unit: 'percent' }, 5, ' %'), '~5%');
+  assert.equal(written({ unit: 'bytes' }, 5, '/s'), '~5 B/s');
+  assert.equal(written({ mappings: [{ type: 'value', options: { 0: { text: 'N/A' } } }] }, 0, 's'), 'N/A');
+});
+
+test('the mean of a constant is written like the constant', () => {
+  const column = columnWith({ unit: 's' }, new Array(60).fill(0.1));
+  assert.notEqual(calculated(column, 'mean').value, 0.1);
+  assert.equal(joined(calculated(column, 'mean')), '100 ms');
+});
+
+test('tiles are named by the labels that differ, unless the file names them', () => {
+  const names = (nameOf) => {
+    const frames = ['a', 'b'].map((host) => series(nameOf(host), [1], { labels: { host, job: 'j' } }));
+    return briefNames(readingsOf(panelOf('stat'), frames, context).readings);
+  };
+  assert.deepEqual(
+    names((host) => `up{host="${host}", job="j"}`),
+    ['a', 'b'],
+  );
+  assert.deepEqual(
+    names((host) => `Host ${host}`),
+    ['Host a', 'Host b'],
+  );
+});
+
+test('a time axis has at least two labels, which do not overlap', () => {
+  for (const width of [230, 300, 1_300]) {
+    for (let rangeMs = 10e3; rangeMs < 400 * 86_400e3; rangeMs *= 1.1) {
+      const step = timeStep(rangeMs, width);
+      assert.ok(rangeMs / step >= 2, `${rangeMs} ms in ${width} px`);
+      assert.ok((step / rangeMs) * width >= 36);
+    }
+  }
+});
+
+test('states have their own colours, unless the file gives them one', () => {
+  const legend = (defaults) => {
+    const columns = numeric(panelOf('state-timeline', defaults), [series('a', [1, 0])]);
+    const { times, series: all } = aligned(columns);
+    const rows = toldApart([statesOf(all[0], times, 1e3, true)], columns, theme);
+    return entriesOf(rows.flat(), columns[0]).map(({ name, colour }) => [name, colour]);
+  };
+  assert.deepEqual(legend({}), [
+    ['1', theme.series(1)],
+    ['0', theme.series(0)],
+  ]);
+  assert.deepEqual(legend({ thresholds: { steps: [{ color: 'green' }] } }), [['1, 0', named('green')]]);
 });

@@ -12,6 +12,10 @@ export interface ExploredChart {
   logarithmic: boolean;
   /** The step that the user chose, such as `30s`. */
   step?: string | undefined;
+  /** Whether any series has a metric's name. */
+  hasNames: boolean;
+  /** Whether the user has filtered or hidden series, which a panel can't do. */
+  isNarrowed: boolean;
 }
 
 const UNITS: Record<Unit, string> = {
@@ -55,5 +59,7 @@ export function panelOfChart(chart: ExploredChart, title: string): Json {
     ...(logarithmic ? { scaleDistribution: { type: 'log', log: 10 } } : {}),
   };
   const fieldConfig = { defaults: { unit, custom }, overrides: [] };
-  return { type: 'timeseries', ...common({ legendFormat: '__auto' }), fieldConfig };
+  // The automatic legend would write a metric's name as the label `__name__`.
+  const legendFormat = chart.hasNames ? '' : '__auto';
+  return { type: 'timeseries', ...common({ legendFormat }), fieldConfig };
 }

@@ -22,6 +22,9 @@ export function fitted({ x, y, w, h }: Box): Box {
   return { x: within(x, 0, COLUMNS - width), y: Math.max(0, y), w: width, h: within(h, 1, MAX_HEIGHT) };
 }
 
+/** The columns of a panel on a tablet, where small panels are twice as wide and the others follow them in order. */
+export const tabletColumns = ({ w }: Box) => (w <= 6 ? Math.max(4, 2 * w) : w <= 12 ? 12 : COLUMNS);
+
 export const inReadingOrder = <T extends Boxed>(items: readonly T[]): T[] =>
   [...items].sort((a, b) => a.box.y - b.box.y || a.box.x - b.box.x);
 

@@ -21,6 +21,8 @@ export interface Context {
 export interface Shown extends Formatted {
   value: Value;
   colour: Colour;
+  /** Whether a value mapping gave the text. */
+  isMapped?: boolean;
 }
 
 /** A threshold. The first one starts at minus infinity. */
@@ -160,7 +162,7 @@ function columnOf(
     const mapped = mapping(value);
     const words = text(mapped?.['text']);
     const colour = colourNamed(mapped?.['color'], theme) ?? colourOf(size, index);
-    return { ...(words ? { text: words } : written(value, size)), value, colour };
+    return { ...(words ? { text: words, isMapped: true } : written(value, size)), value, colour };
   };
   const colour = /^(fixed|shades|palette)/.test(mode) ? colourOf(0, place) : undefined;
   return { ...base, unit, min, max, steps, colour, show };

@@ -3,8 +3,18 @@
 import { type Column, type Shown, shareOf } from './fields';
 import { clamp, defaultsOf } from './options';
 import { css, readable, type Theme, visible } from './palette';
-import { exact, Linked, NOTE_HEIGHT, NoData, Note, Tiles, useReadings, type ViewProps } from './parts';
-import type { Reading } from './readings';
+import {
+  exact,
+  fittedName,
+  Linked,
+  NOTE_HEIGHT,
+  NoData,
+  Note,
+  Tiles,
+  useReadings,
+  type ViewProps,
+} from './parts';
+import { briefNames, type Reading } from './readings';
 import { Figure, figureWidth } from './stat';
 import { joined } from './units';
 
@@ -60,6 +70,7 @@ export function Gauge(view: ViewProps) {
   const nameHeight = hasNames(readings, view) ? 18 : 0;
   const widest = Math.max(...readings.map(({ shown }) => figureWidth(shown)));
   const hasMarkers = view.options['showThresholdMarkers'] !== false;
+  const names = briefNames(readings);
   const dials = (width: number, height: number) => {
     const size = clamp(Math.min(width, (height - nameHeight) / 0.7), 0, 320);
     const fontSize = `${clamp((size * 0.58) / widest, 10, Math.max(10, size * 0.22))}px`;
@@ -77,7 +88,7 @@ export function Gauge(view: ViewProps) {
             </Linked>
           </b>
         </div>
-        {nameHeight > 0 && <bdi class="faint">{reading.name}</bdi>}
+        {nameHeight > 0 && <bdi class="faint">{fittedName(names[at] ?? '', 12, width)}</bdi>}
       </div>
     ));
   };
@@ -117,6 +128,12 @@ export function BarGauge(view: ViewProps) {
   const isAbove = isNamed && !isUpright && height / count >= 40;
   const rowHeight = clamp(Math.floor(height / count), Math.min(15, height), isAbove ? 56 : 40);
   const fontSize = clamp(Math.min(rowHeight * (isAbove ? 0.3 : 0.5), width / 13), 11, isUpright ? 12 : 16);
+  const nameRoom = isUpright
+    ? width / count - 4
+    : isAbove
+      ? width - widest * fontSize - 20
+      : width * 0.45 - 10;
+  const names = briefNames(readings).map((name) => fittedName(name, fontSize, nameRoom));
   return (
     <>
       <div
@@ -126,7 +143,7 @@ export function BarGauge(view: ViewProps) {
       >
         {readings.map(({ name, shown, column, links }, at) => (
           <div key={at} {...exact(shown.value, `${name} (${rangeText(column)})`)}>
-            <bdi class="faint">{isNamed && name}</bdi>
+            <bdi class="faint">{isNamed && names[at]}</bdi>
             <Bar {...{ column, shown, theme, isUpright }} />
             <b style={{ color: options['valueMode'] === 'text' ? undefined : readable(shown.colour, theme) }}>
               <Linked links={links}>{joined(shown) || '–'}</Linked>

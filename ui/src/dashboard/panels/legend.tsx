@@ -7,7 +7,7 @@ import { number, object, text } from '../read';
 import type { Link } from './links';
 import { clamp } from './options';
 import type { Colour } from './palette';
-import { exact, LinkMarks, NOTE_HEIGHT, Note, Swatch, type ViewProps, widthOf } from './parts';
+import { exact, fittedName, LinkMarks, NOTE_HEIGHT, Note, Swatch, type ViewProps, widthOf } from './parts';
 import { compare, SortHeader, type Sorting } from './sorting';
 
 export interface Entry {
@@ -63,11 +63,12 @@ function moveFocus(event: KeyboardEvent) {
   event.stopPropagation();
 }
 
-function Name({ entry, onPick, isFirst }: { entry: Entry; onPick: Legend['onPick']; isFirst: boolean }) {
+function Name(props: { entry: Entry; onPick: Legend['onPick']; isFirst: boolean; room: number }) {
+  const { entry, onPick, isFirst, room } = props;
   const content = (
     <>
       <Swatch colour={entry.colour} />
-      <bdi>{entry.name}</bdi>
+      <bdi>{fittedName(entry.name, FONT_SIZE, room)}</bdi>
     </>
   );
   return (
@@ -75,6 +76,7 @@ function Name({ entry, onPick, isFirst }: { entry: Entry; onPick: Legend['onPick
       {onPick ? (
         <button
           type="button"
+          title={entry.name}
           aria-pressed={!entry.isOff}
           tabIndex={isFirst ? 0 : -1}
           onKeyDown={moveFocus}
@@ -90,7 +92,16 @@ function Name({ entry, onPick, isFirst }: { entry: Entry; onPick: Legend['onPick
   );
 }
 
-function Entries({ legend, options, isTable }: { legend: Legend; options: Json; isTable: boolean }) {
+/** The width of an entry without its name. */
+function widthBesideName({ figures }: Entry, titles: string[], isTable: boolean): number {
+  const texts = figures.map((figure, at) =>
+    isTable ? figure.text.padEnd(titles[at]?.length ?? 0, '0') : `${titles[at]} ${figure.text}`,
+  );
+  return texts.reduce((sum, each) => sum + widthOf(each, FONT_SIZE) + 14, 30);
+}
+
+function Entries(props: { legend: Legend; options: Json; isTable: boolean; width: number }) {
+  const { legend, options, isTable, width } = props;
   const { titles, onPick } = legend;
   const headers = ['Name', ...titles];
   const wanted = text(options['sortBy'])
@@ -105,12 +116,14 @@ function Entries({ legend, options, isTable }: { legend: Legend; options: Json; 
   const sortedBy = (entry: Entry) =>
     sorting.by === 0 ? entry.name : (entry.figures[sorting.by - 1]?.value ?? null);
   const entries = [...legend.entries].sort((a, b) => compare(sortedBy(a), sortedBy(b), sorting.isDescending));
+  const room =
+    width - Math.max(...entries.slice(0, 60).map((entry) => widthBesideName(entry, titles, isTable)));
   if (!isTable) {
     return (
       <ul>
         {entries.map((entry) => (
           <li key={entry.key}>
-            <Name {...{ entry, onPick }} isFirst={entry === entries[0]} />
+            <Name {...{ entry, onPick, room }} isFirst={entry === entries[0]} />
             {entry.figures.map((figure, at) => (
               <span key={at} {...exact(figure.value)}>
                 <span class="faint">{titles[at]}</span> {figure.text}
@@ -136,7 +149,7 @@ function Entries({ legend, options, isTable }: { legend: Legend; options: Json; 
         {entries.map((entry) => (
           <tr key={entry.key}>
             <td class="dp-wide">
-              <Name {...{ entry, onPick }} isFirst={entry === entries[0]} />
+              <Name {...{ entry, onPick, room }} isFirst={entry === entries[0]} />
             </td>
             {entry.figures.map((figure, at) => (
               <td key={at} class="figures" {...exact(figure.value)}>
@@ -152,12 +165,9 @@ function Entries({ legend, options, isTable }: { legend: Legend; options: Json; 
 
 /** The size is estimated from the texts, so that the chart is drawn only once. */
 function sizeOf({ entries, titles }: Legend, options: Json, isTable: boolean, width: number, height: number) {
-  const widths = entries.slice(0, 60).map(({ name, figures }) => {
-    const texts = figures.map((figure, at) =>
-      isTable ? figure.text.padEnd(titles[at]?.length ?? 0, '0') : `${titles[at]} ${figure.text}`,
-    );
-    return texts.reduce((sum, each) => sum + widthOf(each, FONT_SIZE) + 14, widthOf(name, FONT_SIZE) + 30);
-  });
+  const widths = entries
+    .slice(0, 60)
+    .map((entry) => widthOf(entry.name, FONT_SIZE) + widthBesideName(entry, titles, isTable));
   // Beside the chart, names may be shortened, but figures must fit.
   if (options['placement'] === 'right' && titles.length * 60 + 80 <= width * 0.55) {
     const wanted = number(options['width']) || Math.max(...widths) + 24;
@@ -207,7 +217,7 @@ export function WithLegend(props: {
             style={isBeside ? { width: `${size}px`, maxHeight: `${height}px` } : { height: `${size}px` }}
             tabIndex={legend.onPick ? undefined : 0}
           >
-            <Entries {...{ legend, options, isTable }} />
+            <Entries {...{ legend, options, isTable }} width={isBeside ? size : view.width} />
           </div>
         )}
       </div>

@@ -20,12 +20,12 @@ const MANY_POINTS = 30_000;
 type Point = [x: number, top: number, base: number];
 
 /** The parts of a line between its gaps. */
-function runsOf({ line, scale }: Drawn, times: number[], { x, y, box }: Canvas): Point[][] {
+function runsOf({ line, scale }: Drawn, times: number[], { x, y, box }: Canvas, tops = line.top): Point[][] {
   const longestMs = number(line.column.custom['insertNulls']) || Infinity;
   const floor = clamp(y(scale.position(0), scale), box.top, box.top + box.height);
   const runs: Point[][] = [];
   let lastMs: number | undefined;
-  line.top.forEach((value, at) => {
+  tops.forEach((value, at) => {
     if (value === null) lastMs = undefined;
     if (typeof value !== 'number') return;
     const [ms, base] = [times[at] ?? 0, line.base?.[at]];
@@ -146,7 +146,7 @@ export function paintLines(all: Drawn[], times: number[], canvas: Canvas, theme:
     ...all.filter(({ line }) => line.base).reverse(),
     ...all.filter(({ line }) => !line.base),
   ]) {
-    const { column, base } = drawn.line;
+    const { column, base, outline } = drawn.line;
     const { custom } = column;
     const runs = runsOf(drawn, times, canvas);
     canvas.ctx.fillStyle = canvas.ctx.strokeStyle = inkOf(drawn, canvas, theme);
@@ -155,13 +155,14 @@ export function paintLines(all: Drawn[], times: number[], canvas: Canvas, theme:
       continue;
     }
     if (custom['drawStyle'] !== 'points') {
-      const shapes = runs.map((run) => stepped(run, custom['lineInterpolation']));
+      const shaped = (parts: Point[][]) => parts.map((run) => stepped(run, custom['lineInterpolation']));
+      const shapes = shaped(runs);
       const opacity = clamp((number(custom['fillOpacity']) || (custom['fillBelowTo'] ? 25 : 0)) / 100, 0, 1);
       // Areas that overlap are fainter than the file says, so that each line can still be followed.
       if (opacity > 0 && (base || !isCrowded)) {
         paintArea(
           canvas,
-          shapes,
+          outline ? shaped(runsOf(drawn, times, canvas, outline)) : shapes,
           base ? Math.max(opacity * 0.85, 0.25) : opacity * Math.min(1.2 / all.length, 0.6),
         );
       }

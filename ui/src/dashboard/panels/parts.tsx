@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
+import { shortened } from '../../series';
 import type { Span } from '../../time';
 import { urlState } from '../../url_state';
 import type { Frame, Json, Value } from '../frame';
@@ -112,6 +113,18 @@ export function widthOf(text: string, size: number, weight = 400): number {
   const font = `${weight} 100px system-ui, sans-serif`;
   if (ruler.font !== font) ruler.font = font;
   return (ruler.measureText(text.replace(/\d/g, '0')).width * size) / 100;
+}
+
+/** Shortens a name in the middle until it fits, because similar names mostly differ at their ends. */
+export function fittedName(name: string, size: number, room: number): string {
+  let short = shortened(name, 300);
+  for (let most = short.length; most > 7; ) {
+    const width = widthOf(short, size);
+    if (width <= room) break;
+    most = Math.max(7, Math.min(most - 1, Math.floor((most * room) / width)));
+    short = shortened(name, most);
+  }
+  return short;
 }
 
 /** The number of columns with which `count` tiles are largest. `aspect` is the ideal width of a tile for a height of 1. */

@@ -4,14 +4,14 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
 import { variable } from '../../colours';
-import { type Span, zoomTo } from '../../time';
+import { zoomTo } from '../../time';
 import { text } from '../read';
 import { dateText } from './dates';
 import type { Shown } from './fields';
 import { clamp } from './options';
 import type { Colour } from './palette';
 import { exact, Swatch, type ViewProps, widthOf } from './parts';
-import type { Axis } from './scales';
+import { type Axis, timeStep } from './scales';
 import type { Samples } from './series';
 import { joined } from './units';
 
@@ -30,6 +30,8 @@ export interface Picture {
   xAxis?: Axis;
   axes: Axis[];
   hasGrid: boolean;
+  /** How many CSS pixels it may paint beyond the right end of the x axis, so that a point there is whole. */
+  overhang?: number;
   paint: (canvas: Canvas) => void;
   /** `share` is the pointer's height from 0 at the bottom to 1. A keyboard has none. */
   tooltip: (stop: number, share: number | undefined) => ComponentChildren;
@@ -77,7 +79,7 @@ export function Readout({ heading, rows }: { heading: string; rows: TooltipRow[]
   );
 }
 
-function axesOf({ axes, xAxis, hasGrid }: Picture, span: Span, utc: boolean, width: number, height: number) {
+function axesOf({ axes, xAxis, hasGrid }: Picture, utc: boolean, width: number, height: number) {
   const look = (isGrid: boolean) => ({
     stroke: variable('--muted'),
     font: FONT,
@@ -92,7 +94,8 @@ function axesOf({ axes, xAxis, hasGrid }: Picture, span: Span, utc: boolean, wid
     return { splits: () => ticks.map(({ at }) => at), values: () => labels, labels };
   };
   const clock: uPlot.Axis = {
-    space: (span.toMs - span.fromMs) / width < 1_000 ? 72 : 56,
+    space: 1,
+    incrs: (_, _axis, min, max, room) => [timeStep(max - min, room)],
     values: (_, splits, _axis, _space, step) =>
       splits.map((ms) => {
         const isDay = step >= 86_400e3 || dateText(ms, 'HHmmss', utc) === '000000';
@@ -130,7 +133,8 @@ function paint(plot: uPlot, picture: Picture) {
   const { min = 0, max = 1 } = plot.scales['x'] ?? {};
   ctx.save();
   ctx.beginPath();
-  ctx.rect(box.left, box.top - devicePixelRatio, box.width, box.height + 2 * devicePixelRatio);
+  const overhang = (picture.overhang ?? 0) * devicePixelRatio;
+  ctx.rect(box.left, box.top - devicePixelRatio, box.width + overhang, box.height + 2 * devicePixelRatio);
   ctx.clip();
   picture.paint({
     ctx,
@@ -175,7 +179,7 @@ function create(
       x: xAxis ? { time: false, ...fixed(xAxis.min, xAxis.max) } : fixed(span.fromMs, span.toMs),
       ...Object.fromEntries(axes.map(({ min, max }, at) => [`y${at}`, fixed(min, max)])),
     },
-    axes: axesOf(picture, span, context.utc, width, height),
+    axes: axesOf(picture, context.utc, width, height),
     cursor: {
       ...(!xAxis && { sync }),
       drag: { x: !xAxis, y: false, setScale: false },

@@ -1,5 +1,6 @@
 // The values that a stat, gauge, bar gauge or pie chart shows, by its `reduceOptions`.
 
+import { differing, shortName } from '../../series';
 import type { Frame, Json } from '../frame';
 import { patternOf } from '../patterns';
 import { number, object, objects, text } from '../read';
@@ -10,7 +11,7 @@ import { type Link, linksOf } from './links';
 import { clamp, cutNote, strings } from './options';
 import { colourNamed } from './palette';
 import { expand } from './templates';
-import { joined } from './units';
+import { type Formatted, joined } from './units';
 
 export interface Reading {
   name: string;
@@ -106,4 +107,27 @@ export function readingsOf(
     }
   }
   return { readings, note: cutNote(readings.length, columns.length * calcs.length, 'values') };
+}
+
+/** A singlestat's prefix and postfix belong to numbers, and the postfix doesn't repeat the unit. */
+export function affixed({ shown, column }: Reading, prefix: string, postfix: string): Formatted {
+  if (shown.isMapped || shown.value === null) return shown;
+  const { suffix = '' } = shown;
+  const repeats = suffix !== '' && [column.unit, suffix.trim()].includes(postfix.trim());
+  return {
+    prefix: prefix + (shown.prefix ?? ''),
+    text: shown.text,
+    suffix: repeats ? suffix : suffix + postfix,
+  };
+}
+
+/** Names for small tiles. Series that are named by all their labels keep only those that differ. */
+export function briefNames(readings: Reading[]): string[] {
+  const names = readings.map(({ name }) => name);
+  const isSelector = ({ name, column }: Reading) => name.endsWith('"}') && !column.config['displayName'];
+  if (readings.length < 2 || !readings.every(isSelector)) return names;
+  const all = readings.map(({ column }) => column.field.labels ?? {});
+  const by = differing(all);
+  const brief = all.map((labels) => shortName(labels, by));
+  return new Set(brief).size === brief.length ? brief : names;
 }

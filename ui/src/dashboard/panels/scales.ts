@@ -41,6 +41,20 @@ export function roundStep(rough: number, unit = ''): number {
   return power * ([1, 2, 2.5, 5].find((factor) => factor * power >= rough) ?? 10);
 }
 
+const TIME_STEPS_MS = [
+  ...[1, 2, 5, 10, 15, 30].flatMap((count) => [count * 1e3, count * 60e3]),
+  ...[1, 2, 3, 6, 12].map((hours) => hours * 3_600e3),
+  ...[1, 2, 4, 7, 14, 30, 60, 90, 180, 365, 730, 1_825, 3_650].map((days) => days * 86_400e3),
+].sort((a, b) => a - b);
+
+/** The time between the labels of an axis. They move closer together if there would be fewer than two. */
+export function timeStep(rangeMs: number, width: number): number {
+  const withGap = (gap: number) =>
+    TIME_STEPS_MS.find((step) => (step / rangeMs) * width >= (step < 60e3 ? 52 : 34) + gap) ?? rangeMs;
+  const forTwo = TIME_STEPS_MS.filter((step) => step * 2 <= rangeMs).at(-1) ?? 0;
+  return Math.max(withGap(2), Math.min(withGap(22), forTwo));
+}
+
 /** Labels have as few decimals as are needed to be exact, or else to differ. */
 export function labelled(values: number[], unit: string, utc: boolean): string[] {
   const withDecimals = (decimals: number) =>

@@ -22,6 +22,8 @@ export interface Line extends Series {
   top: Heights;
   /** Where its area ends. Without it, that is zero. */
   base?: Heights | undefined;
+  /** The top of a stacked area. In a gap below another series it is `base`, so that the stack has no hole. */
+  outline?: Heights;
   /** Lines with the same key share an axis. */
   scale: string;
 }
@@ -111,6 +113,16 @@ function stack(lines: Line[], isPercent: boolean) {
   for (const line of lines) [line.top, line.base] = [shares(line.top), shares(line.base ?? [])];
 }
 
+function close(lines: Line[]) {
+  let above: Heights = [];
+  for (const line of [...lines].reverse()) {
+    line.outline = line.top.map((value, at) =>
+      value === null && typeof above[at] === 'number' ? line.base?.[at] : value,
+    );
+    above = line.outline.map((value, at) => value ?? above[at]);
+  }
+}
+
 export function linesOf(series: Series[], times: number[]): Line[] {
   const lines = series.map(
     (each): Line => ({ ...each, top: heightsOf(each, times), scale: scaleKey(each.column) }),
@@ -132,8 +144,10 @@ export function linesOf(series: Series[], times: number[]): Line[] {
     ]);
     stacks.set(key, [...(stacks.get(key) ?? []), line]);
   }
-  for (const members of stacks.values())
+  for (const members of stacks.values()) {
     stack(members, stackingOf(members[0]?.column.custom ?? {}) === 'percent');
+    close(members);
+  }
   for (const line of lines) {
     const below = text(line.column.custom['fillBelowTo']);
     if (below) line.base = lines.find(({ column }) => column.name === below)?.top ?? line.base;

@@ -6,8 +6,8 @@ import { reduce } from '../reducers';
 import { timesOf } from './fields';
 import { clamp, defaultsOf, extent, isFiniteNumber } from './options';
 import { css, filled, readable, visible } from './palette';
-import { exact, Linked, NoData, Tiles, useReadings, type ViewProps, widthOf } from './parts';
-import type { Reading } from './readings';
+import { exact, fittedName, Linked, NoData, Tiles, useReadings, type ViewProps, widthOf } from './parts';
+import { affixed, briefNames, type Reading } from './readings';
 import { stepOf } from './series';
 import { type Formatted, format, joined } from './units';
 
@@ -58,24 +58,26 @@ function Sparkline({
 }
 
 /** What a tile says in large and in small letters. */
-function wordsOf({ name, shown, column }: Reading, { options, panel, context }: ViewProps, count: number) {
+function wordsOf(reading: Reading, name: string, { options, panel, context }: ViewProps, count: number) {
   const mode = text(options['textMode']) || 'auto';
   const hasName =
     mode === 'value_and_name' || (mode === 'auto' && (count > 1 || !!defaultsOf(panel)['displayName']));
   const [prefix = '', postfix = ''] = ['prefix', 'postfix'].map((key) =>
     context.interpolate(text(options[key])),
   );
-  const figure = {
-    prefix: prefix + (shown.prefix ?? ''),
-    text: shown.text || '–',
-    suffix: (shown.suffix ?? '') + postfix,
-  };
-  const change = options['showPercentChange'] === true ? reduce('diffperc', column.field.values) : null;
+  const figure = affixed(reading, prefix, postfix);
+  const change =
+    options['showPercentChange'] === true ? reduce('diffperc', reading.column.field.values) : null;
   const trend = isFiniteNumber(change)
     ? `${change > 0 ? '+' : ''}${joined(format(change, 'percent', undefined, false))}`
     : '';
   return {
-    large: mode === 'none' ? { text: '' } : mode === 'name' && name ? { text: name } : figure,
+    large:
+      mode === 'none'
+        ? { text: '' }
+        : mode === 'name' && name
+          ? { text: name }
+          : { ...figure, text: figure.text || '–' },
     small: [hasName && name, trend].filter(Boolean).join('  '),
   };
 }
@@ -85,7 +87,8 @@ export function Stat(view: ViewProps) {
   const { theme } = context;
   const { readings, note } = useReadings(view);
   if (readings.length === 0) return <NoData {...view} />;
-  const words = readings.map((reading) => wordsOf(reading, view, readings.length));
+  const names = briefNames(readings);
+  const words = readings.map((reading, at) => wordsOf(reading, names[at] ?? '', view, readings.length));
   const widest = Math.max(...words.map(({ large }) => figureWidth(large)));
   const hasSmall = words.some(({ small }) => small);
   const isBlank = options['textMode'] === 'none';
@@ -120,7 +123,7 @@ export function Stat(view: ViewProps) {
           )}
           {small && (
             <bdi class={isFilled ? undefined : 'faint'} style={{ fontSize: `${smallSize}px` }}>
-              {small}
+              {fittedName(small, smallSize, isWide ? width - figureWidth(large) * size - 22 : width)}
             </bdi>
           )}
           <b

@@ -3,47 +3,17 @@
 import { useMemo } from 'preact/hooks';
 import { withGaps } from '../transformations/samples';
 import { dateText, ISO } from './dates';
-import { type Column, columnsOf, isHidden, type Shown, stepAt, timesOf } from './fields';
+import { columnsOf, isHidden, timesOf } from './fields';
 import { rowAxis } from './heatmap';
-import { type Entry, WithLegend } from './legend';
+import { WithLegend } from './legend';
 import { clamp, cutNote } from './options';
-import { css, filled, type Theme } from './palette';
+import { filled, type Theme } from './palette';
 import { NoData, type ViewProps } from './parts';
 import { type Canvas, type Picture, Plot, Readout } from './plot';
-import { aligned, repeatNote, type Series, stepOf } from './series';
-import { joined } from './units';
+import { aligned, repeatNote, stepOf } from './series';
+import { entriesOf, type State, statesOf, toldApart } from './states';
 
 const MAX_ROWS = 100;
-const MAX_LEGEND_STATES = 20;
-
-interface State {
-  fromMs: number;
-  toMs: number;
-  shown: Shown;
-  label: string;
-}
-
-/** A state lasts until the next sample, or until a gap. */
-function statesOf({ column, values }: Series, times: number[], stepMs: number, merges: boolean): State[] {
-  const states: State[] = [];
-  let open: State | undefined;
-  values.forEach((value, at) => {
-    const fromMs = times[at] ?? 0;
-    const toMs = times[at + 1] ?? fromMs + stepMs;
-    const shown =
-      value === undefined || (value === null && column.custom['spanNulls'] === true)
-        ? undefined
-        : column.show(value);
-    const label = shown && joined(shown);
-    if (open && (!shown || (merges && open.label === label && css(open.shown.colour) === css(shown.colour))))
-      open.toMs = toMs;
-    else {
-      open = shown && label ? { fromMs, toMs, shown, label } : undefined;
-      if (open) states.push(open);
-    }
-  });
-  return states;
-}
 
 function paintRow(
   { ctx, x, box }: Canvas,
@@ -69,24 +39,6 @@ function paintRow(
   }
 }
 
-/** Few states are named one by one. Many are named by the thresholds that colour them. */
-function entriesOf(states: State[], column: Column | undefined): Entry[] {
-  const distinct = [...new Map(states.map(({ label, shown }) => [label, shown]))];
-  if (distinct.length <= MAX_LEGEND_STATES)
-    return distinct.map(([name, { colour }]) => ({ key: name, name, colour, figures: [] }));
-  const steps = column?.steps ?? [];
-  if (
-    !column ||
-    states.some(({ shown }) => stepAt(steps, Number(shown.value))?.colour.join() !== shown.colour.join())
-  )
-    return [];
-  return steps.map(({ from, colour }, at) => {
-    const name =
-      at > 0 ? `≥ ${joined(column.show(from))}` : `< ${joined(column.show(steps[1]?.from ?? Infinity))}`;
-    return { key: name, name, colour, figures: [] };
-  });
-}
-
 function prepared({ panel, options, frames, context }: ViewProps) {
   const columns = columnsOf(panel, frames.map(withGaps), context).filter(
     (column) => column.field.type !== 'time' && timesOf(column.frame)?.length && !isHidden(column, 'viz'),
@@ -94,7 +46,11 @@ function prepared({ panel, options, frames, context }: ViewProps) {
   const { times, series } = aligned(columns.slice(0, MAX_ROWS));
   const merges = panel['type'] === 'state-timeline' && options['mergeValues'] !== false;
   const stepMs = stepOf(times, 60e3);
-  const rows = series.map((each) => statesOf(each, times, stepMs, merges));
+  const rows = toldApart(
+    series.map((each) => statesOf(each, times, stepMs, merges)),
+    columns,
+    context.theme,
+  );
   const labels = series.map(({ column }, at) => ({ at: series.length - at - 0.5, label: column.name }));
   const axis = rowAxis(rows.length, labels.reverse());
   const picture: Picture = {

@@ -54,6 +54,7 @@ function pictureOf(
     stops: times,
     axes: [...scales.values()],
     hasGrid: true,
+    overhang: 3,
     paint: (canvas) => paintLines(drawn, times, canvas, theme),
     tooltip: (stop, share) => (
       <Readout heading={dateText(times[stop] ?? 0, ISO, utc)} rows={rowsAt(drawn, stop, share, tooltip)} />

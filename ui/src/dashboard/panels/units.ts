@@ -20,9 +20,10 @@ export const trimmed = (shown: Formatted) =>
 
 /** Without `decimals`, whole numbers have none, and others have about three significant digits. */
 function fixed(value: number, decimals: number | undefined): string {
-  const size = Math.abs(value);
+  // The mean of a constant differs from it by a rounding error, which must not add a decimal.
+  const size = Number(Math.abs(value).toPrecision(12));
   const power = Math.floor(Math.log10(size));
-  const automatic = Number.isInteger(value) ? 0 : 1 - power + (size / 10 ** (power - 1) > 2.25 ? 1 : 0);
+  const automatic = Number.isInteger(size) ? 0 : 1 - power + (size / 10 ** (power - 1) > 2.25 ? 1 : 0);
   const digits = bounded(decimals) ?? Math.min(100, Math.max(0, automatic));
   const rounded = Math.round(value * 10 ** digits) / 10 ** digits;
   if (!Number.isFinite(rounded)) return String(value);

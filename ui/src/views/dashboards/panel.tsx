@@ -3,6 +3,7 @@
 import type { ComponentChildren } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { StatusIcon } from '../../components';
+import { valueAt } from '../../dashboard/edit';
 import type { Json } from '../../dashboard/frame';
 import { displayed, type Scope, withValues } from '../../dashboard/interpolate';
 import { builtIns, panelSpan } from '../../dashboard/intervals';
@@ -97,14 +98,16 @@ function planOf(json: Json, outer: Scope, { time, round, clockMs }: Context, wid
 }
 
 /** Says why the picture may be incomplete or empty. */
-function Remarks({ data }: { data: Loaded }) {
-  const { errors, warnings, absent } = data;
+function Remarks({ data, panel }: { data: Loaded; panel: Json }) {
+  const { errors, warnings } = data;
+  // With `noValue`, the author expects that there may be no series.
+  const absent = valueAt(panel, ['fieldConfig', 'defaults', 'noValue']) ? undefined : data.absent;
   const remarks = [...errors, ...warnings, ...(absent ? [`No metric ${absent} in this time range`] : [])];
   if (remarks.length === 0) return null;
   const button = (
     <>
       {errors.length + warnings.length > 0 && <StatusIcon state={errors.length > 0 ? 'bad' : 'warn'} />}
-      <bdi>{remarks[0]}</bdi>
+      <bdi>{errors[0] ?? warnings[0] ?? `No metric ${absent}`}</bdi>
     </>
   );
   return (
@@ -197,7 +200,7 @@ export function PanelView({ json, scope, context, missing, handle, menu }: Panel
       <div class="dash-body" ref={body}>
         <div>{content}</div>
       </div>
-      {hasPicture && data && <Remarks data={data} />}
+      {hasPicture && data && <Remarks data={data} panel={json} />}
     </section>
   );
 }

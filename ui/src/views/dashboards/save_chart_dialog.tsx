@@ -1,7 +1,7 @@
 // The dialog that saves a chart of Explore as a panel of a new or an existing dashboard.
 
 import { useState } from 'preact/hooks';
-import { ErrorMessage } from '../../components';
+import { ErrorMessage, Notes } from '../../components';
 import { newDashboard, withNewPanel, withSettings } from '../../dashboard/edit';
 import { type ExploredChart, panelOfChart } from '../../dashboard/explored';
 import { modelOf, sourceOf } from '../../dashboard/model';
@@ -44,6 +44,13 @@ export function SaveChartDialog({ chart, onClose }: { chart: ExploredChart; onCl
       />
       {!uid && (
         <TextField label="Title of the new dashboard" required value={newTitle} onInput={setNewTitle} />
+      )}
+      {chart.isNarrowed && (
+        <Notes
+          notes={[
+            'The panel will show all series of the query, also those that you filtered out or hid. To leave them out, add label matchers to the query.',
+          ]}
+        />
       )}
       {error && <ErrorMessage error={error} />}
     </FormDialog>

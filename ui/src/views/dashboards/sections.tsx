@@ -4,7 +4,9 @@ import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { Empty, Notes } from '../../components';
 import { panelOf } from '../../dashboard/edit';
+import { tabletColumns } from '../../dashboard/grid';
 import type { Model, Panel } from '../../dashboard/model';
+import { text } from '../../dashboard/read';
 import { type Instance, layoutOf, MAX_COPIES, MAX_REPEATS, type ShownSection } from '../../dashboard/repeats';
 import { count, plural } from '../../units';
 import { setParams, toggled, urlOf, useUrlState } from '../../url_state';
@@ -58,10 +60,18 @@ function Cell({
   );
   const menu = (close: () => void) =>
     editing ? editing.menuOf(panel, close) : <a href={urlWithPanel(params, key)}>View alone</a>;
+  const isFigure = box.w <= 6 && /(stat|gauge)(-panel)?$/.test(text(panel.json['type']));
   return (
     <div
-      class={`dash-cell ${box.w < 4 ? 'is-narrow' : ''} ${arranging.draggedId === panel.id ? 'is-dragged' : ''}`}
-      style={{ '--column': box.x + 1, '--row': box.y + 1, '--columns': box.w, '--rows': box.h }}
+      class={`dash-cell ${box.w < 4 ? 'is-narrow' : ''} ${isFigure ? 'is-figure' : ''} ${arranging.draggedId === panel.id ? 'is-dragged' : ''}`}
+      style={{
+        '--column': box.x + 1,
+        '--row': box.y + 1,
+        '--columns': box.w,
+        '--rows': box.h,
+        '--tablet-columns': tabletColumns(box),
+        '--lines': Math.max(1, Math.min(3, box.h - 1)),
+      }}
     >
       <PanelView
         json={panel.json}

@@ -2,6 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import { Lazy } from '../../lazy';
+import type { SeriesSelection } from '../../selection';
 import type { Unit } from '../../units';
 import { setParams, useUrlState } from '../../url_state';
 import { type Choice, paramOf, type Shape, STYLES, type Style, UNITS } from './choices';
@@ -17,10 +18,12 @@ interface OptionsProps {
   shape: Shape;
   style: Style | undefined;
   unit: Unit;
-  filter: string | undefined;
+  selection: SeriesSelection;
+  hasNames: boolean;
 }
 
-export function Options({ queries, plan, index, shape, style, unit, filter }: OptionsProps) {
+export function Options({ queries, plan, index, shape, style, unit, selection, hasNames }: OptionsProps) {
+  const { filter, only, without } = selection;
   const { params } = useUrlState();
   const [action, setAction] = useState<'download' | 'save'>();
   const onClose = () => setAction(undefined);
@@ -52,6 +55,8 @@ export function Options({ queries, plan, index, shape, style, unit, filter }: Op
     stacked: style === 'stacked',
     logarithmic: style === 'log',
     step: plan.step,
+    hasNames,
+    isNarrowed: !!(filter || only || without?.length),
   };
   return (
     <>

@@ -4,6 +4,7 @@ import { DEFAULT_SCRAPE_MS, withIntervals } from '../../intervals';
 import type { Grid } from '../../matrix';
 import { gridOf } from '../../query';
 import { durationMs, durationText, type Span } from '../../time';
+import { variableIn } from './variables';
 
 /** The node refuses a range query with more steps. */
 const MAX_STEPS = 11_000;
@@ -21,6 +22,8 @@ export interface Plan {
   step: string | undefined;
   /** The variables in the queries, with their values. */
   filled: string[];
+  /** A variable of a dashboard that is left in a query. */
+  unfilled: string | undefined;
   /** Why the chosen step is not in effect. */
   notes: string[];
 }
@@ -59,6 +62,7 @@ export function planOf(
     grid,
     step: isChosen ? durationText(stepMs) : undefined,
     filled: variables.map((name) => `${name} = ${fill(name)}`),
+    unfilled: queries.map(({ text }) => variableIn(fill(text))).find(Boolean),
     notes: typeof chosen === 'string' ? [`${chosen}, so the step is ${durationText(stepMs)}.`] : [],
   };
 }

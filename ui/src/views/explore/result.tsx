@@ -270,6 +270,9 @@ export function Result({ queries, index, time }: ResultProps) {
       ) : (
         error && <QueryError error={error} />
       )}
+      {plan.unfilled && (error || (data && found === 0)) && (
+        <Notes notes={[`Explore doesn’t fill in ${plan.unfilled}. Replace it with a value.`]} />
+      )}
       {!data && !error && <Placeholder height={320} />}
       {data && !error && (
         <>
@@ -303,7 +306,10 @@ export function Result({ queries, index, time }: ResultProps) {
       )}
       {/* The step may be the reason for an error or an empty result, so it must stay within reach. */}
       {!isRaw && ((found > 0 && !error) || (!!(data || error) && chosen('step') !== undefined)) && (
-        <Options {...{ queries, plan, index, shape, style, unit }} filter={selection.filter} />
+        <Options
+          {...{ queries, plan, index, shape, style, unit, selection }}
+          hasNames={!!data?.matrix.rows.some(({ labels }) => labels['__name__'])}
+        />
       )}
       {data && !error && (
         <>
@@ -315,6 +321,8 @@ export function Result({ queries, index, time }: ResultProps) {
             />
           ) : data.isFiltered ? (
             <Empty>No series match this filter.</Empty>
+          ) : plan.unfilled ? (
+            <Empty>No data.</Empty>
           ) : (
             <Empty>
               No data in this time range. Try a longer range, or browse the available{' '}

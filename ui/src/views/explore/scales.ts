@@ -30,6 +30,19 @@ export function stack(all: Values[]): Layer[] {
   return layers;
 }
 
+/** The areas to fill. Where a series has a gap below another, its area narrows to nothing, so the stack has no hole. */
+export function closed(layers: Layer[]): Layer[] {
+  const outer = new Map<boolean, Values>();
+  const areas = [...layers].reverse().map(({ of, from, to }) => {
+    const isDown = to.some((value) => (value ?? 0) < 0);
+    const filled = (edge: Values) => edge.map((value, at) => value ?? outer.get(isDown)?.[at] ?? null);
+    const area = { of, from: filled(from), to: filled(to) };
+    outer.set(isDown, area.from);
+    return area;
+  });
+  return areas.reverse();
+}
+
 const MAX_TICKS = 8;
 
 /** The exponents at the ticks of a logarithmic axis that covers these exponents. The first and the last are its ends. */

@@ -8,7 +8,7 @@ import type { Matrix } from '../../matrix';
 import type { Extend } from '../../plot';
 import { formatValue, plural, tickTexts, type Unit } from '../../units';
 import type { Style } from './choices';
-import { type Layer, logTicks, stack } from './scales';
+import { closed, type Layer, logTicks, stack } from './scales';
 
 /** uPlot's own bands would leave a hole in an area wherever the one below it has a gap. */
 function fill(plot: uPlot, { from, to }: Layer, colour: string) {
@@ -41,9 +41,10 @@ function stacked({ lines, rest }: Matrix): Extend {
     const range = (_: uPlot, low: number | null, high: number | null): [number, number] =>
       low || high ? [Math.min(0, (low ?? 0) * 1.08), Math.max(0, (high ?? 0) * 1.08)] : [0, 1];
     options.scales = { ...options.scales, y: { range } };
+    const areas = closed(layers);
     const drawAreas = (plot: uPlot) => {
       plot.ctx.save();
-      for (const layer of layers) {
+      for (const layer of areas) {
         const isLine = layer.of < lines.length;
         plot.ctx.globalAlpha = isLine ? 0.4 : 1;
         fill(plot, layer, isLine ? colourOf(layer.of) : variable('--band'));
