@@ -39,6 +39,8 @@ export interface Dashboard {
 }
 
 const REAL_FILESYSTEMS = 'fstype!~"tmpfs|ramfs|overlay|squashfs|devtmpfs|fuse.*"';
+/** As in `df`, the blocks that are reserved for root count neither as used nor as available. */
+const space = (kind: 'avail' | 'free' | 'size') => `node_filesystem_${kind}_bytes{${REAL_FILESYSTEMS}}`;
 const REAL_INTERFACES = 'device!~"lo|veth.*|docker.*|br-.*|cni.*"';
 
 /** Divides by the total of all modes, so that a host that stops reporting doesn't look busy. */
@@ -69,7 +71,7 @@ const HOSTS: Dashboard = {
     },
     {
       title: 'Fullest disk',
-      query: `max by (instance) (1 - node_filesystem_avail_bytes{${REAL_FILESYSTEMS}} / node_filesystem_size_bytes{${REAL_FILESYSTEMS}})`,
+      query: `max by (instance) (1 - ${space('avail')} / (${space('size')} - ${space('free')} + ${space('avail')} or ${space('size')}))`,
       unit: 'ratio',
       full: 1,
       high: 0.85,
