@@ -55,6 +55,10 @@ const ONLY_PARSED: &[(&str, &str)] = &[
         "needs a firing alert; escalation.rs runs it",
     ),
     ("quorate alerts unack", "the same"),
+    (
+        "quorate rules delete kubernetes:",
+        "needs the copy of a PrometheusRule",
+    ),
     ("quorate alerts test", "tells a receiver"),
     (
         "quorate import --prometheus-tsdb",
