@@ -262,7 +262,8 @@ async fn a_replica_follows_no_leader_that_lacks_its_committed_entries() {
     let mut contradicted = cluster.contradicted.subscribe();
     let reported = tokio::time::timeout(LIMIT, contradicted.wait_for(|all| !all.is_empty()));
     assert_eq!(*reported.await.unwrap().unwrap(), [cluster.replica(leader)]);
-    cluster.commit("later").await;
+    // The contradicted replica may know no leader, so it can't be asked who leads.
+    cluster.commit_among(&[restored, away], "later").await;
     assert_eq!(cluster.machine(leader).applied().commands, before);
     cluster.shutdown().await;
 }

@@ -236,10 +236,15 @@ impl<R: AsyncRuntime> Cluster<R> {
 
     /// Proposes on whoever leads until it is committed; returns the command's place.
     pub async fn commit(&self, command: impl Into<Bytes>) -> u64 {
+        self.commit_among(&self.running(), command).await
+    }
+
+    /// The same on the leader that these nodes agree on.
+    pub async fn commit_among(&self, nodes: &[Node], command: impl Into<Bytes>) -> u64 {
         let command = command.into();
         let done = async {
             loop {
-                let leader = self.leader().await;
+                let leader = self.leader_among(nodes).await;
                 if let Ok(committed) = self.group(leader).propose(command.clone()).await {
                     return committed.position.index;
                 }
