@@ -1911,7 +1911,9 @@ paths:
     get:
       description: >-
         Alerts with the severity `none` are not counted. In a storm, a node reuses its
-        response for up to 5 seconds.
+        response for up to 5 seconds. `newRules` wait for their first evaluation, and
+        that of `lateRules` is overdue. `stoppage` says why no rules are evaluated or no
+        notifications are sent; the counts may then be out of date.
       operationId: get_api_v1_alert_counts
       parameters:
       - $ref: "#/components/parameters/tenant"
@@ -1958,7 +1960,9 @@ paths:
       x-role: read@TENANT
   /api/v1/alert_events:
     get:
-      description: The newest event comes first.
+      description: >-
+        The newest event comes first. The header `Quorate-History-Start` has the time
+        of the oldest event that the tenant keeps, whatever the filters.
       operationId: get_api_v1_alert_events
       parameters:
       - description: "The earliest timestamp. Default: no bound."
@@ -12235,6 +12239,10 @@ components:
           type: integer
         firing:
           type: integer
+        lateRules:
+          type: integer
+        newRules:
+          type: integer
         rules:
           type: integer
         severities:
@@ -12252,6 +12260,10 @@ components:
             - unhandled
             type: object
           type: array
+        stoppage:
+          anyOf:
+          - type: string
+          - type: "null"
         suppressed:
           type: integer
         unhandled:
@@ -12269,6 +12281,9 @@ components:
       - failingReceivers
       - rules
       - failingRules
+      - newRules
+      - lateRules
+      - stoppage
       type: object
     AlertEvent:
       properties:
