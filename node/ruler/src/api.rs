@@ -117,14 +117,12 @@ pub(crate) fn refuse_own_functions(request: &RulerRequest) -> Result<(), ApiErro
 impl Ruler {
     async fn count(&self, tenant: &Arc<str>) -> Result<AlertCounts, ApiError> {
         let ask = |request| self.ask(tenant.clone(), request);
-        let (alerts, groups, stopped) = tokio::join!(
-            ask(RulerRequest::Alerts),
-            ask(RulerRequest::RuleGroups),
-            stoppage::of_cluster(self)
-        );
+        let (alerts, groups) = tokio::join!(ask(RulerRequest::Alerts), ask(RulerRequest::RuleGroups));
         let (RulerResponse::Alerts(alerts), RulerResponse::Rules(groups)) = (alerts?, groups?) else {
             return Err(unexpected());
         };
+        // The answers above wait until a new cluster has its rules group, so that isn't reported as an outage.
+        let stopped = stoppage::of_cluster(self).await;
         let now_ms = self.clock.now_ms();
         Ok(off_worker(!alerts.is_empty(), move || AlertCounts {
             stoppage: stopped.or_else(|| stoppage::of_rules(&groups)),

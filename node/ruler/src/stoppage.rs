@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_proto::ErrorCode;
 use quorate_ruler_api::LoadedGroup;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::message::Message;
 use crate::ruler::Ruler;
@@ -14,6 +14,7 @@ use crate::ruler::Ruler;
 pub(crate) const NOT_EVALUATED: &str = "not evaluated: ";
 /// How long the majority may take to answer. An election fits into it.
 const MAJORITY_WITHIN: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_millis(100);
 
 const QUIET: &str = "no rules are evaluated and no notifications are sent: the cluster was restored from a backup, and \
                      is quiet until an administrator runs `quorate cluster resume`";
@@ -25,7 +26,15 @@ pub(crate) async fn of_cluster(ruler: &Ruler) -> Option<String> {
     if ruler.is_quiet() {
         return Some(QUIET.to_owned());
     }
-    (!reaches_majority(ruler).await).then(|| NO_MAJORITY.to_owned())
+    // An attempt fails at once while the group is being founded, or has no leader.
+    let deadline = Instant::now() + MAJORITY_WITHIN;
+    while !reaches_majority(ruler, deadline).await {
+        if Instant::now() + PAUSE >= deadline {
+            return Some(NO_MAJORITY.to_owned());
+        }
+        sleep(PAUSE).await;
+    }
+    None
 }
 
 /// Only the leader knows that it evaluates no rules, and it says so in their errors.
@@ -35,13 +44,16 @@ pub(crate) fn of_rules(groups: &[LoadedGroup]) -> Option<String> {
     Some(format!("rules are {}", rule.last_error))
 }
 
-async fn reaches_majority(ruler: &Ruler) -> bool {
+async fn reaches_majority(ruler: &Ruler, deadline: Instant) -> bool {
     let here = ruler.replica.lock().clone();
     if let Some((_, log)) = here.filter(|(_, log)| log.answers_stale_reads()) {
-        return log.catch_up(MAJORITY_WITHIN).await.is_ok();
+        return log
+            .catch_up(deadline.saturating_duration_since(Instant::now()))
+            .await
+            .is_ok();
     }
     // A node without a replica can only see whether those with one respond.
-    let (probe, deadline) = (Message::IsQuiet, Instant::now() + MAJORITY_WITHIN);
+    let probe = Message::IsQuiet;
     let mut calls = Vec::new();
     for node in ruler.client.network().holders() {
         calls.push(ruler.client.call_node(node, &probe, deadline));
