@@ -127,7 +127,7 @@ export function spanOf(from: string, to: string, nowMs: number, utc: boolean): S
   return { fromMs, toMs };
 }
 
-const pad = (value: number, digits = 2) => String(value).padStart(digits, '0');
+export const pad = (value: number, digits = 2) => String(value).padStart(digits, '0');
 
 function parts(ms: number, utc: boolean) {
   const date = new Date(utc ? ms : ms - new Date(ms).getTimezoneOffset() * 60e3);

@@ -7,7 +7,7 @@ use axum::response::Response;
 use quorate_access::Presented;
 use quorate_api::{ApiError, Change, LimitValue, RefusedBy, RefusedRequests, Role, Scope, Token, User};
 use quorate_backend::Apis;
-use quorate_config::duration;
+use quorate_config::show_limit;
 use quorate_runtime::{Clock as _, SystemClock};
 use quorate_series::show_time_ms;
 use serde_json::{Value, json};
@@ -61,9 +61,8 @@ fn named_tenants(apis: &Apis) -> Result<Vec<String>, ApiError> {
 pub(super) async fn limits(State(app): State<App>, request: Request) -> Response {
     let show = |LimitValue { limit, value, own }| {
         let value = match (limit.is_time, value) {
-            (true, ms) => duration::format_ms(ms),
             (false, 0) => "none".to_owned(),
-            (false, value) => value.to_string(),
+            _ => show_limit(limit, value),
         };
         json!({"name": limit.name, "value": value, "own": own})
     };

@@ -1,12 +1,12 @@
 // Points in time, in the patterns of moment.js that dashboards use.
 
+import { pad } from '../../time_text';
+
 const MONTHS = 'January February March April May June July August September October November December';
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday';
 const TOKENS = /\[[^\]]{0,100}\]|YYYY|YY|M{1,4}|Do|DD?|d{3,4}|HH?|hh?|mm?|ss?|S{1,3}|ZZ?|[aAXx]/g;
 
 export const ISO = 'YYYY-MM-DD HH:mm:ss';
-
-export const pad = (value: number, digits = 2) => String(value).padStart(digits, '0');
 
 export function dateText(ms: number, pattern: string, utc: boolean): string {
   const offset = utc ? 0 : -new Date(ms).getTimezoneOffset();

@@ -1,7 +1,8 @@
 // Grafana's units, with its scaling, rounding and spelling.
 
 import { nodeNow } from '../../clock';
-import { dateText, fromNow, ISO, pad } from './dates';
+import { pad } from '../../time_text';
+import { dateText, fromNow, ISO } from './dates';
 
 /** A stat shows the suffix in a smaller font. */
 export interface Formatted {

@@ -6,6 +6,7 @@ import { ApiError } from '../../api';
 import { ErrorMessage } from '../../components';
 import type { Json } from '../../dashboard/frame';
 import { isObject, messageOf } from '../../dashboard/read';
+import { saveFile } from '../../save_file';
 
 /** Runs what a button does, one run at a time, and keeps its error. */
 export function useAction() {
@@ -241,10 +242,5 @@ export function objectOf(typed: string): Json {
 }
 
 export function download(uid: string, source: string) {
-  const link = document.createElement('a');
-  link.href = URL.createObjectURL(new Blob([source], { type: 'application/json' }));
-  link.download = `${uid}.json`;
-  link.click();
-  // The browser reads the file only after the click.
-  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+  saveFile(`${uid}.json`, 'application/json', [source]);
 }

@@ -5,19 +5,14 @@ import type { ApiResponse } from '../../api';
 import { ErrorMessage } from '../../components';
 import { listedOf, type Series } from '../../matrix';
 import { requestRange, useRequest } from '../../query';
+import { saveFile } from '../../save_file';
 import { useUrlState } from '../../url_state';
 import type { Plan } from './plan';
 import { stepsCsv } from './samples';
 
-/** A browser may begin to read the file only after it has asked where to save it. */
-const KEEP_FILE_MS = 60_000;
-
 export function saveCsv(records: string[]) {
-  const link = document.createElement('a');
-  link.href = URL.createObjectURL(new Blob(records, { type: 'text/csv;charset=utf-8' }));
-  link.download = `quorate-${new Date().toISOString().slice(0, 19).replaceAll(':', '')}Z.csv`;
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), KEEP_FILE_MS);
+  const time = new Date().toISOString().slice(0, 19).replaceAll(':', '');
+  saveFile(`quorate-${time}Z.csv`, 'text/csv;charset=utf-8', records);
 }
 
 interface DownloadProps {
