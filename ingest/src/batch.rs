@@ -4,6 +4,7 @@ mod append;
 mod copy;
 
 use std::ops::Range;
+use std::time::Duration;
 
 use crate::error::too_many_samples;
 use crate::extras::{ExemplarEntry, ExemplarRef, MetadataEntry, MetadataRef};
@@ -14,6 +15,18 @@ use crate::starts::Start;
 use crate::symbols::Request2;
 use crate::wire::{put_varint, varint_len};
 use crate::{CanonicalLabels, DecodeError, DecodeLimits, SeriesError, canonicalize};
+
+/// What a delay of a write would cost its sender.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Pace {
+    /// The sender may have more to send as soon as this write has ended.
+    #[default]
+    Prompt,
+    /// The sender was idle for this long after its previous write, so a much shorter delay doesn't hold it up.
+    AfterIdle(Duration),
+    /// The node has made the samples itself, and nothing waits for them.
+    Background,
+}
 
 /// The series and samples of one request, in request order.
 ///
@@ -34,6 +47,7 @@ pub struct Batch {
     pub(crate) metadata: Vec<MetadataEntry>,
     pub(crate) metadata_repeats: bool,
     backfill: bool,
+    pace: Pace,
     pub(crate) refused: Vec<RefusedSeries>,
     /// By series.
     pub(crate) starts: Vec<Start>,
@@ -90,6 +104,7 @@ impl Batch {
         self.metadata.clear();
         self.metadata_repeats = false;
         self.backfill = false;
+        self.pace = Pace::Prompt;
         self.refused.clear();
         self.starts.clear();
         self.deltas.clear();
@@ -150,6 +165,16 @@ impl Batch {
     /// Sets [`Batch::is_backfill`]. Decoding resets it, so this comes afterwards.
     pub fn set_backfill(&mut self, backfill: bool) {
         self.backfill = backfill;
+    }
+
+    /// Whether the write may wait for others, to share a round of replication with them.
+    pub fn pace(&self) -> Pace {
+        self.pace
+    }
+
+    /// Sets [`Batch::pace`]. Decoding resets it, so this comes afterwards.
+    pub fn set_pace(&mut self, pace: Pace) {
+        self.pace = pace;
     }
 
     /// Series that are not in the batch, by reason, because they could not be read while others could.

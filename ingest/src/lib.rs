@@ -35,7 +35,7 @@ mod symbols;
 mod text;
 mod wire;
 
-pub use batch::{Batch, SeriesRef};
+pub use batch::{Batch, Pace, SeriesRef};
 pub use cache_key::CacheHasher;
 pub use canonical::{
     CanonicalLabels, InvalidReason, METRIC_NAME_LABEL, SeriesError, ShardLabels, canonicalize,

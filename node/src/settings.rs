@@ -13,8 +13,9 @@ use quorate_read::{QueryLimits, QueryMemory, ReaderOptions, ReplicaPolicy};
 use quorate_ring::balance::Strategy;
 use quorate_ruler::RulerOptions;
 use quorate_ruler_files::seed;
+use quorate_runtime::round_time;
 use quorate_storage::SelectLimits;
-use quorate_write::{BatchLimits, WriteOptions};
+use quorate_write::{BatchLimits, IdleLinger, WriteOptions};
 
 /// Entries in flight for each shard: one being synced, one being gathered by the followers, and room
 /// for the next to be proposed without waiting.
@@ -102,6 +103,7 @@ pub(crate) fn log_options(config: &Config) -> LogOptions {
     LogOptions {
         stall_timeout_ms: millis(config.raft.disk_stall_timeout),
         stall_abort_ms: millis(config.raft.disk_stall_abort),
+        round_time: round_time(tokio::time::Instant::now()),
         ..LogOptions::default()
     }
 }
@@ -163,6 +165,7 @@ pub(crate) fn write_options(config: &Config, memory_budget_bytes: u64) -> WriteO
     };
     let (bytes, least) = (config.write.max_decompressed_bytes.bytes(), DecodeLimits::DEFAULT);
     WriteOptions {
+        linger: IdleLinger::new(config.write.idle_linger, &batch_limits(&config.write)),
         cached_series: usize::try_from(cached_series).unwrap_or(usize::MAX),
         request_limits: DecodeLimits {
             max_decompressed_bytes: bytes,

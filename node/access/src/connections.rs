@@ -67,6 +67,8 @@ struct Open {
     within: bool,
     running: usize,
     idle_since: Option<u64>,
+    /// When its last request ended, unless one is running.
+    answered_at: Option<Instant>,
     of_peer: bool,
     close: CancellationToken,
 }
@@ -159,6 +161,7 @@ impl Connections {
             within,
             running: 0,
             idle_since: Some(id),
+            answered_at: None,
             of_peer: false,
             close: close.clone(),
         };
@@ -226,16 +229,20 @@ impl Connection {
         let port = &self.port;
         let mut state = port.state.lock();
         // Mark it as busy first, so that it isn't closed itself.
-        let mut is_within = true;
+        let (mut is_within, mut idle_for) = (true, None);
         if let Some(open) = state.open.get_mut(&self.id) {
             is_within = open.within || open.close.is_cancelled();
             open.running += 1;
+            idle_for = open.answered_at.take().map(|at| at.elapsed());
             open.of_peer |= kind == ClientKind::Peer;
             if let Some(since) = open.idle_since.take() {
                 state.idle.remove(&since);
             }
         }
-        let busy = Busy(self.clone());
+        let busy = Busy {
+            connection: self.clone(),
+            idle_for,
+        };
         if is_within {
             return Ok(busy);
         }
@@ -263,6 +270,7 @@ impl Connection {
         state.next += 1;
         if let Some(open) = state.open.get_mut(&self.id) {
             open.running -= 1;
+            open.answered_at = (open.running == 0).then(Instant::now);
             if open.running == 0 && !open.of_peer && !open.close.is_cancelled() {
                 open.idle_since = Some(since);
                 state.idle.insert(since, self.id);
@@ -298,11 +306,22 @@ impl Drop for Connection {
 }
 
 /// A request that is being answered.
-pub struct Busy(Arc<Connection>);
+pub struct Busy {
+    connection: Arc<Connection>,
+    idle_for: Option<Duration>,
+}
+
+impl Busy {
+    /// For how long the connection was idle before this request. It is `None` for its first request, and for one that
+    /// began beside another.
+    pub fn idle_for(&self) -> Option<Duration> {
+        self.idle_for
+    }
+}
 
 impl Drop for Busy {
     fn drop(&mut self) {
-        self.0.end();
+        self.connection.end();
     }
 }
 

@@ -284,6 +284,7 @@ impl Request<'_> {
         plain.set_backfill(batch.is_backfill());
         if from == 0 {
             plain.copy_rest(batch);
+            plain.set_pace(batch.pace());
         }
         node.metrics.dropped.inc_by(dropped);
         node.metrics.deduplicated.inc_by(report.duplicates - dropped);

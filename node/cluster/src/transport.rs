@@ -78,6 +78,10 @@ impl Network for Transport {
         node.map_or(u64::MAX, |node| node.wrapping_sub(self.peers.own()))
     }
 
+    fn node(&self, target: Target) -> Option<u64> {
+        self.node_of(target).ok()
+    }
+
     fn append_stream(
         &self,
         target: Target,

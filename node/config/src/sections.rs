@@ -211,8 +211,8 @@ section! {
 section! {
     /// The consensus protocol.
     pub struct RaftConfig {
-        /// How often a leader sends heartbeats to its followers. While all of them answer, it skips up to two
-        /// heartbeats of three.
+        /// How often a node sends heartbeats after one was not answered, and how long it waits for the answer.
+        /// While all are answered, it sends one to each peer about every `raft.election_timeout_min`.
         pub heartbeat_interval: Duration = Duration::from_millis(75),
         /// The lower bound of the random time after which a follower that hears nothing from its leader
         /// starts an election.
@@ -254,10 +254,14 @@ section! {
         pub read_body_timeout: Duration = Duration::from_secs(10),
         /// The size at which a leader closes a batch and proposes it. A batch is always closed at 2000KiB.
         pub batch_bytes: ByteSize = ByteSize(256 << 10),
-        /// The longest time that a write waits to be batched. All leaders on a node propose their batches
+        /// The longest time that a write waits at its leader to be batched. All leaders on a node propose their batches
         /// together at this interval, because a round of replication costs about the same for many samples as
         /// for few. A batch of 1 KiB or more waits at most a fifth of this time.
         pub linger: Duration = Duration::from_millis(10),
+        /// How much longer a write may wait for others if that doesn't hold up its sender, which saves CPU at
+        /// low rates. A request waits at most a fifth of the time for which its connection was idle before it.
+        /// The node's own samples, such as scrapes, wait up to five times this long. 0s turns both off.
+        pub idle_linger: Duration = Duration::from_millis(50),
         /// Maximum number of series whose ids this node caches, at 34 bytes each. Keep it above twice the
         /// number of series that the node receives, or samples cost more CPU. 0 means as many as fit into a
         /// fifteenth of `memory.budget_bytes`.

@@ -20,6 +20,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use quorate_access::{ClientKind, Connection, Connections, ListenAddrs, Protocol, Remote, Sending, Tls};
 use quorate_api::ApiError;
+use quorate_ingest::Pace;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep};
@@ -162,7 +163,12 @@ fn answer(
         ClientKind::Client
     };
     let admitted = match slot.begin(kind) {
-        Ok(busy) => Ok((busy, router.routes.call(request))),
+        Ok(busy) => {
+            if let Some(idle_for) = busy.idle_for() {
+                request.extensions_mut().insert(Pace::AfterIdle(idle_for));
+            }
+            Ok((busy, router.routes.call(request)))
+        }
         Err(error) => Err((error, request)),
     };
     async move {

@@ -79,6 +79,7 @@ pub(super) async fn receive(
         options: Options {
             encoded_bytes: body.len(),
             backfill,
+            pace: parts.extensions.get().copied().unwrap_or_default(),
             retry_until: (!decoder.sender_resends()).then_some(deadline),
             ..Options::default()
         },

@@ -12,7 +12,7 @@ use std::time::Instant;
 
 use quorate_api::{ApiError, Caller, Charge, WriteApi, WriteOutcome, hold};
 use quorate_ingest::push::Decoded;
-use quorate_ingest::{Batch, DecodeLimits};
+use quorate_ingest::{Batch, DecodeLimits, Pace};
 use quorate_metrics::Metrics;
 use quorate_runtime::{LARGE_BODY_BYTES, off_worker};
 
@@ -35,6 +35,8 @@ pub struct Options {
     pub encoded_bytes: usize,
     /// Whether the samples may be older than the newest one of their series.
     pub backfill: bool,
+    /// Whether the write may wait for others.
+    pub pace: Pace,
     /// Whether the charge stands for the batch too, because the batch takes the place of an uncompressed request.
     pub charge_covers_batch: bool,
     /// Whether a batch without series always succeeds. A decoder with state needs this, since a retry would make it
@@ -78,6 +80,7 @@ pub async fn receive(
     let is_large = options.encoded_bytes >= LARGE_BODY_BYTES;
     let decoded = off_worker(is_large, || decode(&limits, &mut batch, &mut charge))?;
     batch.set_backfill(options.backfill);
+    batch.set_pace(options.pace);
 
     let must_succeed = options.empty_batch_succeeds && batch.is_empty();
     if !options.charge_covers_batch && !must_succeed {

@@ -10,7 +10,7 @@ mod worker;
 
 pub use clock::{Clock, SystemClock};
 pub use priority::{at_low_priority, lower_priority, off_worker_at_low_priority};
-pub use rounds::{next_round, until_multiple};
+pub use rounds::{next_round, round_time, unix_time, until_multiple};
 pub use turns::TenantTurns;
 pub use unpack::{Encoding, LARGE_BODY_BYTES, MemoryAccount, UnpackError};
 pub use worker::off_worker;

@@ -1,17 +1,28 @@
 //! Timers for periodic work.
 
 use std::sync::OnceLock;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::{Instant, Sleep};
 
 /// Waits for the next multiple of `period` on a grid that the whole process shares, at most `period`. Periodic tasks
 /// then wake together, which matters because a wake-up costs an idle node more than their work.
 pub fn next_round(period: Duration) -> Sleep {
-    static START: OnceLock<Instant> = OnceLock::new();
     let now = Instant::now();
-    let since = now.saturating_duration_since(*START.get_or_init(|| now));
-    tokio::time::sleep_until(now + until_multiple(since, period))
+    tokio::time::sleep_until(now + until_multiple(round_time(now), period))
+}
+
+/// The time on the grid of [`next_round`]. It is set to the Unix time once, and is monotonic from then on. So nodes
+/// whose clocks agree share their rounds too, but nothing depends on that.
+pub fn round_time(at: Instant) -> Duration {
+    static START: OnceLock<(Instant, Duration)> = OnceLock::new();
+    let (start, unix_time) = *START.get_or_init(|| (at, unix_time()));
+    unix_time + at.saturating_duration_since(start)
+}
+
+/// The time since the Unix epoch by the machine's clock.
+pub fn unix_time() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 /// How long it is from `since` to the next multiple of `period`.
@@ -30,7 +41,8 @@ mod tests {
         let first = next_round(period).deadline();
         tokio::task::yield_now().await;
         assert_eq!(next_round(period).deadline(), first);
-        assert_eq!(next_round(2 * period).deadline(), first + period);
+        assert!([first, first + period].contains(&next_round(2 * period).deadline()));
+        assert_eq!(until_multiple(round_time(first), period), period);
     }
 
     #[test]

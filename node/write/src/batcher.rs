@@ -1,6 +1,7 @@
 //! The entries of writes: what the leader of a shard proposes for a batch of parts, and which parts it admits.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_api::ApiError;
@@ -130,13 +131,13 @@ async fn answer_early(
     reached: fn(&GroupStatus) -> Option<u64>,
 ) -> Result<Vec<Committed>, ApiError> {
     let before = replica.group().status();
-    let (group, mut status) = (replica.group().clone(), replica.group().watch());
+    let group = replica.group().clone();
     let proposed = tokio::spawn(async move { group.propose(entry).await });
     let there = |now: &GroupStatus| now.role == Role::Leader && reached(now) > before.last_log;
     tokio::select! {
         biased;
         Ok(Err(error)) = proposed => return Err(propose_error(&error)),
-        Ok(_) = status.wait_for(there) => {}
+        Ok(_) = replica.group().wait_for("the entry", Duration::from_secs(60), there) => {}
         else => return Err(ApiError::new(ErrorCode::NotLeader, "the shard's replica was closed; retry")),
     }
     let (term, index) = (before.term, before.last_log.unwrap_or(0) + 1);

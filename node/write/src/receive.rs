@@ -21,6 +21,7 @@ use tracing::Instrument as _;
 
 use super::described::DescribedFamilies;
 use super::forward::Forwarder;
+use super::linger::IdleLinger;
 use super::place::{InvalidExtras, Name, Placed, Placer, ShardPart, deltas, refuse};
 use super::repeated::{Repeated, undecided};
 use super::series_cache::{KnownSeries, SeriesCache};
@@ -50,6 +51,7 @@ pub struct WritePath {
     hasher: CacheHasher,
     described: DescribedFamilies,
     starts: bool,
+    linger: IdleLinger,
     request_limits: DecodeLimits,
     commands: Arc<ShardCommands>,
     invalid: (AtomicU64, AtomicU64),
@@ -65,6 +67,8 @@ pub struct WriteOptions {
     pub request_limits: DecodeLimits,
     /// Whether start timestamps are stored.
     pub starts: bool,
+    /// How long writes wait for others.
+    pub linger: IdleLinger,
 }
 
 impl WritePath {
@@ -87,6 +91,7 @@ impl WritePath {
             hasher: CacheHasher::new(seed),
             described: DescribedFamilies::new(Instant::now()),
             starts: options.starts,
+            linger: options.linger,
             request_limits: options.request_limits,
             commands,
             invalid: Default::default(),
@@ -175,6 +180,10 @@ impl WritePath {
             name_label_limit(refused, tenant);
         }
         let queues = queues_of(placed.parts);
+        // The wait comes after the work on the samples, which would keep the parts of a round apart.
+        if !queues.is_empty() {
+            self.linger.wait(batch.pace(), deadline).await;
+        }
         let starts: Vec<bool> = queues.iter().map(|parts| parts[0].starts).collect();
         let queues = queues
             .into_iter()

@@ -9,14 +9,14 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Weak};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::RwLock;
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
-use quorate_runtime::until_multiple;
+use quorate_runtime::{unix_time, until_multiple};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -42,6 +42,13 @@ pub struct BatchLimits {
     pub in_flight: usize,
     /// Parts waiting per group; further ones are refused as overload.
     pub queue: usize,
+}
+
+impl BatchLimits {
+    /// The time between two moments at which large entries close.
+    pub fn step(&self) -> Duration {
+        self.linger / STEPS
+    }
 }
 
 /// Makes the entries of a kind of group.
@@ -195,8 +202,7 @@ impl<P: Proposer> Task<P> {
     async fn gather(&mut self) {
         let mut closes = Instant::now() + self.limits.linger;
         while self.bytes < self.limits.bytes {
-            let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-            closes = closes.min(Instant::now() + wait(self.limits.linger, self.bytes, since_epoch));
+            closes = closes.min(Instant::now() + wait(self.limits.linger, self.bytes, unix_time()));
             tokio::select! {
                 biased;
                 part = self.parts.recv() => match part {

@@ -318,6 +318,11 @@ impl Checker<'_> {
             ("write.request_timeout", &write.request_timeout),
             true,
         );
+        self.at_most(
+            "write.idle_linger",
+            &write.idle_linger,
+            Duration::from_millis(200),
+        );
         self.ordered(
             ("raft.election_timeout_max", &config.raft.election_timeout_max),
             ("write.request_timeout", &write.request_timeout),
