@@ -7,8 +7,8 @@ use thiserror::Error;
 /// Settings of one group. Every replica of a group must use the same times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
-    /// How often a leader sends heartbeats, and the deadline of each. While all are answered, it skips up to two out of
-    /// three. Default 100 ms.
+    /// How often a leader sends heartbeats after one was not answered, and the deadline of each. While all are answered,
+    /// it sends them about every `election_timeout_min_ms`. Default 100 ms.
     pub heartbeat_interval_ms: u64,
     /// Shortest election timeout. Default 300 ms.
     pub election_timeout_min_ms: u64,
@@ -31,7 +31,7 @@ pub struct GroupConfig {
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost
     pub quorum_timeout_ms: u64,
     /// A follower that the majority doesn't need gets its entries up to this much later, several in one message.
-    /// Default 0: all get them at once.
+    /// Commit indexes then wait for the next entries or heartbeat. Default 0: all get both at once.
     pub spare_lag_ms: u64,
     /// Bytes of payload in one AppendEntries message (one entry may exceed it). Default 1 MiB.
     pub max_append_bytes: usize,
@@ -151,8 +151,6 @@ pub enum ConfigError {
 }
 
 const MAX_INFLIGHT_BYTES: usize = 1 << 30;
-/// The most heartbeat intervals between two heartbeats.
-const MAX_REST_BEATS: u64 = 3;
 
 impl GroupConfig {
     /// Checks the relations between the settings.
@@ -261,9 +259,10 @@ impl GroupConfig {
     /// The time between heartbeats while all are answered. If one is lost, the next is still sent before the leader's
     /// lease ends.
     pub(crate) fn heartbeat_rest(&self) -> Duration {
-        let in_a_lease = self.election_timeout_max_ms / self.heartbeat_interval_ms;
-        let beats = in_a_lease.saturating_sub(2).clamp(1, MAX_REST_BEATS);
-        Duration::from_millis(beats * self.heartbeat_interval_ms)
+        let in_time = self
+            .election_timeout_max_ms
+            .saturating_sub(self.heartbeat_interval_ms * 3 / 2);
+        Duration::from_millis(in_time.clamp(self.heartbeat_interval_ms, self.election_timeout_min_ms))
     }
 
     /// The earliest that a follower starts an election after its leader's last message. The lease has to end first.
@@ -302,6 +301,9 @@ pub struct LogOptions {
     pub stall_timeout_ms: u64,
     /// If one write or sync takes this long, [`Hooks::on_fatal`](crate::Hooks) is called. Default 2 min.
     pub stall_abort_ms: u64,
+    /// The time, when the log is opened, on a clock whose multiples other periodic work of the node waits for too.
+    /// Heartbeats then share its wake-ups. Default 0.
+    pub round_time: Duration,
 }
 
 impl Default for LogOptions {
@@ -313,6 +315,7 @@ impl Default for LogOptions {
             tail_bytes: 2 << 20,
             stall_timeout_ms: 5_000,
             stall_abort_ms: 120_000,
+            round_time: Duration::ZERO,
         }
     }
 }

@@ -15,12 +15,14 @@ pub(crate) struct Contact<R: AsyncRuntime> {
     /// This replica is the only voter, so it is its own quorum.
     alone: AtomicBool,
     leads: AtomicBool,
-    /// Notified when this replica gains or loses leadership.
-    role: Notify,
+    /// Notified while the quorum is lost.
+    overdue: Notify,
     /// Notified after every update that may have lowered [`Contact::age`].
     renewed: Notify,
     /// Whether a leader was ever heard of.
     heard: AtomicBool,
+    /// Whether the leader's last message was a node heartbeat, which openraft hasn't seen.
+    by_node_heartbeat: AtomicBool,
 }
 
 impl<R: AsyncRuntime> Contact<R> {
@@ -30,14 +32,29 @@ impl<R: AsyncRuntime> Contact<R> {
             last: Mutex::new(R::Instant::now()),
             alone: AtomicBool::new(false),
             leads: AtomicBool::new(false),
-            role: Notify::new(),
+            overdue: Notify::new(),
             renewed: Notify::new(),
             heard: AtomicBool::new(false),
+            by_node_heartbeat: AtomicBool::new(false),
         }
     }
 
     /// Notes a message of the current leader.
     pub(crate) fn heard_now(&self) {
+        self.hear(false);
+    }
+
+    /// Notes that a node heartbeat has named the current leader.
+    pub(crate) fn heard_by_node_heartbeat(&self) {
+        self.hear(true);
+    }
+
+    pub(crate) fn is_by_node_heartbeat(&self) -> bool {
+        self.by_node_heartbeat.load(Relaxed)
+    }
+
+    fn hear(&self, by_node_heartbeat: bool) {
+        self.by_node_heartbeat.store(by_node_heartbeat, Relaxed);
         *self.last.lock() = R::Instant::now();
         self.heard.store(true, Relaxed);
         self.renewed.notify_waiters();
@@ -59,29 +76,35 @@ impl<R: AsyncRuntime> Contact<R> {
         self.leads.load(Relaxed)
     }
 
-    /// Returns once this replica begins to lead, or ceases to.
-    pub(crate) async fn role_changed(&self) {
-        self.role.notified().await;
+    /// Completes when the node's timers next find the quorum lost, even if it is polled later.
+    pub(crate) fn overdue(&self) -> Notified<'_> {
+        self.overdue.notified()
     }
 
-    /// Updates the contact from the group's status and the time since a quorum acknowledged this replica as leader.
-    pub(crate) fn follow(&self, leads: bool, is_only_voter: bool, acked_ago: Option<Duration>) {
+    pub(crate) fn notify_overdue(&self) {
+        self.overdue.notify_waiters();
+    }
+
+    /// Updates the contact from the group's status. Returns whether this replica has gained or lost leadership.
+    pub(crate) fn follow(&self, leads: bool, is_only_voter: bool) -> bool {
         self.alone.store(leads && is_only_voter, Relaxed);
-        if self.leads.swap(leads, Relaxed) != leads {
-            if leads {
-                // A majority has just voted for it.
-                self.heard_now();
-            }
-            self.role.notify_one();
-        }
-        if let Some(age) = acked_ago.filter(|_| leads) {
-            let now = R::Instant::now();
-            let mut last = self.last.lock();
-            if now.saturating_duration_since(*last) > age {
-                *last = now - age;
-            }
+        let has_changed = self.leads.swap(leads, Relaxed) != leads;
+        if has_changed && leads {
+            // A majority has just voted for it.
+            self.heard_now();
         }
         self.renewed.notify_waiters();
+        has_changed
+    }
+
+    /// Notes that a majority has acknowledged what this leader sent at `sent`.
+    pub(crate) fn acknowledged(&self, sent: R::Instant) {
+        let mut last = self.last.lock();
+        if *last < sent {
+            *last = sent;
+            drop(last);
+            self.renewed.notify_waiters();
+        }
     }
 
     pub(crate) fn age(&self) -> Duration {

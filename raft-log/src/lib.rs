@@ -6,11 +6,14 @@
 //!
 //! `docs/reference/formats.md` describes the bytes, `docs/internals/invariants.md` what always holds (RFT-n).
 
+mod beats;
 mod bucket;
 mod config;
+mod confirmations;
 mod contact;
 mod force;
 mod group;
+mod liveness;
 mod log;
 mod machine;
 mod membership;

@@ -12,11 +12,14 @@ use openraft::AsyncRuntime;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
+use crate::beats::Beats;
 use crate::bucket::TokenBucket;
 use crate::config::{GroupConfig, LogOptions};
 use crate::group::{Group, LeftAsk, OnGroupFatal, OpenError, Parts};
+use crate::liveness::Liveness;
 use crate::log::{DeviceOp, LogDevice, LogWriter, OnFatal, RiderRow, WriterStats};
 use crate::machine::StateMachine;
+use crate::net::frame::{GroupHeartbeat, Unconfirmed};
 use crate::net::{
     Control, Network, NetworkError, OnContradiction, Room, Target, TransferStats, Transfers, frame,
 };
@@ -59,7 +62,8 @@ pub struct RaftLog<R: AsyncRuntime = TokioRuntime> {
     transfers: Arc<Transfers<R>>,
     groups: RwLock<Groups<R>>,
     groups_changed: watch::Sender<()>,
-    started: R::Instant,
+    beats: Beats<R::Instant>,
+    liveness: Liveness<R>,
 }
 
 struct Groups<R: AsyncRuntime> {
@@ -91,6 +95,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
         options: LogOptions,
         hooks: Hooks,
     ) -> io::Result<Self> {
+        let beats = Beats::new(options.round_time);
         let writer = Arc::new(LogWriter::start::<R>(
             device.clone(),
             &options,
@@ -101,6 +106,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             shut_down: false,
         });
         Ok(Self {
+            liveness: Liveness::start(network.clone()),
             device,
             network,
             writer,
@@ -109,7 +115,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             transfers: Arc::new(Transfers::new()),
             groups,
             groups_changed: watch::Sender::default(),
-            started: <R::Instant as openraft::Instant>::now(),
+            beats,
         })
     }
 
@@ -143,11 +149,14 @@ impl<R: AsyncRuntime> RaftLog<R> {
             network: self.network.clone(),
             transfers: self.transfers.clone(),
             tail_bytes: self.options.tail_bytes,
+            beats: self.beats,
+            rescheduled: self.liveness.rescheduled.clone(),
             stalled: self.writer.stalled(),
             on_group_fatal: self.hooks.on_group_fatal.clone(),
             on_contradiction: self.hooks.on_contradiction.clone(),
         };
-        let opened = Group::open(parts, log, machine, config, self.started).await?;
+        let opened = Group::open(parts, log, machine, config).await?;
+        self.liveness.add(&opened);
         let shut_down = {
             let mut groups = self.groups.write();
             groups.open.insert(log, Some(opened.clone()));
@@ -296,25 +305,40 @@ impl<R: AsyncRuntime> RaftLog<R> {
         kind: u32,
         payload: Bytes,
     ) -> Result<Bytes, NetworkError> {
-        let open = self.group(group, replica)?;
         let kind = Control::from_u32(kind)
             .ok_or_else(|| NetworkError::Refused(format!("control message of unknown kind {kind}")))?;
-        let server = &open.inner.server;
+        let open = || self.group(group, replica);
         match kind {
-            Control::Heartbeat => server.heartbeat(payload).await,
-            Control::Vote | Control::PreVote => server.vote(kind, payload).await,
-            Control::TransferLeader => server.transfer_leader(payload).await,
-            Control::ReadIndex => open.answer_read_index(payload).await,
-            Control::Applied => open.answer_applied(),
-            Control::LastVote => open.answer_last_vote(),
-            Control::Left => open.answer_left(payload).await,
-            Control::SnapshotOffer => server.snapshot_offer(payload).await,
-            Control::SnapshotProgress => server.snapshot_progress(),
+            Control::NodeHeartbeat => self.answer_node_heartbeat(&payload),
+            Control::Heartbeat => open()?.inner.server.heartbeat(payload).await,
+            Control::Vote | Control::PreVote => open()?.inner.server.vote(kind, payload).await,
+            Control::TransferLeader => open()?.inner.server.transfer_leader(payload).await,
+            Control::ReadIndex => open()?.answer_read_index(payload).await,
+            Control::Applied => open()?.answer_applied(),
+            Control::LastVote => open()?.answer_last_vote(),
+            Control::Left => open()?.answer_left(payload).await,
+            Control::SnapshotOffer => open()?.inner.server.snapshot_offer(payload).await,
+            Control::SnapshotProgress => open()?.inner.server.snapshot_progress(),
             Control::Hurry => {
-                open.inner.peers.spares.hurry();
+                open()?.inner.peers.spares.hurry();
                 Ok(Bytes::new())
             }
         }
+    }
+
+    fn answer_node_heartbeat(&self, payload: &[u8]) -> Result<Bytes, NetworkError> {
+        let refused = |error: frame::FrameError| NetworkError::Refused(error.to_string());
+        let heartbeats: Vec<GroupHeartbeat> = frame::decode(payload).map_err(refused)?;
+        let groups = self.groups.read();
+        let mut unconfirmed = Unconfirmed::new();
+        for (position, heartbeat) in (0..).zip(&heartbeats) {
+            let (group, replica) = (heartbeat.group, heartbeat.member);
+            match groups.open.get(&LogKey { group, replica }) {
+                Some(Some(open)) if open.inner.confirm(heartbeat) => {}
+                _ => unconfirmed.push(position),
+            }
+        }
+        frame::encode(&unconfirmed).map_err(refused)
     }
 
     /// Receives a snapshot from a peer. See [`Network::snapshot`].

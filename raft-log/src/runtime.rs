@@ -12,6 +12,8 @@ use std::time::Duration;
 use openraft::async_runtime::{Select2, Select3, Select4};
 use openraft::{AsyncRuntime, Instant, OptionalSend};
 
+use crate::beats::Beats;
+
 #[allow(deprecated)] // openraft deprecates the re-export, not the type; a direct dependency would add a pin
 type Tokio = openraft::impls::TokioRuntime;
 type TokioInstant = <Tokio as AsyncRuntime>::Instant;
@@ -28,19 +30,13 @@ pub struct TokioRuntime(Tokio);
 
 /// The first point of the grid at or after `deadline`, for a sleep that begins at `now`.
 fn on_grid(now: TokioInstant, deadline: TokioInstant) -> TokioInstant {
-    static EPOCH: OnceLock<TokioInstant> = OnceLock::new();
-    let epoch = *EPOCH.get_or_init(TokioInstant::now);
+    // Unlike heartbeats, this grid differs from node to node. Otherwise their elections would often collide.
+    static BEATS: OnceLock<Beats<TokioInstant>> = OnceLock::new();
+    let beats = BEATS.get_or_init(|| Beats::new(Duration::ZERO));
     if deadline.saturating_duration_since(now) < EXACT_BELOW {
         return deadline;
     }
-    next_beat(epoch, deadline - Duration::from_nanos(1), GRID)
-}
-
-/// The first multiple of `interval` since `start` that is after `now`.
-pub(crate) fn next_beat<I: Instant>(start: I, now: I, interval: Duration) -> I {
-    let since_ns = now.saturating_duration_since(start).as_nanos();
-    let into_ns = since_ns.checked_rem(interval.as_nanos()).unwrap_or(0);
-    now + interval - Duration::from_nanos(u64::try_from(into_ns).unwrap_or(0))
+    beats.next(deadline - Duration::from_nanos(1), GRID)
 }
 
 impl AsyncRuntime for TokioRuntime {
@@ -170,16 +166,5 @@ mod tests {
         assert!(distinct.len() <= 14, "{}", distinct.len());
         let soon = now + Duration::from_micros(900);
         assert_eq!(on_grid(now, soon), soon);
-    }
-
-    #[test]
-    fn beats_are_shared_and_never_two_at_once() {
-        type I = <crate::TokioRuntime as AsyncRuntime>::Instant;
-        let start = I::now();
-        let interval = Duration::from_millis(75);
-        for (now_ms, next_ms) in [(0, 75), (1, 75), (74, 75), (75, 150), (160, 225)] {
-            let next = next_beat(start, start + Duration::from_millis(now_ms), interval);
-            assert_eq!(next, start + Duration::from_millis(next_ms), "at {now_ms} ms");
-        }
     }
 }

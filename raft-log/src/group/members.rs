@@ -194,6 +194,7 @@ impl<R: AsyncRuntime> Group<R> {
         timeout: Duration,
     ) -> Result<(), MembershipChangeError> {
         let made_and_shown = async {
+            self.inner.renew_lease().await;
             let written = change.await.map_err(change_error::<R>)?;
             let mut metrics = self.inner.raft.metrics();
             while *metrics.borrow_watched().membership_config.log_id() < Some(written.log_id) {
@@ -234,6 +235,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
         let _pause = HandOver(&self.inner.handing_over);
         self.catch_up(to, deadline, |now| now.last_log).await?;
+        self.inner.quiescence.note_offer();
         let offered = self.inner.raft.trigger().transfer_leader(to).await;
         offered.map_err(|fatal| TransferError::Stopped(fatal.to_string()))?;
         let taken = self

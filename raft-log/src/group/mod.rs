@@ -3,9 +3,9 @@
 mod changes;
 mod departure;
 mod members;
-mod pace;
 mod propose;
 mod purge;
+mod quiescence;
 mod quorum;
 mod read;
 mod read_quorum;
@@ -13,15 +13,17 @@ mod status;
 mod voters;
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use openraft::{AsyncRuntime, Raft};
 use quorate_fault::mutant;
 use thiserror::Error;
-use tokio::sync::{RwLock, Semaphore, watch};
+use tokio::sync::{Notify, RwLock, Semaphore, watch};
 
+use crate::beats::Beats;
 use crate::config::{ConfigError, GroupConfig};
+use crate::confirmations::Confirmations;
 use crate::contact::Contact;
 use crate::log::{DeviceOp, LogDevice, LogStore, LogView, LogWriter, RecoveredLog};
 use crate::machine::{Machine, MachineState, SnapshotOut, StateMachine};
@@ -130,7 +132,10 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     contact: Arc<Contact<R>>,
     /// True while the log's device does not answer.
     stalled: watch::Receiver<bool>,
+    quiescence: quiescence::Quiescence<R>,
     status: watch::Sender<GroupStatus>,
+    /// Notified by a task that waits for progress in the status.
+    status_wanted: Arc<Notify>,
     leadership: watch::Sender<Leadership>,
 }
 
@@ -141,6 +146,9 @@ pub(crate) struct Parts<R: AsyncRuntime> {
     pub(crate) network: Arc<dyn Network>,
     pub(crate) transfers: Arc<Transfers<R>>,
     pub(crate) tail_bytes: usize,
+    pub(crate) beats: Beats<R::Instant>,
+    /// Wakes the task that runs the node's timers.
+    pub(crate) rescheduled: Arc<Notify>,
     pub(crate) stalled: watch::Receiver<bool>,
     pub(crate) on_group_fatal: OnGroupFatal,
     pub(crate) on_contradiction: OnContradiction,
@@ -152,7 +160,6 @@ impl<R: AsyncRuntime> Group<R> {
         log: LogKey,
         machine: Arc<dyn StateMachine>,
         config: GroupConfig,
-        node_start: R::Instant,
     ) -> Result<Self, OpenError> {
         config.validate()?;
         let (recovered, state) = recover(&parts, log, machine.clone()).await?;
@@ -168,11 +175,12 @@ impl<R: AsyncRuntime> Group<R> {
             transfers: machine.is_large().then_some(parts.transfers),
             holds: PurgeHolds::new(Duration::from_millis(config.purge_hold_ms)),
             config: config.clone(),
-            missed: Arc::default(),
+            on_missed: OnceLock::new(),
+            confirmations: Confirmations::new(config.election_timeout_max()),
             told: SentCommitted::default(),
             spares: Arc::new(Spares::new(
                 Duration::from_millis(config.spare_lag_ms),
-                node_start,
+                parts.beats,
             )),
         });
         let opened_at = <R::Instant as openraft::Instant>::now();
@@ -204,17 +212,20 @@ impl<R: AsyncRuntime> Group<R> {
             contradictions: Arc::new(contradictions),
             raft: raft.clone(),
             contact: contact.clone(),
+            view: view.clone(),
+            peers: peers.clone(),
             machine,
             config: config.clone(),
             votes_from,
             receiving: Arc::default(),
             log,
-            transfers: peers.transfers.clone(),
         };
         let (handing_over, _) = watch::channel(false);
         let (status, _) = watch::channel(status::initial(log));
         let (leadership, _) = watch::channel(Leadership::from(&*status.borrow()));
         let inner = Arc::new(GroupInner {
+            quiescence: quiescence::Quiescence::new(raft.metrics(), &config, parts.beats, parts.rescheduled),
+            status_wanted: Arc::default(),
             log,
             raft,
             server,
@@ -231,8 +242,8 @@ impl<R: AsyncRuntime> Group<R> {
             leadership,
             config,
         });
-        status::follow(&inner, parts.on_group_fatal, node_start);
-        pace::keep(&inner, node_start);
+        status::follow(&inner, parts.on_group_fatal, parts.beats);
+        quiescence::follow_misses(&inner);
         Ok(Self { inner })
     }
 

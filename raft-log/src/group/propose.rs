@@ -97,6 +97,7 @@ impl<R: AsyncRuntime> Group<R> {
                 return Err(ProposeError::QuorumLost(age));
             }
             self.wait_hand_over(deadline, timeout).await?;
+            self.inner.renew_lease().await;
             permit = match self.try_propose(command.clone(), permit, deadline, timeout).await {
                 Try::Done(result) => return result,
                 Try::Again(permit) => permit,

@@ -39,12 +39,21 @@ impl<R: AsyncRuntime> GroupInner<R> {
     /// Waits until the quorum is lost. Returns the time since the last contact with it.
     pub(super) async fn until_quorum_lost(&self) -> Duration {
         loop {
+            let overdue = self.contact.overdue();
             if let Some(age) = self.quorum_lost() {
                 return age;
             }
-            let left = self.quorum_limit().saturating_sub(self.contact.age());
-            R::sleep(left + Duration::from_millis(1)).await;
+            overdue.await;
         }
+    }
+
+    /// Ends [`until_quorum_lost`](Self::until_quorum_lost) if it is due, or returns how long that takes at least.
+    pub(super) fn run_quorum_timer(&self) -> Option<Duration> {
+        let left = self.quorum_limit().checked_sub(self.contact.age());
+        if left.is_none() {
+            self.contact.notify_overdue();
+        }
+        left.map(|left| left + Duration::from_millis(1))
     }
 
     /// Whether the device of the log does not answer.

@@ -30,7 +30,7 @@
 //! [`LogView::vote`]: crate::log::LogView
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::{AsyncRuntime, Instant, ServerState};
+use openraft::{AsyncRuntime, ServerState};
 use quorate_fault::mutant;
 
 use super::{Group, Role};
@@ -154,7 +154,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
         let oldest = oldest?;
         let metrics = self.inner.raft.metrics().borrow_watched().clone();
-        let answered = metrics.last_quorum_acked.as_ref()?.elapsed() < oldest;
+        let answered = self.inner.contact.age() < oldest;
         (metrics.state == ServerState::Leader && answered)
             .then(|| self.committed_in(metrics.current_term))
             .flatten()

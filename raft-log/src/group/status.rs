@@ -12,15 +12,16 @@ use thiserror::Error;
 use tokio::sync::watch;
 
 use super::{Group, GroupInner};
+use crate::beats::Beats;
 use crate::net::{Control, Target};
 use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
-use crate::runtime::next_beat;
 use crate::type_config::{TypeConfig, position};
 
 /// Called once for a group that stopped because of an error, with the reason.
 pub(crate) type OnGroupFatal = Arc<dyn Fn(GroupId, ReplicaId, &str) + Send + Sync>;
 
-/// Watchers are notified of the log's progress at most this often, and of new leaders and members at once.
+/// Watchers are notified of the log's progress at most this often, and of new leaders and members at once. While node
+/// heartbeats keep a group alive and nobody waits, they are notified along with those.
 const GATHER: Duration = Duration::from_millis(60);
 
 /// What a replica is in its group.
@@ -182,26 +183,35 @@ fn from_metrics<R: AsyncRuntime>(log: LogKey, metrics: &RaftMetrics<TypeConfig<R
 pub(super) fn follow<R: AsyncRuntime>(
     inner: &Arc<GroupInner<R>>,
     on_fatal: OnGroupFatal,
-    node_start: R::Instant,
+    beats: Beats<R::Instant>,
 ) {
     let (mut metrics, mut roles) = (inner.raft.metrics(), inner.raft.server_metrics());
     let weak: Weak<GroupInner<R>> = Arc::downgrade(inner);
+    let (mut hurries, wanted) = (inner.peers.spares.hurries(), inner.status_wanted.clone());
     drop(R::spawn(async move {
+        let mut is_urgent = false;
         loop {
             let Some(inner) = weak.upgrade() else { return };
-            let (status, acked_ago) = {
+            let (status, acked) = {
                 let now = metrics.borrow_and_update();
-                let acked_ago = now.last_quorum_acked.as_ref().map(|at| at.elapsed());
-                (from_metrics::<R>(inner.log, &now), acked_ago)
+                let acked = now.last_quorum_acked.as_ref().map(|at| **at);
+                (from_metrics::<R>(inner.log, &now), acked)
             };
             let (peers, group) = (&inner.peers, inner.log.group);
             let rank = |replica| peers.network.rank(Target { group, replica });
             peers.spares.choose(&status.voters, &status.matched, rank);
             let is_only_voter =
                 !status.voters.is_empty() && status.voters.iter().all(|set| *set == [status.replica]);
-            inner
-                .contact
-                .follow(status.role == Role::Leader, is_only_voter, acked_ago);
+            if inner.contact.follow(status.role == Role::Leader, is_only_voter) {
+                inner.quiescence.reschedule();
+            }
+            if let Some(sent) = acked.filter(|sent| peers.confirmations.came_from_members(*sent)) {
+                inner.contact.acknowledged(sent);
+            }
+            let gather = match !is_urgent && peers.confirmations.holds_lease(status.term) {
+                true => inner.config.heartbeat_rest(),
+                false => GATHER,
+            };
             let (stopped, fatal) = (status.role == Role::Stopped, status.fatal.clone());
             if let Some(reason) = fatal {
                 tracing::error!(log = %inner.log, reason, "the group has stopped");
@@ -213,8 +223,10 @@ pub(super) fn follow<R: AsyncRuntime>(
             }
             drop(inner);
             if has_changed {
-                let beat = next_beat(node_start, R::Instant::now(), GATHER);
-                R::select2(R::sleep_until(beat), roles.changed()).await;
+                let news = R::select3(roles.changed(), hurries.changed(), wanted.notified());
+                is_urgent = R::timeout_at(beats.next(R::Instant::now(), gather), news)
+                    .await
+                    .is_ok();
             }
             if metrics.changed().await.is_err() {
                 // openraft's core has stopped. Read the metrics once more for the reason.
@@ -262,7 +274,7 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.status()
     }
 
-    /// Watches the status. Progress of the log within some tens of milliseconds is coalesced into one change.
+    /// Watches the status. Progress of the log between two heartbeats may be coalesced into one change.
     pub fn watch(&self) -> watch::Receiver<GroupStatus> {
         self.inner.status.subscribe()
     }
@@ -293,6 +305,7 @@ impl<R: AsyncRuntime> Group<R> {
                         status.fatal.unwrap_or_else(|| "shut down".into()),
                     ));
                 }
+                self.inner.status_wanted.notify_one();
                 if watch.changed().await.is_err() {
                     return Err(WaitError::Stopped("closed".into()));
                 }

@@ -4,11 +4,12 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use openraft::AsyncRuntime;
+use openraft::{AsyncRuntime, Instant};
 use tokio::sync::watch;
 
 use super::device::OnFatal;
 use super::stats::Counters;
+use crate::beats::{Beats, until_beat};
 use crate::config::LogOptions;
 
 /// The number of checks per stall timeout.
@@ -29,7 +30,12 @@ pub(super) fn start<R: AsyncRuntime>(
         calm: 0,
         stalled: tell,
     };
-    drop(R::spawn(watchdog.run::<R>(Arc::downgrade(counters), on_fatal)));
+    let beats = Beats::new(options.round_time);
+    drop(R::spawn(watchdog.run::<R>(
+        Arc::downgrade(counters),
+        beats,
+        on_fatal,
+    )));
     stalled
 }
 
@@ -47,9 +53,14 @@ struct Watchdog {
 }
 
 impl Watchdog {
-    async fn run<R: AsyncRuntime>(mut self, counters: Weak<Counters>, on_fatal: OnFatal) {
+    async fn run<R: AsyncRuntime>(
+        mut self,
+        counters: Weak<Counters>,
+        beats: Beats<R::Instant>,
+        on_fatal: OnFatal,
+    ) {
         loop {
-            R::sleep(self.every).await;
+            until_beat::<R>(beats.next(R::Instant::now(), self.every)).await;
             let Some(counters) = counters.upgrade() else {
                 return;
             };

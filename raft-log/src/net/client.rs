@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::future::Future;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -29,6 +29,7 @@ use super::snapshot_frame::SnapshotHeader;
 use super::snapshot_sender::SnapshotSender;
 use super::{Network, NetworkError, Spares, Target, Transfers};
 use crate::config::GroupConfig;
+use crate::confirmations::Confirmations;
 use crate::machine::SnapshotBody;
 use crate::membership;
 use crate::position::{GroupId, ReplicaId};
@@ -37,6 +38,7 @@ use crate::type_config::{CommittedLeaderId, TypeConfig, Vote, log_id, position};
 type C<R> = TypeConfig<R>;
 type Snap = Snapshot<CommittedLeaderId, ReplicaId, (), SnapshotBody>;
 type Answers<'s, R> = BoxStream<'s, Result<StreamAppendResult<C<R>>, RPCError<C<R>>>>;
+type OnMissed = Box<dyn Fn() + Send + Sync>;
 
 /// First and longest pause after a peer was unreachable.
 const BACKOFF_FIRST_MS: u64 = 50;
@@ -48,8 +50,9 @@ pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) network: Arc<dyn Network>,
     pub(crate) holds: PurgeHolds<R>,
     pub(crate) config: GroupConfig,
-    /// Notified when a heartbeat got no answer.
-    pub(crate) missed: Arc<Notify>,
+    /// Called when a heartbeat got no answer.
+    pub(crate) on_missed: OnceLock<OnMissed>,
+    pub(crate) confirmations: Confirmations<R>,
     pub(crate) told: SentCommitted,
     pub(crate) spares: Arc<Spares<R>>,
     /// `None` if the group's snapshots are small.
@@ -127,9 +130,13 @@ impl<R: AsyncRuntime> Peer<R> {
         request: AppendEntriesRequest<C<R>>,
         option: RPCOption,
     ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
-        self.peers.told.note(&request);
+        let (term, member) = (request.vote.leader_id.term, self.target.replica);
+        if self.peers.confirmations.answer_for(term, member) {
+            return Ok(Ok(request.prev_log_id));
+        }
+        self.peers.told.note(request.leader_commit.as_ref().map(position));
         let payload = frame::encode_append(request).map_err(unreachable)?;
-        let mut unanswered = UnansweredHeartbeat(Some(&self.peers.missed));
+        let mut unanswered = UnansweredHeartbeat(self.peers.on_missed.get());
         let (network, kind) = (&self.peers.network, Control::Heartbeat as u32);
         // openraft has a timer of its own for this.
         let answer = network
@@ -161,12 +168,12 @@ impl<R: AsyncRuntime> Peer<R> {
 }
 
 /// Reports a missed heartbeat when it is dropped, because openraft cancels a late heartbeat by dropping its future.
-struct UnansweredHeartbeat<'a>(Option<&'a Notify>);
+struct UnansweredHeartbeat<'a>(Option<&'a OnMissed>);
 
 impl Drop for UnansweredHeartbeat<'_> {
     fn drop(&mut self) {
-        if let Some(missed) = self.0 {
-            missed.notify_one();
+        if let Some(on_missed) = self.0 {
+            on_missed();
         }
     }
 }
@@ -194,8 +201,13 @@ impl<R: AsyncRuntime> NetBackoff<C<R>> for Peer<R> {
     }
 }
 
-/// When each request of a stream that is not answered yet was sent.
-type Unanswered<R> = Arc<Mutex<VecDeque<<R as AsyncRuntime>::Instant>>>;
+/// The requests of a stream that are not answered yet.
+struct Unanswered<I> {
+    /// When each was sent.
+    sent: Mutex<VecDeque<I>>,
+    /// Notified of each request.
+    added: Notify,
+}
 
 impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
     fn stream_append<'s, S>(
@@ -218,14 +230,18 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
             let Some(first) = input.next().await else {
                 return Ok(Box::pin(stream::empty()) as Answers<'s, R>);
             };
-            let wait = COMMIT_WAIT.max(Duration::from_millis(self.peers.config.spare_lag_ms));
+            let wait = (self.peers.config.spare_lag_ms == 0).then_some(COMMIT_WAIT);
             let later = paced(input, wait, self.peers.spares.clone(), self.target.replica);
             let input = stream::iter([first]).chain(later);
-            let sent: Unanswered<R> = Arc::default();
+            let sent = Arc::new(Unanswered {
+                sent: Mutex::default(),
+                added: Notify::new(),
+            });
             let (noted, peers) = (sent.clone(), self.peers.clone());
             let requests = input.map(move |request| {
-                noted.lock().push_back(R::Instant::now());
-                peers.told.note(&request);
+                noted.sent.lock().push_back(R::Instant::now());
+                noted.added.notify_one();
+                peers.told.note(request.leader_commit.as_ref().map(position));
                 frame::encode_append(request)
             });
             // A request that cannot be encoded ends the stream, and so do its answers.
@@ -247,26 +263,33 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
 /// A stream without unanswered requests may be silent for ever.
 fn with_deadline<R: AsyncRuntime>(
     answers: futures_util::stream::BoxStream<'static, Result<Bytes, NetworkError>>,
-    sent: Unanswered<R>,
+    unanswered: Arc<Unanswered<R::Instant>>,
     limit: Duration,
 ) -> Answers<'static, R> {
-    let decoded = stream::unfold(Some((answers, sent)), move |state| async move {
-        let (mut answers, sent) = state?;
+    let decoded = stream::unfold(Some((answers, unanswered)), move |state| async move {
+        let (mut answers, unanswered) = state?;
         loop {
             let next = match R::timeout(limit, answers.next()).await {
                 Ok(next) => next,
                 Err(_) => {
-                    let late = sent.lock().front().is_some_and(|at| at.elapsed() >= limit);
-                    if !late {
-                        continue;
+                    let oldest = unanswered.sent.lock().front().copied();
+                    match oldest {
+                        Some(at) if at.elapsed() >= limit => {
+                            return Some((Err(unreachable(NetworkError::Timeout(limit))), None));
+                        }
+                        Some(_) => continue,
+                        // An idle stream has no timer. A busy one is spared a wake-up for each request.
+                        None => match R::select2(answers.next(), unanswered.added.notified()).await {
+                            Select2::First(next) => next,
+                            Select2::Second(()) => continue,
+                        },
                     }
-                    return Some((Err(unreachable(NetworkError::Timeout(limit))), None));
                 }
             };
-            sent.lock().pop_front();
+            unanswered.sent.lock().pop_front();
             return match next? {
                 Ok(bytes) => match frame::decode_append_answer(&bytes) {
-                    Ok(answer) => Some((Ok(answer), Some((answers, sent)))),
+                    Ok(answer) => Some((Ok(answer), Some((answers, unanswered)))),
                     Err(error) => Some((Err(unreachable(error)), None)),
                 },
                 Err(error) => Some((Err(unreachable(error)), None)),

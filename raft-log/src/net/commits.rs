@@ -11,10 +11,10 @@ use parking_lot::Mutex;
 
 use super::Spares;
 use crate::position::{LogPosition, ReplicaId};
-use crate::type_config::{TypeConfig, position};
+use crate::type_config::TypeConfig;
 
-/// The longest that a commit index is held back from a follower, see [`paced`]. If spares may lag for longer, that
-/// longer time applies to every follower.
+/// The longest that a commit index is held back from a follower, see [`paced`]. In a group with spares, it is held back
+/// until a heartbeat carries it.
 pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(20);
 
 /// The highest commit index that this replica sent as leader. Followers apply no further, so a read at a follower sees
@@ -23,9 +23,8 @@ pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(20);
 pub(crate) struct SentCommitted(Mutex<Option<LogPosition>>);
 
 impl SentCommitted {
-    /// Records a request's commit index. Call it before the request is sent.
-    pub(super) fn note<R: AsyncRuntime>(&self, request: &AppendEntriesRequest<TypeConfig<R>>) {
-        let told = request.leader_commit.as_ref().map(position);
+    /// Records a commit index. Call it before that is sent.
+    pub(crate) fn note(&self, told: Option<LogPosition>) {
         let mut newest = self.0.lock();
         *newest = (*newest).max(told);
     }
@@ -36,14 +35,14 @@ impl SentCommitted {
 }
 
 /// Lets a commit index ride with the next entries instead of in a message of its own, for at most `wait`.
-/// A spare also gets a pause after each request, in which its entries gather.
+/// In a busy group, a spare also gets a pause after each request, in which its entries gather.
 ///
 /// openraft tells followers of each commit at once, which doubles the messages of a group that is busy, and
 /// each message costs both ends about as much as one with entries. A request with entries carries the newest
 /// commit index anyway, and its answer stands for all requests before it.
 pub(super) fn paced<R, S>(
     input: S,
-    wait: Duration,
+    wait: Option<Duration>,
     spares: Arc<Spares<R>>,
     follower: ReplicaId,
 ) -> impl futures_util::Stream<Item = AppendEntriesRequest<TypeConfig<R>>>
@@ -53,14 +52,24 @@ where
 {
     let state = (input.fuse(), spares.hurries(), spares, None);
     stream::unfold(state, move |(mut input, mut hurries, spares, pause)| async move {
-        if let Some(until) = pause {
-            R::select2(hurries.changed(), R::sleep_until(until)).await;
-        }
+        let is_hurried = match pause {
+            Some(until) => matches!(
+                R::select2(hurries.changed(), R::sleep_until(until)).await,
+                Select2::First(_)
+            ),
+            None => false,
+        };
+        let began = R::Instant::now();
         let mut request = input.next().await?;
-        let until = R::Instant::now() + wait;
-        while request.entries.is_empty() && pause.is_none() {
-            match R::timeout_at(until, R::select2(input.next(), hurries.changed())).await {
-                Ok(Select2::First(Some(newer))) => request = newer,
+        let until = wait.map(|wait| R::Instant::now() + wait);
+        while request.entries.is_empty() && !is_hurried {
+            let next = R::select2(input.next(), hurries.changed());
+            let next = match until {
+                Some(until) => R::timeout_at(until, next).await.ok(),
+                None => Some(next.await),
+            };
+            match next {
+                Some(Select2::First(Some(newer))) => request = newer,
                 _ => break,
             }
         }
@@ -71,7 +80,7 @@ where
             .or(request.prev_log_id);
         // A follower that is catching up gets no pause.
         let pause = spares
-            .pause_of(follower)
+            .pause_of(follower, began.elapsed())
             .filter(|_| last >= request.leader_commit);
         Some((request, (input, hurries, spares, pause)))
     })
@@ -85,6 +94,7 @@ mod tests {
 
     use super::*;
     use crate::TokioRuntime;
+    use crate::beats::Beats;
     use crate::log::StoredVote;
     use crate::net::frame;
     use crate::type_config::{Command, Entry, log_id};
@@ -113,10 +123,10 @@ mod tests {
             taken,
             |mut taken| async move { Some((taken.recv().await?, taken)) },
         );
-        let spares = Arc::new(Spares::new(Duration::ZERO, Instant::now()));
+        let spares = Arc::new(Spares::new(Duration::ZERO, Beats::new(Duration::ZERO)));
         (
             send,
-            paced::<TokioRuntime, _>(Box::pin(input), wait, spares, 2).boxed(),
+            paced::<TokioRuntime, _>(Box::pin(input), Some(wait), spares, 2).boxed(),
         )
     }
 

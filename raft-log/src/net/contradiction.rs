@@ -43,7 +43,7 @@ impl Contradictions {
     }
 
     /// Refuses entries, or a heartbeat, of another history.
-    pub(super) fn check_append<R: AsyncRuntime>(
+    pub(crate) fn check_append<R: AsyncRuntime>(
         &self,
         request: &AppendEntriesRequest<TypeConfig<R>>,
     ) -> Result<(), NetworkError> {

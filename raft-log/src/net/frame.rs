@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::log::{EntryKind, Record, StoredVote, from_record, to_record};
-use crate::position::{LogPosition, ReplicaId};
+use crate::position::{GroupId, LogPosition, ReplicaId};
 use crate::type_config::{LeaderId, TypeConfig, Vote, log_id, position};
 
 const VERSION: u8 = 1;
@@ -38,6 +38,8 @@ pub(crate) enum Control {
     SnapshotOffer = 9,
     /// Whether the replica is receiving or installing a snapshot. No payload; older versions refuse it.
     SnapshotProgress = 10,
+    /// The heartbeats of many groups, for any replicas on the target's node. Older versions refuse it.
+    NodeHeartbeat = 11,
 }
 
 impl Control {
@@ -54,6 +56,7 @@ impl Control {
             Self::Hurry,
             Self::SnapshotOffer,
             Self::SnapshotProgress,
+            Self::NodeHeartbeat,
         ]
         .into_iter()
         .find(|kind| *kind as u32 == number)
@@ -92,6 +95,22 @@ enum AppendAnswer {
     Conflict(LogPosition),
     HigherVote(StoredVote),
 }
+
+/// One group's part of a node heartbeat, which is a list of these.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GroupHeartbeat {
+    pub(crate) group: GroupId,
+    /// The replica that it is for.
+    pub(crate) member: ReplicaId,
+    pub(crate) term: u64,
+    pub(crate) leader: ReplicaId,
+    /// The newest entry that the member has acknowledged.
+    pub(crate) matched: Option<LogPosition>,
+    pub(crate) commit: Option<LogPosition>,
+}
+
+/// The answer to a node heartbeat: the positions in its list that were not confirmed, ascending.
+pub(crate) type Unconfirmed = Vec<u32>;
 
 /// A request for a vote or pre-vote.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -70,6 +70,12 @@ pub trait Network: Send + Sync + 'static {
         target.replica
     }
 
+    /// The node of a replica, if it is known. The replicas on one node get their heartbeats in one message, which is
+    /// addressed to any of them.
+    fn node(&self, _target: Target) -> Option<u64> {
+        None
+    }
+
     /// Opens the bulk stream to a replica: one answer per request, in order. Ends when `requests`
     /// end or the connection breaks. The peer passes both to
     /// [`RaftLog::handle_append`](crate::RaftLog::handle_append).

@@ -10,13 +10,15 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{TransferLeaderError, TransferLeaderRequest, VoteRequest};
 use openraft::storage::{Snapshot, SnapshotMeta};
 use openraft::{AsyncRuntime, Raft};
+use quorate_fault::mutant;
 
 use super::frame::{self, Control, TransferAnswer, TransferAsk, VoteAnswer, VoteAsk};
 use super::snapshot_frame::{self, Frame, Offer, OfferAnswer, SnapshotHeader, Total};
 use super::transfers::Admitted;
-use super::{Contradictions, NetworkError, Transfers};
+use super::{Contradictions, NetworkError, Peers};
 use crate::config::GroupConfig;
 use crate::contact::Contact;
+use crate::log::LogView;
 use crate::machine::{Machine, SnapshotBody, SnapshotWriter, StateMachine};
 use crate::membership;
 use crate::offload;
@@ -40,8 +42,8 @@ pub(crate) struct Server<R: AsyncRuntime> {
     /// One snapshot is received at a time.
     pub(crate) receiving: Arc<tokio::sync::Mutex<()>>,
     pub(crate) log: LogKey,
-    /// `None` if the group's snapshots are small.
-    pub(crate) transfers: Option<Arc<Transfers<R>>>,
+    pub(crate) view: Arc<LogView>,
+    pub(crate) peers: Arc<Peers<R>>,
 }
 
 fn refused(error: impl ToString) -> NetworkError {
@@ -121,6 +123,15 @@ impl<R: AsyncRuntime> Server<R> {
                 "restarted less than an election timeout ago, gives no votes yet",
             ));
         }
+        // openraft refuses votes during a leader's lease, but knows nothing of one that node heartbeats have renewed.
+        if let Some(vote) = self.view.vote()
+            && self.peers.confirmations.holds_lease(vote.term)
+            && !ask.leadership_transfer
+            && !mutant!("quiescent_voter_ignores_lease")
+        {
+            let (granted, last) = (false, self.view.bounds().1);
+            return frame::encode(&VoteAnswer { vote, granted, last }).map_err(refused);
+        }
         let rpc = VoteRequest {
             vote: frame::from_stored(ask.vote),
             last_log_id: ask.last.map(log_id),
@@ -163,7 +174,7 @@ impl<R: AsyncRuntime> Server<R> {
             .map_err(refused)?;
         let needed_bytes = offer.disk_bytes.saturating_sub(staged.disk_bytes);
         let patience = Duration::from_millis(self.config.snapshot_idle_timeout_ms);
-        let reserved = self.transfers.as_ref().map_or(Ok(()), |transfers| {
+        let reserved = self.peers.transfers.as_ref().map_or(Ok(()), |transfers| {
             transfers.reserve(self.log, needed_bytes, offer.is_voter, patience)
         });
         let answer: OfferAnswer = reserved.map(|()| staged.description);
@@ -193,7 +204,11 @@ impl<R: AsyncRuntime> Server<R> {
         let Ok(_receiving) = self.receiving.try_lock() else {
             return Err(refused("another snapshot is being received"));
         };
-        let admitted = self.transfers.as_ref().map(|transfers| transfers.admit(self.log));
+        let admitted = self
+            .peers
+            .transfers
+            .as_ref()
+            .map(|transfers| transfers.admit(self.log));
         let admitted = admitted.transpose().map_err(refused)?;
         let writer = self.stage(&mut frames, admitted.as_ref()).await?;
         let meta = SnapshotMeta {

@@ -10,25 +10,25 @@ use openraft::{AsyncRuntime, Instant};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use crate::beats::Beats;
 use crate::position::ReplicaId;
-use crate::runtime::next_beat;
 
 /// The spares of a group that is led here.
 pub(crate) struct Spares<R: AsyncRuntime> {
     replicas: Mutex<Vec<ReplicaId>>,
     lag: Duration,
-    /// Pauses count from here, so that those of all groups of a node end together.
-    node_start: R::Instant,
+    /// The pauses of all groups of a node end together.
+    beats: Beats<R::Instant>,
     hurry: watch::Sender<()>,
 }
 
 impl<R: AsyncRuntime> Spares<R> {
     /// Spares get entries up to `lag` later. Zero: there are none.
-    pub(crate) fn new(lag: Duration, node_start: R::Instant) -> Self {
+    pub(crate) fn new(lag: Duration, beats: Beats<R::Instant>) -> Self {
         Self {
             replicas: Mutex::default(),
             lag,
-            node_start,
+            beats,
             hurry: watch::Sender::new(()),
         }
     }
@@ -55,10 +55,11 @@ impl<R: AsyncRuntime> Spares<R> {
         *self.replicas.lock() = spares;
     }
 
-    /// Until when a follower gets nothing more, if it is a spare.
-    pub(super) fn pause_of(&self, follower: ReplicaId) -> Option<R::Instant> {
-        let is_spare = self.replicas.lock().contains(&follower);
-        is_spare.then(|| next_beat(self.node_start, R::Instant::now(), self.lag))
+    /// Until when a follower gets nothing more, if it is a spare. After its entries took `idle` to come, a pause would
+    /// gather nothing, and only cost a wake-up.
+    pub(super) fn pause_of(&self, follower: ReplicaId, idle: Duration) -> Option<R::Instant> {
+        let pauses = idle < self.lag && self.replicas.lock().contains(&follower);
+        pauses.then(|| self.beats.next(R::Instant::now(), self.lag))
     }
 
     /// Sends at once what is held back: entries for spares, and commit indexes.
@@ -66,7 +67,7 @@ impl<R: AsyncRuntime> Spares<R> {
         self.hurry.send_replace(());
     }
 
-    pub(super) fn hurries(&self) -> watch::Receiver<()> {
+    pub(crate) fn hurries(&self) -> watch::Receiver<()> {
         self.hurry.subscribe()
     }
 

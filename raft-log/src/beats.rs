@@ -1,0 +1,50 @@
+//! The moments at which the timers of a node's groups end together.
+
+use std::time::Duration;
+
+use openraft::{AsyncRuntime, Instant};
+
+/// A clock whose multiples of an interval are the same moments for all groups of a node.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Beats<I> {
+    start: I,
+    /// What the clock showed at `start`.
+    offset: Duration,
+}
+
+impl<I: Instant> Beats<I> {
+    /// A clock that shows `offset` now.
+    pub(crate) fn new(offset: Duration) -> Self {
+        Self {
+            start: I::now(),
+            offset,
+        }
+    }
+
+    /// The first multiple of `interval` that is after `now`.
+    pub(crate) fn next(&self, now: I, interval: Duration) -> I {
+        let since_ns = (self.offset + now.saturating_duration_since(self.start)).as_nanos();
+        let into_ns = since_ns.checked_rem(interval.as_nanos()).unwrap_or(0);
+        now + interval - Duration::from_nanos(u64::try_from(into_ns).unwrap_or(0))
+    }
+}
+
+/// Waits for a beat. A sleep of the runtime may end later, which would be a wake-up of its own.
+pub(crate) async fn until_beat<R: AsyncRuntime>(beat: R::Instant) {
+    let _ = R::timeout_at(beat, std::future::pending::<()>()).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn beats_are_multiples_on_the_shared_clock_and_never_two_at_once() {
+        let ms = Duration::from_millis;
+        let beats = Beats::<<crate::TokioRuntime as AsyncRuntime>::Instant>::new(ms(760));
+        for (now_ms, next_ms) in [(0, 65), (64, 65), (65, 140), (150, 215)] {
+            let next = beats.next(beats.start + ms(now_ms), ms(75));
+            assert_eq!(next, beats.start + ms(next_ms), "at {now_ms} ms");
+        }
+    }
+}

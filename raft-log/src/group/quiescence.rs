@@ -1,0 +1,292 @@
+//! A group's part in [node heartbeats](crate::liveness): when it is quiescent, and what wakes it.
+//!
+//! - **A leader** is named in node heartbeats while all members have its whole log, or while it makes progress. Otherwise
+//!   openraft sends heartbeats of its own. Those stop if openraft hangs on its disk, and their answers wait for the
+//!   followers' disks.
+//! - **A follower** confirms a heartbeat only if it has the vote and the entries that the leader believes it to have.
+//!   Otherwise it gets one of openraft's, which repairs the difference. A newer commit index is passed to openraft.
+//! - **Silence** turns a follower's ticks on, after the leader's lease and an election timeout. A leader that has
+//!   restarted leads nothing, so its node names none of its former groups.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::alias::WatchReceiverOf;
+use openraft::async_runtime::WatchReceiver;
+use openraft::metrics::RaftMetrics;
+use openraft::raft::AppendEntriesRequest;
+use openraft::{AsyncRuntime, Instant, ServerState};
+use parking_lot::Mutex;
+use quorate_fault::mutant;
+use rand::Rng;
+use tokio::sync::{Notify, Semaphore};
+
+use super::{GroupInner, Role};
+use crate::beats::Beats;
+use crate::config::GroupConfig;
+use crate::log::StoredVote;
+use crate::net::frame::{self, GroupHeartbeat};
+use crate::position::LogPosition;
+use crate::type_config::{TypeConfig, log_id, position};
+
+type Metrics<R> = RaftMetrics<TypeConfig<R>>;
+
+/// What the node's timer task knows of a group.
+pub(super) struct Quiescence<R: AsyncRuntime> {
+    metrics: WatchReceiverOf<TypeConfig<R>, Metrics<R>>,
+    beats: Beats<R::Instant>,
+    rescheduled: Arc<Notify>,
+    timers: Mutex<Timers<R::Instant>>,
+    /// Held by the task that hands openraft a heartbeat to send, or one that was received. openraft may hang, and
+    /// neither the node's timers nor a queue of such tasks must wait for it.
+    sending: Arc<Semaphore>,
+    receiving: Arc<Semaphore>,
+}
+
+struct Timers<I> {
+    /// `None` unless this replica leads.
+    next_heartbeat: Option<I>,
+    /// What was applied at the last heartbeat, if there was work left then.
+    busy_at: Option<Option<u64>>,
+    /// The last term in which this replica has offered its leadership to another.
+    offered_in: Option<u64>,
+    is_ticking: bool,
+    /// Stands in for openraft's own random timeout, which is long over in a quiescent group.
+    election_timeout: Duration,
+}
+
+fn random_election_timeout<R: AsyncRuntime>(config: &GroupConfig) -> Duration {
+    let range_ms = config.election_timeout_max_ms - config.election_timeout_min_ms;
+    Duration::from_millis(config.election_timeout_min_ms + R::thread_rng().next_u64() % range_ms)
+}
+
+impl<R: AsyncRuntime> Quiescence<R> {
+    pub(super) fn new(
+        metrics: WatchReceiverOf<TypeConfig<R>, Metrics<R>>,
+        config: &GroupConfig,
+        beats: Beats<R::Instant>,
+        rescheduled: Arc<Notify>,
+    ) -> Self {
+        let timers = Timers {
+            next_heartbeat: None,
+            busy_at: None,
+            offered_in: None,
+            is_ticking: true,
+            election_timeout: random_election_timeout::<R>(config),
+        };
+        Self {
+            metrics,
+            beats,
+            rescheduled,
+            timers: Mutex::new(timers),
+            sending: Arc::new(Semaphore::new(1)),
+            receiving: Arc::new(Semaphore::new(1)),
+        }
+    }
+
+    /// Has the node's timer task look at the group again, because its role has changed.
+    pub(super) fn reschedule(&self) {
+        self.rescheduled.notify_one();
+    }
+
+    /// openraft's leader gives up for good once it has offered its leadership. Its heartbeats stop, so that the others
+    /// elect a leader even if the offer is lost. Node heartbeats have to stop too.
+    pub(super) fn note_offer(&self) {
+        let term = self.metrics.borrow_watched().current_term;
+        self.timers.lock().offered_in = Some(term);
+    }
+}
+
+impl<R: AsyncRuntime> GroupInner<R> {
+    /// Does what is due at `now`, and returns when to call it next. `send` takes this group's part of node heartbeats.
+    pub(crate) fn run_timers(&self, now: R::Instant, send: impl FnMut(GroupHeartbeat)) -> R::Instant {
+        let beat = self.quiescence.beats.next(now, self.config.heartbeat_rest());
+        let timers = &mut *self.quiescence.timers.lock();
+        let due = if self.contact.leads() {
+            self.set_ticks(timers, false);
+            if timers.next_heartbeat.is_none_or(|at| at <= now) {
+                timers.next_heartbeat = Some(beat);
+                if !self.add_heartbeats(timers, send) {
+                    self.send_own_heartbeats();
+                }
+            }
+            timers.next_heartbeat
+        } else {
+            timers.next_heartbeat = None;
+            Some(now + self.run_election_timer(timers))
+        };
+        let quorum_due = self.run_quorum_timer().map(|left| now + left);
+        due.into_iter().chain(quorum_due).fold(beat, Ord::min)
+    }
+
+    /// Turns a follower's ticks on by the time that an election could be due. Returns how long that stays right.
+    fn run_election_timer(&self, timers: &mut Timers<R::Instant>) -> Duration {
+        let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
+        let silence = match self.contact.is_by_node_heartbeat() {
+            true if mutant!("quiescent_follower_sleeps_on") => Duration::from_secs(3_600),
+            true => self.config.election_timeout_max() + timers.election_timeout,
+            false => self.config.first_election().saturating_sub(interval),
+        };
+        let left = self.contact.heard_within(silence);
+        self.set_ticks(timers, left.is_none());
+        left.unwrap_or(interval)
+    }
+
+    fn set_ticks(&self, timers: &mut Timers<R::Instant>, on: bool) {
+        if std::mem::replace(&mut timers.is_ticking, on) != on {
+            self.raft.runtime_config().tick(on);
+            timers.election_timeout = random_election_timeout::<R>(&self.config);
+        }
+    }
+
+    /// Gives `send` a heartbeat for each other member. Returns false if the group has to send its own instead.
+    fn add_heartbeats(&self, timers: &mut Timers<R::Instant>, mut send: impl FnMut(GroupHeartbeat)) -> bool {
+        let metrics = self.quiescence.metrics.borrow_watched();
+        let (ServerState::Leader, Some(members)) = (metrics.state, &metrics.replication) else {
+            return false;
+        };
+        let (term, own) = (metrics.current_term, self.log.replica);
+        let applied = metrics.last_applied.map(|id| id.index);
+        let mut reached = members.values().map(|id| id.map(|id| id.index)).chain([applied]);
+        let is_busy = reached.any(|index| index < metrics.last_log_index)
+            || self.inflight.available_permits() < self.config.max_inflight_bytes;
+        let before = std::mem::replace(&mut timers.busy_at, is_busy.then_some(applied));
+        let is_stuck = (is_busy && before == Some(applied)) || self.is_stalled();
+        if (is_stuck && !mutant!("quiescent_while_stuck"))
+            || (timers.offered_in == Some(term) && !mutant!("quiescent_after_offer"))
+        {
+            return false;
+        }
+        let commit = metrics.cluster_committed.as_ref().map(position);
+        self.peers.told.note(commit);
+        for (member, matched) in members.iter().filter(|(member, _)| **member != own) {
+            send(GroupHeartbeat {
+                group: self.log.group,
+                member: *member,
+                term,
+                leader: own,
+                matched: matched.as_ref().map(position),
+                commit,
+            });
+        }
+        true
+    }
+
+    /// Has openraft send heartbeats to all members.
+    pub(crate) fn send_own_heartbeats(&self) {
+        self.peers.confirmations.wake();
+        if let Ok(turn) = self.quiescence.sending.clone().try_acquire_owned() {
+            let raft = self.raft.clone();
+            drop(R::spawn(async move {
+                // The status reports a group that has stopped.
+                let _ = raft.trigger().heartbeat().await;
+                drop(turn);
+            }));
+        }
+    }
+
+    /// Notes that a member has confirmed a heartbeat which was sent at `sent`.
+    pub(crate) fn note_confirmed(&self, heartbeat: &GroupHeartbeat, sent: R::Instant) {
+        let metrics = self.quiescence.metrics.borrow_watched();
+        if (metrics.state, metrics.current_term) != (ServerState::Leader, heartbeat.term) {
+            return;
+        }
+        let voters = metrics.membership_config.membership().get_joint_config();
+        let (confirmations, leader) = (&self.peers.confirmations, (heartbeat.term, heartbeat.leader));
+        if confirmations.note(leader, heartbeat.member, sent, voters) {
+            self.contact.acknowledged(sent);
+        }
+    }
+
+    /// Notes that a heartbeat got no answer, so that the next one is sent early.
+    pub(crate) fn note_missed(&self) {
+        let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
+        let soon = self.quiescence.beats.next(R::Instant::now(), interval);
+        if let Some(next) = &mut self.quiescence.timers.lock().next_heartbeat
+            && soon < *next
+        {
+            *next = soon;
+            self.quiescence.reschedule();
+        }
+    }
+
+    /// Takes this group's part of a node heartbeat. Returns false if the leader has to send one of its own.
+    pub(crate) fn confirm(&self, heartbeat: &GroupHeartbeat) -> bool {
+        let vote = StoredVote {
+            term: heartbeat.term,
+            voted_for: heartbeat.leader,
+            committed: true,
+        };
+        let request = AppendEntriesRequest::<TypeConfig<R>> {
+            vote: frame::from_stored(vote),
+            prev_log_id: heartbeat.matched.map(log_id),
+            leader_commit: heartbeat.commit.map(log_id),
+            entries: Vec::new(),
+        };
+        let last = self.view.bounds().1;
+        let index = |at: Option<LogPosition>| at.map(|at| at.index);
+        let is_in_step = self.view.vote() == Some(vote)
+            && last >= heartbeat.matched
+            && index(last) >= index(heartbeat.matched)
+            && self.leadership.borrow().role != Role::Stopped
+            && !self.is_stalled()
+            && self.server.contradictions.check_append(&request).is_ok();
+        if !is_in_step {
+            return false;
+        }
+        self.contact.heard_by_node_heartbeat();
+        self.peers.confirmations.follow(heartbeat.term);
+        let timers = &mut *self.quiescence.timers.lock();
+        let lacks_commit = self.view.committed() < heartbeat.commit.min(heartbeat.matched)
+            && !mutant!("quiescent_follower_misses_commit");
+        // A replica whose ticks are on may be asking for pre-votes, until openraft hears of the leader too.
+        if (lacks_commit || timers.is_ticking)
+            && let Ok(turn) = self.quiescence.receiving.clone().try_acquire_owned()
+        {
+            let raft = self.raft.clone();
+            drop(R::spawn(async move {
+                // If this fails, the next node heartbeat finds the same difference.
+                let _ = raft.append_entries(request).await;
+                drop(turn);
+            }));
+        }
+        self.set_ticks(timers, false);
+        true
+    }
+
+    /// Renews openraft's lease, without which it appends nothing, if node heartbeats have kept the real one. That takes
+    /// no message: the heartbeats for it are answered from [`Confirmations`](crate::confirmations::Confirmations).
+    pub(super) async fn renew_lease(&self) {
+        let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
+        let oldest = self.config.election_timeout_max().saturating_sub(interval);
+        let is_due = |metrics: &Metrics<R>| {
+            metrics.state == ServerState::Leader
+                && (metrics.last_quorum_acked.as_ref()).is_none_or(|at| at.elapsed() > oldest)
+                && self.peers.confirmations.holds_lease(metrics.current_term)
+        };
+        if !is_due(&self.quiescence.metrics.borrow_watched()) {
+            return;
+        }
+        let mut metrics = self.raft.metrics();
+        let renewed = async {
+            let mut is_running = self.raft.trigger().heartbeat().await.is_ok();
+            while is_running && is_due(&metrics.borrow_and_update()) {
+                is_running = metrics.changed().await.is_ok();
+            }
+        };
+        // If the lease isn't renewed, openraft refuses the entry, and says why.
+        let _ = R::timeout(interval, renewed).await;
+    }
+}
+
+/// Passes on the heartbeats of openraft that got no answer, until the group is closed.
+pub(super) fn follow_misses<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>) {
+    let weak = Arc::downgrade(inner);
+    inner.peers.on_missed.get_or_init(|| {
+        Box::new(move || {
+            if let Some(inner) = weak.upgrade() {
+                inner.note_missed();
+            }
+        })
+    });
+}
