@@ -198,7 +198,7 @@ fuzz: ## Fuzz each target for 60 seconds, or some for longer: make fuzz ARGS="36
 	@scripts/fuzz.sh $(or $(ARGS),60)
 
 .PHONY: bench
-bench: ## Measure the cost of a sample under four loads, beside VictoriaMetrics and Prometheus
+bench: ## Measure paced writes, scraping, an idle node, disk and saturated writes, beside VictoriaMetrics and Prometheus
 	@scripts/setup.sh bench
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))cost" $(ARGS)

@@ -45,6 +45,7 @@ if [[ ! "$profile" -nt "$built" ]]; then
         QUORATE_BIN="$built" LLVM_PROFILE_FILE="$counts/%p.profraw" "$benchmarks/$1" --no-history "${@:2}" >/dev/null
     }
     train cost --products quorate,quorate-tls --quick --loads steady,stamps,churn --scrapes 15
+    train cost --products quorate --quick --loads paced,scrape --seconds 30
     train protocols --rounds 5
     train queries --products quorate --series 12000 --times 10
     train dashboard --series 6000 --hours 6 --times 2 --refreshes 2

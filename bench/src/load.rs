@@ -1,4 +1,4 @@
-//! Sends the fleet's scrapes over remote write as fast as the servers take them.
+//! Sends the fleet's scrapes over remote write, as fast as the servers take them or at the pace of agents.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -39,6 +39,15 @@ pub struct LoadOptions {
     pub rate: Option<f64>,
 }
 
+/// Real time: each connection spreads the requests of a scrape evenly over the interval.
+#[derive(Debug, Clone, Copy)]
+pub struct Pace {
+    /// When the first request is due.
+    pub begin: Instant,
+    /// Whether the connections take turns. Otherwise all send at the same moments.
+    pub is_staggered: bool,
+}
+
 /// What was sent.
 #[derive(Debug)]
 pub struct Sent {
@@ -73,6 +82,11 @@ impl LoadOptions {
 
     /// The same, encrypted if the targets have an `authority`, in PEM.
     pub fn send_trusting(&self, targets: &[String], authority: Option<&[u8]>) -> Result<Sent> {
+        self.send_fleets(&mut self.fleets(), targets, authority, None)
+    }
+
+    /// The hosts of each connection.
+    pub fn fleets(&self) -> Vec<Hosts> {
         let hosts = self.hosts();
         let share = |connection: usize| {
             let from = hosts * connection / self.connections;
@@ -82,12 +96,30 @@ impl LoadOptions {
                 self.stamps,
             )
         };
-        let fleets: Vec<Hosts> = (0..self.connections).map(share).collect();
+        (0..self.connections).map(share).collect()
+    }
+
+    /// The time between two requests of a connection at a [`Pace`].
+    pub fn request_period(&self) -> Duration {
+        let most_series = self.hosts().div_ceil(self.connections) * SERIES_PER_HOST;
+        let interval = Duration::from_millis(self.interval_ms.unsigned_abs());
+        interval.div_f64(most_series.div_ceil(self.batch).max(1) as f64)
+    }
+
+    /// Sends the next scrapes of [`LoadOptions::fleets`]. A `pace` takes the place of the rate.
+    pub fn send_fleets(
+        &self,
+        fleets: &mut [Hosts],
+        targets: &[String],
+        authority: Option<&[u8]>,
+        pace: Option<Pace>,
+    ) -> Result<Sent> {
         let started = Instant::now();
         let sent = std::thread::scope(|scope| {
             let mut threads = Vec::new();
-            for (fleet, target) in fleets.into_iter().zip(targets.iter().cycle()) {
-                threads.push(scope.spawn(|| self.send_share(fleet, target, authority)));
+            for (connection, (fleet, target)) in fleets.iter_mut().zip(targets.iter().cycle()).enumerate() {
+                let begin = pace.map(|pace| self.first_due(pace, connection));
+                threads.push(scope.spawn(move || self.send_share(fleet, target, authority, begin)));
             }
             let joined = threads
                 .into_iter()
@@ -105,15 +137,33 @@ impl LoadOptions {
         Ok(total)
     }
 
-    /// When a connection that has sent `sent` samples may send more.
-    fn due(&self, begun: Instant, sent: u64) -> Instant {
-        match self.rate {
-            Some(rate) => begun + Duration::from_secs_f64(sent as f64 * self.connections as f64 / rate),
-            None => begun,
-        }
+    /// When the first request of a connection is due.
+    fn first_due(&self, pace: Pace, connection: usize) -> Instant {
+        let turn = if pace.is_staggered { connection } else { 0 };
+        pace.begin
+            + self
+                .request_period()
+                .mul_f64(turn as f64 / self.connections as f64)
     }
 
-    fn send_share(&self, mut hosts: Hosts, target: &str, authority: Option<&[u8]>) -> Result<Sent> {
+    /// How long after a connection's first request another one is due at a [`Pace`].
+    fn paced_offset(&self, scrape: u32, request: usize) -> Duration {
+        Duration::from_millis(self.interval_ms.unsigned_abs()) * scrape
+            + self.request_period().mul_f64(request as f64)
+    }
+
+    /// When a connection that has sent `sent` samples may send more, if there is a rate.
+    fn due_at_rate(&self, begun: Instant, sent: u64) -> Option<Instant> {
+        Some(begun + Duration::from_secs_f64(sent as f64 * self.connections as f64 / self.rate?))
+    }
+
+    fn send_share(
+        &self,
+        hosts: &mut Hosts,
+        target: &str,
+        authority: Option<&[u8]>,
+        paced_from: Option<Instant>,
+    ) -> Result<Sent> {
         let config = ureq::Agent::config_builder()
             .timeout_global(Some(REQUEST_TIMEOUT))
             .http_status_as_error(false);
@@ -146,13 +196,13 @@ impl LoadOptions {
                 compressed.resize(snap::raw::max_compress_len(body.len()), 0);
                 let length = encoder.compress(&body, &mut compressed)?;
                 let request = compressed.get(..length).unwrap_or_default();
-                let due = self.due(begun, sent.acked);
-                std::thread::sleep(due.saturating_duration_since(Instant::now()));
-                // If a slow request delays the next one, that delay counts as latency too.
-                let started = match self.rate {
-                    Some(_) => due,
-                    None => Instant::now(),
+                let due = match paced_from {
+                    Some(first) => Some(first + self.paced_offset(scrape, from / self.batch)),
+                    None => self.due_at_rate(begun, sent.acked),
                 };
+                // If a slow request delays the next one, that delay counts as latency too.
+                let started = due.unwrap_or_else(Instant::now);
+                std::thread::sleep(started.saturating_duration_since(Instant::now()));
                 sent.retries += u64::from(post(&agent, &url, request)?);
                 sent.latency_us
                     .saturating_record(started.elapsed().as_micros() as u64);
@@ -165,6 +215,11 @@ impl LoadOptions {
 }
 
 impl Sent {
+    /// A quantile of the latency, in milliseconds.
+    pub fn latency_ms(&self, quantile: f64) -> f64 {
+        self.latency_us.value_at_quantile(quantile) as f64 / 1e3
+    }
+
     fn new() -> Result<Sent> {
         let latency_us =
             Histogram::new_with_bounds(1, 600_000_000, 3).context("a histogram with these bounds")?;
@@ -220,4 +275,37 @@ pub(crate) fn post_with(
         }
     }
     bail!("{url} refused a request {MAX_RETRIES} times")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paced_requests_fill_the_interval_in_step_or_in_turns() {
+        // The larger shares have five hosts, and so five requests in an interval.
+        let load = LoadOptions {
+            series: 14 * SERIES_PER_HOST,
+            scrapes: 2,
+            interval_ms: 15_000,
+            batch: SERIES_PER_HOST,
+            scrapes_per_request: 1,
+            connections: 3,
+            start_ms: 0,
+            stamps: Stamps::Target,
+            churn_percent: 0,
+            rate: None,
+        };
+        let seconds = |time: Duration| time.as_secs_f64().round();
+        let offsets = [(0, 0), (0, 4), (1, 0), (1, 1)]
+            .map(|(scrape, request)| seconds(load.paced_offset(scrape, request)));
+        assert_eq!(offsets, [0.0, 12.0, 15.0, 18.0]);
+        let begin = Instant::now();
+        let firsts = |is_staggered: bool| {
+            [0, 1, 2]
+                .map(|connection| seconds(load.first_due(Pace { begin, is_staggered }, connection) - begin))
+        };
+        assert_eq!(firsts(false), [0.0, 0.0, 0.0]);
+        assert_eq!(firsts(true), [0.0, 1.0, 2.0]);
+    }
 }

@@ -1,10 +1,10 @@
-//! What processes used, from `/proc`, and what a directory holds.
+//! What processes used, and what a directory holds.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 
 /// Milliseconds since the Unix epoch.
 pub fn now_ms() -> i64 {
@@ -12,16 +12,25 @@ pub fn now_ms() -> i64 {
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// CPU time that a process has used so far, user and system, in seconds.
+/// CPU time that a process has used so far, user and system, in seconds. Threads that have ended are included.
+///
+/// The process's CPU clock counts nanoseconds. `/proc` counts in steps of 10 ms, and an idle node uses few of those.
+#[expect(unsafe_code, reason = "rustix can't read the CPU clock of another process")]
 pub fn cpu_seconds(pid: u32) -> Result<f64> {
-    let path = format!("/proc/{pid}/stat");
-    let text = std::fs::read_to_string(&path).with_context(|| path.clone())?;
-    // The name may hold anything, so fields are counted from its closing parenthesis.
-    let (_, rest) = text.rsplit_once(") ").with_context(|| path.clone())?;
-    let fields: Vec<&str> = rest.split(' ').collect();
-    let ticks = |at: usize| fields.get(at).and_then(|field| field.parse::<f64>().ok());
-    let (user, system) = ticks(11).zip(ticks(12)).with_context(|| path.clone())?;
-    Ok((user + system) / rustix::param::clock_ticks_per_second() as f64)
+    let process = libc::pid_t::try_from(pid)?;
+    let mut clock: libc::clockid_t = 0;
+    // SAFETY: `timespec` consists of integers, so zeros are a valid value. The calls only write to the two variables.
+    let (is_read, time) = unsafe {
+        let mut time: libc::timespec = std::mem::zeroed();
+        let is_read = libc::clock_getcpuclockid(process, &raw mut clock) == 0
+            && libc::clock_gettime(clock, &raw mut time) == 0;
+        (is_read, time)
+    };
+    ensure!(
+        is_read,
+        "can't read the CPU clock of process {pid}; it may have ended"
+    );
+    Ok(time.tv_sec as f64 + time.tv_nsec as f64 / 1e9)
 }
 
 /// The most resident memory that a process has had, in bytes.
@@ -108,6 +117,16 @@ mod tests {
         assert!(peak_memory_bytes(pid).unwrap() > 1 << 20);
         assert!(memory_bytes(pid).unwrap() <= peak_memory_bytes(pid).unwrap());
         written_bytes(pid).unwrap();
+    }
+
+    #[test]
+    fn the_cpu_time_of_an_ended_thread_counts() {
+        let pid = std::process::id();
+        let before_s = cpu_seconds(pid).unwrap();
+        let spin =
+            || while rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).tv_nsec < 2_000_000 {};
+        std::thread::spawn(spin).join().unwrap();
+        assert!(cpu_seconds(pid).unwrap() - before_s >= 0.002);
     }
 
     #[test]

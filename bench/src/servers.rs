@@ -54,6 +54,9 @@ pub enum Product {
     /// VictoriaTraces, single node. Debian lacks it, so it is started by [`Product::start_program`].
     #[value(skip)]
     VictoriaTraces,
+    /// Debian's node_exporter, as a source of real pages.
+    #[value(skip)]
+    NodeExporter,
 }
 
 /// Where servers keep their data while they are measured.
@@ -131,6 +134,7 @@ impl Product {
             Product::QuorateServer => "quorate-server",
             Product::Alertmanager => "alertmanager",
             Product::VictoriaTraces => "victoria-traces",
+            Product::NodeExporter => "node-exporter",
         }
     }
 
@@ -143,6 +147,7 @@ impl Product {
             | Product::QuorateAlone
             | Product::QuorateServer
             | Product::VictoriaTraces
+            | Product::NodeExporter
             | Product::Alertmanager => 1,
         }
     }
@@ -163,6 +168,10 @@ impl Product {
             Product::VictoriaMetrics => (
                 "/usr/bin/victoria-metrics".into(),
                 "apt-get install victoria-metrics",
+            ),
+            Product::NodeExporter => (
+                "/usr/bin/prometheus-node-exporter".into(),
+                "apt-get install prometheus-node-exporter",
             ),
             Product::VictoriaTraces => bail!("VictoriaTraces has no usual path; name its program"),
         };
@@ -194,9 +203,7 @@ impl Product {
         more: impl FnOnce(&mut Command),
     ) -> Result<Running> {
         let data = directory.join(self.name());
-        // The kernel kills it when the benchmark dies, however that happens.
-        let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL", "--"]).arg(program);
+        let mut command = child_command(program);
         let mut addresses = free_addresses();
         let mut free_address = || addresses.next().context("no free port on loopback");
         let address = free_address()?;
@@ -231,7 +238,9 @@ impl Product {
             }
             Product::Prometheus => {
                 let config = directory.join("prometheus.yml");
-                std::fs::write(&config, "rule_files: [rules-*.yml]\n")?;
+                if !config.exists() {
+                    std::fs::write(&config, "rule_files: [rules-*.yml]\n")?;
+                }
                 command.arg(format!("--config.file={}", config.display()));
                 command.arg(format!("--storage.tsdb.path={}", data.display()));
                 command.arg(format!("--web.listen-address={address}"));
@@ -252,25 +261,15 @@ impl Product {
                 command.arg(format!("-httpListenAddr={address}"));
                 command.arg(format!("-retentionPeriod={RETENTION}"));
             }
+            Product::NodeExporter => {
+                command.arg(format!("--web.listen-address={address}"));
+                // Only Debian's build turns this on, and it would call the system's bus.
+                command.arg("--no-collector.systemd");
+            }
         }
         more(&mut command);
-        let log = |name: &str| directory.join(format!("{}.{name}", self.name()));
-        let (out, errors) = (log("out"), log("err"));
-        command
-            .stdin(Stdio::null())
-            .stdout(File::create(&out)?)
-            .stderr(File::create(&errors)?);
-        let main = command
-            .spawn()
-            .with_context(|| format!("can't start {command:?}"))?;
-        let pids = vec![main.id()];
-        let mut running = Running {
-            main,
-            targets: vec![address],
-            pids,
-            directory: data,
-            endpoint: None,
-        };
+        let (out, errors) = (data.with_extension("out"), data.with_extension("err"));
+        let mut running = Running::spawn(command, address, data)?;
         let started = match self {
             Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
                 running.await_announcement(&out)
@@ -279,6 +278,7 @@ impl Product {
                 running.await_ok("/-/ready")
             }
             Product::VictoriaMetrics | Product::VictoriaTraces => running.await_ok("/health"),
+            Product::NodeExporter => running.await_ok("/metrics"),
         };
         started.with_context(|| std::fs::read_to_string(&errors).unwrap_or_default())?;
         if let Some(file) = std::env::var_os("QUORATE_BENCH_CLEANING").filter(|_| self == Product::Quorate) {
@@ -290,7 +290,72 @@ impl Product {
     }
 }
 
+/// Starts three nodes below `directory`, with default settings but for the number of shards, which `quorate dev` fixes.
+pub fn start_nodes(directory: &Path, shards: u32) -> Result<Vec<Running>> {
+    let addresses: Vec<String> = free_addresses().take(6).collect();
+    let (http, grpc) = addresses
+        .split_at_checked(3)
+        .filter(|(_, grpc)| grpc.len() == 3)
+        .context("no free ports on loopback")?;
+    let peers: Vec<String> = (1..=3)
+        .zip(grpc)
+        .map(|(id, grpc)| format!("{id}={grpc}"))
+        .collect();
+    let mut nodes = Vec::new();
+    for (id, (http, grpc)) in (1..=3).zip(http.iter().zip(grpc)) {
+        let data = directory.join(format!("node-{id}"));
+        let mut command = child_command(&Product::Quorate.program()?);
+        command.args([
+            "server",
+            "--node-id",
+            &format!("{id}"),
+            "--peers",
+            &peers.join(","),
+        ]);
+        command
+            .arg("--http-listen")
+            .arg(http)
+            .arg("--grpc-listen")
+            .arg(grpc);
+        command
+            .args(["--shards", &shards.to_string(), "--data-dir"])
+            .arg(&data);
+        nodes.push(Running::spawn(command, http.clone(), data)?);
+    }
+    for node in &mut nodes {
+        let errors = node.directory.with_extension("err");
+        node.await_ok("/-/ready")
+            .with_context(|| std::fs::read_to_string(&errors).unwrap_or_default())?;
+    }
+    Ok(nodes)
+}
+
+/// The kernel kills the program when the thread that starts it ends, however that happens.
+fn child_command(program: &Path) -> Command {
+    let mut command = Command::new("setpriv");
+    command.args(["--pdeathsig", "KILL", "--"]).arg(program);
+    command
+}
+
 impl Running {
+    /// Starts a server. Its output goes to files beside the directory of its `data`.
+    fn spawn(mut command: Command, address: String, data: PathBuf) -> Result<Running> {
+        command
+            .stdin(Stdio::null())
+            .stdout(File::create(data.with_extension("out"))?)
+            .stderr(File::create(data.with_extension("err"))?);
+        let main = command
+            .spawn()
+            .with_context(|| format!("can't start {command:?}"))?;
+        Ok(Running {
+            pids: vec![main.id()],
+            main,
+            targets: vec![address],
+            directory: data,
+            endpoint: None,
+        })
+    }
+
     /// The `quorate` command, directed at this cluster.
     pub fn command(&self) -> Result<Command> {
         let mut command = Command::new(quorate_path()?);
@@ -303,9 +368,13 @@ impl Running {
 
     /// Sends it a load, encrypted if it has certificates.
     pub fn send(&self, load: &LoadOptions) -> Result<Sent> {
+        load.send_trusting(&self.targets, self.authority()?.as_deref())
+    }
+
+    /// The certificate of its authority in PEM, if it has one.
+    pub fn authority(&self) -> Result<Option<Vec<u8>>> {
         let file = self.directory.join("certificates/authority/ca.crt");
-        let authority = file.exists().then(|| std::fs::read(file)).transpose()?;
-        load.send_trusting(&self.targets, authority.as_deref())
+        Ok(file.exists().then(|| std::fs::read(file)).transpose()?)
     }
 
     /// Waits until it returns the samples that it acknowledged. A measurement without them would mean nothing.

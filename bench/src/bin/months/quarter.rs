@@ -1,13 +1,13 @@
 //! Ninety days of pods that live for four hours, in one node and in VictoriaMetrics.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use quorate_bench::churn::{Churn, Player, REPLICAS, Targets};
 use quorate_bench::history::HistoryArgs;
 use quorate_bench::measure::{disk_bytes, now_ms};
+use quorate_bench::peer::version;
 use quorate_bench::servers::{DataArgs, Product, Running, until};
 use quorate_bench::table;
 use serde::Serialize;
@@ -206,20 +206,6 @@ fn churn(args: &Args) -> Result<Churn> {
         scrapes_per_request: SCRAPES_PER_REQUEST,
         interval_ms: INTERVAL_MS,
         end_ms: now_ms() / 1_000 * 1_000,
-    })
-}
-
-fn version(peer: &Path) -> Result<String> {
-    let output = Command::new(peer).arg("-version").output();
-    let output = output.with_context(|| format!("can't run {}", peer.display()))?;
-    let version = String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
-        .trim()
-        .to_owned();
-    // Debian's build doesn't know its version.
-    Ok(if version.is_empty() {
-        peer.display().to_string()
-    } else {
-        version
     })
 }
 

@@ -1,0 +1,145 @@
+//! Remote write at the pace of agents: a sample of each known series in every interval.
+
+use std::num::NonZero;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use quorate_bench::fleet::{Hosts, Stamps};
+use quorate_bench::load::{LoadOptions, Pace};
+use quorate_bench::measure::now_ms;
+use quorate_bench::servers::Product;
+use serde_json::json;
+
+use crate::args::{Args, INTERVAL, INTERVAL_MS, Kind, USUAL_PRODUCTS};
+use crate::runs::{Runs, in_parallel};
+use crate::server::Server;
+use crate::usage::{Usage, Window};
+
+/// The first scrape creates the series, and the second fills the caches that only known series get into.
+const WARM_UP_SCRAPES: u32 = 2;
+/// VictoriaMetrics writes what it has in memory to disk within this time.
+const QUIET_PERIOD: Duration = Duration::from_secs(5);
+/// A server has done the work of the warm-up when it uses less than this share of a core.
+const QUIET_CORES: f64 = 0.05;
+/// After this many periods, what a server still uses counts as its normal cost.
+const MAX_QUIET_PERIODS: u32 = 12;
+
+pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
+    let load = options(args, kind);
+    let timing = if args.staggered { "in turns" } else { "in step" };
+    let runs = Runs {
+        kind,
+        title: format!(
+            "{} series every {INTERVAL:?} for {:?}, {} samples a request, {} connections {timing}",
+            load.series,
+            INTERVAL * load.scrapes,
+            load.batch,
+            load.connections
+        ),
+        settings: json!({
+            "series": load.series,
+            "scrapes": load.scrapes,
+            "batch": load.batch,
+            "connections": load.connections,
+            "staggered": args.staggered,
+        }),
+        count: args.runs.get(),
+        together: args.together,
+    };
+    runs.repeat(args, &args.products(&USUAL_PRODUCTS)?, |products| {
+        measure(args, kind, products)
+    })
+}
+
+/// The scrapes that are measured. The first has just ended, so that no sample is from the future.
+fn options(args: &Args, kind: Kind) -> LoadOptions {
+    let (series, batch) = match kind {
+        Kind::PacedMany => (1_000_000, 2_000),
+        _ => (100_000, 500),
+    };
+    LoadOptions {
+        series: args.series.map_or(series, NonZero::get),
+        scrapes: args.intervals(),
+        interval_ms: INTERVAL_MS,
+        batch: args.batch.map_or(batch, NonZero::get),
+        scrapes_per_request: 1,
+        connections: args.connections.map_or(6, NonZero::get),
+        start_ms: now_ms() / 1_000 * 1_000 - INTERVAL_MS,
+        stamps: Stamps::Target,
+        churn_percent: 0,
+        rate: None,
+    }
+}
+
+fn measure(args: &Args, kind: Kind, products: &[Product]) -> Result<Vec<Usage>> {
+    let start = |product: &Product| Server::start(args, *product, args.data.directory()?, |_| {});
+    let servers = products.iter().map(start).collect::<Result<Vec<Server>>>()?;
+    let load = options(args, kind);
+    let warm_up = LoadOptions {
+        scrapes: WARM_UP_SCRAPES,
+        start_ms: load.start_ms - i64::from(WARM_UP_SCRAPES) * INTERVAL_MS,
+        ..load
+    };
+    // At full speed, servers would take the cores from each other, and their queues would grow.
+    let mut fleets: Vec<Vec<Hosts>> = Vec::new();
+    for server in &servers {
+        let (running, mut hosts) = (&server.running, load.fleets());
+        let sent = warm_up.send_fleets(
+            &mut hosts,
+            &running.targets,
+            running.authority()?.as_deref(),
+            None,
+        );
+        sent.with_context(|| format!("warming up {}", server.product.name()))?;
+        fleets.push(hosts);
+    }
+    in_parallel(&servers, settle)?;
+
+    eprintln!("measuring for {:?} ...", INTERVAL * load.scrapes);
+    let usages = in_parallel(
+        servers.iter().zip(fleets).enumerate(),
+        |(turn, (server, mut hosts))| {
+            // The products get their requests at different moments, so that they don't wait for each other.
+            let senders = if args.staggered { load.connections } else { 1 };
+            std::thread::sleep(
+                load.request_period()
+                    .mul_f64(turn as f64 / (products.len() * senders) as f64),
+            );
+            let (running, authority) = (&server.running, server.running.authority()?);
+            let window = Window::open(server, load.scrapes)?;
+            let pace = Pace {
+                begin: window.begin,
+                is_staggered: args.staggered,
+            };
+            let sent = load.send_fleets(&mut hosts, &running.targets, authority.as_deref(), Some(pace))?;
+            window.close(sent.acked, Some(&sent))
+        },
+    )?;
+
+    let whole = LoadOptions {
+        scrapes: WARM_UP_SCRAPES + load.scrapes,
+        ..warm_up
+    };
+    in_parallel(servers, |server| {
+        let stored = server.running.await_samples(&whole);
+        stored.with_context(|| format!("{} does not have what it took", server.product.name()))?;
+        server.stop()
+    })?;
+    Ok(usages)
+}
+
+/// Waits until a server has done the work that the warm-up has left.
+fn settle(server: &Server) -> Result<()> {
+    for _ in 0..MAX_QUIET_PERIODS {
+        let before_s = server.running.cpu_seconds()?;
+        std::thread::sleep(QUIET_PERIOD);
+        if server.running.cpu_seconds()? - before_s <= QUIET_CORES * QUIET_PERIOD.as_secs_f64() {
+            return server.await_leaders();
+        }
+    }
+    eprintln!(
+        "{} stays busy without requests, and is measured so",
+        server.product.name()
+    );
+    server.await_leaders()
+}

@@ -1,0 +1,52 @@
+//! Which build of VictoriaMetrics is measured.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result};
+
+use crate::servers::Product;
+
+/// The choice of a build.
+#[derive(Debug, clap::Args)]
+pub struct PeerArgs {
+    /// The program of VictoriaMetrics. Default: Debian's.
+    #[arg(long, value_name = "PATH")]
+    peer: Option<PathBuf>,
+}
+
+impl PeerArgs {
+    /// The program of any product, or an error that says how to install it.
+    pub fn program(&self, product: Product) -> Result<PathBuf> {
+        match &self.peer {
+            Some(path) if product == Product::VictoriaMetrics => Ok(path.clone()),
+            _ => product.program(),
+        }
+    }
+
+    /// The version of VictoriaMetrics. `None` if no program was named and Debian's is not installed.
+    pub fn version(&self) -> Result<Option<String>> {
+        let program = self.program(Product::VictoriaMetrics).ok();
+        program.as_deref().map(version).transpose()
+    }
+}
+
+/// The version of a VictoriaMetrics. For a build that doesn't know it, this is its package's version or else its path.
+pub fn version(program: &Path) -> Result<String> {
+    let output = Command::new(program).arg("-version").output();
+    let output = output.with_context(|| format!("can't run {}", program.display()))?;
+    let mut said = [output.stdout, output.stderr].concat();
+    let is_debians = Product::VictoriaMetrics
+        .program()
+        .is_ok_and(|debians| debians == program);
+    if said.trim_ascii().is_empty() && is_debians {
+        let package = Command::new("dpkg-query")
+            .args(["--show", "--showformat=Debian's ${Version}", "victoria-metrics"])
+            .output();
+        said = package.map(|output| output.stdout).unwrap_or_default();
+    }
+    Ok(match said.trim_ascii() {
+        [] => program.display().to_string(),
+        version => String::from_utf8_lossy(version).into_owned(),
+    })
+}
