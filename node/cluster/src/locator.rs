@@ -12,6 +12,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_proto::internal::locator_client::LocatorClient;
 use quorate_proto::internal::{FindMemberRequest, FindMemberResponse};
+use quorate_runtime::next_round;
 use tonic::Status;
 
 use crate::formation::Binding;
@@ -52,7 +53,7 @@ impl Locator {
     pub async fn run(self) {
         let all = async {
             loop {
-                tokio::time::sleep(ROUND).await;
+                next_round(ROUND).await;
                 let nodes = self.peers.others().into_iter();
                 join_all(nodes.map(|node| self.search(node))).await;
             }
@@ -97,7 +98,7 @@ impl Locator {
         };
         let channel = match self.peers.info(node) {
             Some(known) if known.grpc == address => self.peers.dial(node, Purpose::Read),
-            _ => self.peers.connect_to(node, address),
+            _ => self.peers.connect_to(node, address, Purpose::Read),
         };
         let Ok(channel) = channel else { return false };
         let ask = |caller: bool, start_ids| {

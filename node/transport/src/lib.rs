@@ -25,6 +25,8 @@ pub use raft::RaftService;
 
 /// How long a stopping server waits for open connections.
 const DRAIN: Duration = Duration::from_millis(200);
+/// A client that is silent for this long gets a ping, which wakes both sides.
+const PING_INTERVAL: Duration = Duration::from_secs(30);
 /// Calls that a client may cancel before this node has looked at them. Beyond that, h2 closes the connection. Its default
 /// of 20 is reached by timeouts at a node that was paused, which would end the Raft streams too.
 const MAX_CANCELLED_CALLS: usize = 1_024;
@@ -54,7 +56,7 @@ pub fn serve(
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_frame_size(MAX_FRAME_BYTES)
             .http2_max_pending_accept_reset_streams(Some(MAX_CANCELLED_CALLS))
-            .http2_keepalive_interval(Some(Duration::from_secs(10)))
+            .http2_keepalive_interval(Some(PING_INTERVAL))
             .http2_keepalive_timeout(Some(Duration::from_secs(10)))
             .add_routes(services.add_service(raft))
             .serve_with_incoming_shutdown(connections::incoming(port), stop.clone().cancelled_owned());

@@ -37,7 +37,7 @@ pub use socket::{Remote, Socket};
 
 use crate::{Refusals, WebConfig};
 use folder::{Files, Loaded};
-use socket::connect;
+use socket::connect_to_peer;
 
 /// The first byte of a connection that is encrypted.
 const HANDSHAKE: u8 = 0x16;
@@ -210,7 +210,7 @@ impl Tls {
 
     /// Connects to another node. Whoever answers has to have that node's certificate.
     pub async fn dial(&self, node: u64, address: &str) -> io::Result<Socket> {
-        let stream = connect(address).await?;
+        let stream = connect_to_peer(address).await?;
         let Some(own) = &self.certificates else {
             return Ok(stream.into());
         };
@@ -226,7 +226,7 @@ impl Tls {
         {
             Ok(stream) => Ok(Socket::encrypted(stream.into(), own, &current)),
             // Plain connections are allowed until the last node has its certificate.
-            Err(_) if self.plain => Ok(connect(address).await?.into()),
+            Err(_) if self.plain => Ok(connect_to_peer(address).await?.into()),
             Err(error) => Err(io::Error::new(
                 error.kind(),
                 format!("node {node} at {address}: {error}"),

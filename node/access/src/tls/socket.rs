@@ -5,10 +5,12 @@ use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use quorate_api::Scope;
 use quorate_runtime::{Clock as _, SystemClock};
 use rustls::pki_types::{CertificateDer, UnixTime};
+use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
@@ -19,12 +21,29 @@ use super::{Certificates, Holder, expiry, holder};
 
 /// rustls asks for 4 KiB at a time. Without a buffer below it, each would be a system call.
 const READ_BUFFER_BYTES: usize = 32 << 10;
+/// The kernel probes a connection to a peer that has been silent for this long.
+const PROBE_AFTER: Duration = Duration::from_secs(2);
+/// The time between two probes that get no answer.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// The kernel closes a connection to a peer that has acknowledged neither data nor probes for this long.
+const DEAD_AFTER: Duration = Duration::from_secs(4);
 
 pub(super) type Encrypted = TlsStream<BufReader<TcpStream>>;
 
 pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
+/// Makes a connection that fails soon after its peer or link has died, without waking this process while it is idle.
+pub(super) async fn connect_to_peer(address: &str) -> io::Result<TcpStream> {
+    let stream = connect(address).await?;
+    let probes = TcpKeepalive::new()
+        .with_time(PROBE_AFTER)
+        .with_interval(PROBE_INTERVAL);
+    SockRef::from(&stream).set_tcp_keepalive(&probes)?;
+    SockRef::from(&stream).set_tcp_user_timeout(Some(DEAD_AFTER))?;
     Ok(stream)
 }
 
@@ -209,5 +228,22 @@ impl AsyncWrite for Socket {
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         either!(self, poll_shutdown, context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_kernel_watches_connections_to_peers() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let stream = connect_to_peer(&listener.local_addr().unwrap().to_string())
+            .await
+            .unwrap();
+        let socket = SockRef::from(&stream);
+        assert!(socket.keepalive().unwrap());
+        assert_eq!(socket.tcp_keepalive_time().unwrap(), PROBE_AFTER);
+        assert_eq!(socket.tcp_user_timeout().unwrap(), Some(DEAD_AFTER));
     }
 }

@@ -230,12 +230,16 @@ impl Leaders {
     }
 
     /// Waits until the local replica, if it is in touch, knows of another leader of `group` than `node`. A leader that is cut
-    /// off answers nothing; its followers elect another long before a request's time is up.
+    /// off answers nothing; its followers elect another long before a request's time is up. Without such a replica, it
+    /// waits until `node` is silent, and forgets that it leads.
     pub async fn moved_from(&self, group: GroupId, node: u64) {
         let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.held_by(node));
         match (self.in_touch(group), led_there) {
             (Some(replica), Some((leader, _))) => replica.led_by_another(leader).await,
-            _ => std::future::pending().await,
+            _ => {
+                self.peers.until_silent(node).await;
+                self.hint(group, None);
+            }
         }
     }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::{ErrorCode, status};
+use quorate_runtime::next_round;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response, Status};
 
@@ -20,6 +21,14 @@ pub const MAX_FRAME_BYTES: u32 = 256 << 10;
 pub const MAX_MESSAGE_BYTES: usize = 80 << 20;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The interval of HTTP/2 pings and the time for their answer, where only they end the calls to a frozen process.
+const QUICK_PINGS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(2));
+/// The same where they only keep proxies from closing the connection. Each ping wakes both nodes, and TCP's keep-alive
+/// notices a dead host or link without that.
+const SLOW_PINGS: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(10));
+/// A request waits at least this long before it is given up because its peer is silent.
+const LEAST_WAIT: Duration = Duration::from_secs(3);
+const SILENCE_ROUND: Duration = Duration::from_secs(1);
 
 /// What a connection is for. Each purpose has its own, so that none waits behind another's bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -79,22 +88,27 @@ impl Peers {
         if let Some(channel) = peer.channels.get(&purpose) {
             return Ok(channel.clone());
         }
-        let channel = self.connect_to(node, &peer.info.grpc)?;
+        let channel = self.connect_to(node, &peer.info.grpc, purpose)?;
         peer.channels.insert(purpose, channel.clone());
         Ok(channel)
     }
 
     /// A new connection to `node` at `address`, which the table doesn't keep.
-    pub(crate) fn connect_to(&self, node: u64, address: &str) -> Result<Channel, Status> {
+    pub(crate) fn connect_to(&self, node: u64, address: &str, purpose: Purpose) -> Result<Channel, Status> {
+        let (ping_interval, ping_timeout) = match purpose {
+            Purpose::Read | Purpose::Snapshot => QUICK_PINGS,
+            // Raft's messages have short timeouts, and forwarded requests end when their peer is silent.
+            Purpose::Log | Purpose::Control | Purpose::Forward => SLOW_PINGS,
+        };
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|e| status(ErrorCode::Internal, format!("address of node {node}: {e}")))?
             .connect_timeout(CONNECT_TIMEOUT)
             .tcp_nodelay(true)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .http2_keep_alive_interval(Duration::from_secs(2))
-            .keep_alive_timeout(Duration::from_secs(2))
-            .keep_alive_while_idle(true);
+            .http2_keep_alive_interval(ping_interval)
+            .keep_alive_timeout(ping_timeout)
+            .keep_alive_while_idle(purpose != Purpose::Snapshot);
         Ok(match self.connect.get() {
             Some(connect) => connect(&endpoint, node, address),
             None => endpoint.connect_lazy(),
@@ -111,9 +125,25 @@ impl Peers {
         method: impl FnOnce(PeerClient<Channel>, Request<Q>) -> F,
     ) -> Result<A, Status> {
         let peer = PeerClient::new(self.channel(node, purpose)?).max_decoding_message_size(MAX_MESSAGE_BYTES);
-        let answer = answer_within(timeout, method(peer, self.request(question, Some(timeout)))).await?;
+        let asked = answer_within(timeout, method(peer, self.request(question, Some(timeout))));
+        let answer = tokio::select! {
+            biased;
+            answer = asked => answer?,
+            () = self.until_silent(node), if purpose == Purpose::Forward => {
+                return Err(Status::unavailable(format!("node {node} has stopped answering")));
+            }
+        };
         self.answered(node);
         Ok(answer.into_inner())
+    }
+
+    /// Waits until a request that is sent to `node` now isn't worth waiting for, because that node answers nothing at
+    /// all. The kernel keeps the connections of a frozen process alive.
+    pub(crate) async fn until_silent(&self, node: u64) {
+        tokio::time::sleep(LEAST_WAIT).await;
+        while self.reachable(node) {
+            next_round(SILENCE_ROUND).await;
+        }
     }
 }
 
