@@ -113,7 +113,7 @@ impl ReplicaState for OpenShard {
         InUse::new(move || shard.is_used())
     }
 
-    fn reconcile(&self) -> BoxFuture<'_, ()> {
+    fn reconcile(&self) -> BoxFuture<'_, bool> {
         self.propose_limits_and_time().boxed()
     }
 
@@ -160,15 +160,18 @@ impl ReplicaState for OpenShard {
 
 impl OpenShard {
     /// Writes the cluster's limits into the shard's log when they differ, and the time when it is behind. Apply knows only
-    /// what is in the log.
-    async fn propose_limits_and_time(&self) {
+    /// what is in the log. Returns false if the limits were there already.
+    async fn propose_limits_and_time(&self) -> bool {
         let (replica, gate, shard) = (&self.replica, &self.kind.gate, self.replica.id());
         // The reconciler's view may be older than limits that a command has put into the log since.
-        let Some(view) = self.kind.view.get() else { return };
-        let Ok(missing) = missing_limits(replica.storage(), &view, || gate.stamp()) else {
-            return;
+        let Some(view) = self.kind.view.get() else {
+            return true;
         };
-        if missing.is_empty()
+        let Ok(missing) = missing_limits(replica.storage(), &view, || gate.stamp()) else {
+            return true;
+        };
+        let lacks_limits = !missing.is_empty();
+        if !lacks_limits
             && let Ok(now_ms) = gate.stamp()
             && is_behind(replica.storage(), now_ms)
             && let Err(e) = replica.group().propose(encode_write_entry(now_ms, &[])).await
@@ -180,6 +183,7 @@ impl OpenShard {
                 tracing::warn!(shard, error = %e, "the limits are not in the shard's log yet");
             }
         }
+        lacks_limits
     }
 }
 

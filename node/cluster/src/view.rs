@@ -150,6 +150,11 @@ impl CurrentView {
         }
     }
 
+    /// Notifies whenever the view was replaced.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+
     /// Replaces the view.
     pub fn set(&self, view: Arc<View>) {
         self.view.store(Some(view));

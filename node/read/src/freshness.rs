@@ -132,10 +132,10 @@ impl Freshness {
         }
     }
 
-    /// Takes the read indexes that a poll for the shards `wanted` has found.
+    /// Takes the read indexes that a poll for the shards `wanted`, which are sorted, has found.
     fn note(&self, shards: &Shards, wanted: &[u32], sent: Duration, found: BTreeMap<u32, u64>) {
         let mut polls = self.polls.write();
-        polls.retain(|shard, _| wanted.contains(shard));
+        polls.retain(|shard, _| wanted.binary_search(shard).is_ok());
         for (shard, index) in found {
             let Some(applied) = shards.get(shard).and_then(|r| r.storage().applied()) else {
                 continue;

@@ -112,6 +112,11 @@ impl Merges {
         }
     }
 
+    /// Whether nothing is under way, and nothing waits for its time.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.running.is_none() && !self.has_failed && self.rounds.is_idle()
+    }
+
     /// Waits until there is a step to take: a job has ended, a round goes on, or somebody asks for one. It may be given
     /// up at any time.
     pub(crate) async fn news(&mut self) {

@@ -88,6 +88,11 @@ impl Rounds {
         }
     }
 
+    /// Whether no round is under way, and nothing waits for one.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.current.is_none() && self.waiting_since.is_none()
+    }
+
     /// Whether the current round was requested by an operator.
     pub(crate) fn is_requested(&self) -> bool {
         self.current.as_ref().is_some_and(|round| round.request.is_some())

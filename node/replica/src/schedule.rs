@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_raft_log::ReplicaId;
+use quorate_runtime::next_round;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -31,6 +32,8 @@ const RELIEF_INTERVAL: Duration = Duration::from_secs(10);
 const RELIEF_BYTES: u64 = 1 << 20;
 /// Between two looks at what is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Between two searches for merges while no shard applies an entry. A search plans for every shard.
+const QUIET_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Flushes the local shards in turn until cancelled, earlier while `memory_is_tight`.
 pub async fn run_flushes(
@@ -50,13 +53,15 @@ pub async fn run_flushes(
     );
     let started = Instant::now();
     let mut last: HashMap<ReplicaId, Instant> = HashMap::new();
+    // When a search last found nothing to merge, and the unflushed bytes of all shards then.
+    let mut found_nothing: Option<(Instant, u64)> = None;
     loop {
-        tokio::select! {
+        let mut has_news = tokio::select! {
             () = stop.cancelled() => return merges.finish().await,
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
-            () = merges.news() => {}
-            () = shards.requests.notified() => {}
-        }
+            () = next_round(CHECK_INTERVAL) => false,
+            () = merges.news() => true,
+            () = shards.requests.notified() => true,
+        };
         let all = shards.with_successors();
         let count = u32::try_from(all.len()).unwrap_or(u32::MAX).max(1);
         for (position, replica) in (0u32..).zip(&all) {
@@ -64,15 +69,23 @@ pub async fn run_flushes(
             let offset = policy.interval * position / count;
             let since = *last.entry(replica.replica()).or_insert(started + offset);
             let due = since.elapsed() >= policy.interval || replica.unflushed_bytes() >= policy.log_bytes;
-            let relieves = memory_is_tight()
+            let relieves = replica.unflushed_bytes() >= RELIEF_BYTES
                 && since.elapsed() >= RELIEF_INTERVAL
-                && replica.unflushed_bytes() >= RELIEF_BYTES;
+                && memory_is_tight();
             let is_requested = replica.is_flush_requested.swap(false, Ordering::Relaxed);
             if due || relieves || is_requested || replica.storage().has_many_ended() {
                 flush_and_purge(replica, &log).await;
                 last.insert(replica.replica(), Instant::now());
+                has_news = true;
             }
         }
-        merges.step(&all).await;
+        let unflushed: u64 = all.iter().map(|replica| replica.unflushed_bytes()).sum();
+        let still_holds = |(at, bytes): (Instant, u64)| bytes == unflushed && at.elapsed() < QUIET_INTERVAL;
+        if has_news || !found_nothing.is_some_and(still_holds) {
+            // The step that ends a round doesn't search.
+            let was_idle = merges.is_idle();
+            merges.step(&all).await;
+            found_nothing = (was_idle && merges.is_idle()).then(|| (Instant::now(), unflushed));
+        }
     }
 }

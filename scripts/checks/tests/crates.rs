@@ -58,7 +58,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
             "ruler-api",
         ],
     ),
-    ("replica", &["fault", "raft-log", "storage"]),
+    ("replica", &["fault", "raft-log", "storage", "runtime"]),
     (
         "cluster",
         &[

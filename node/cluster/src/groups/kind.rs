@@ -125,9 +125,10 @@ pub trait ReplicaState: Any + Send + Sync {
     /// Takes the replica out of service because it has left its group. It isn't erased while the result says that it is used.
     fn close(&self) -> InUse;
 
-    /// Proposes what the kind needs in the log apart from requests, such as limits. The leader calls it every second.
-    fn reconcile(&self) -> BoxFuture<'_, ()> {
-        Box::pin(std::future::ready(()))
+    /// Proposes what the kind needs in the log apart from requests, such as limits, and returns whether anything was
+    /// missing. The leader calls it every second after that or a change of the view, and otherwise every ten seconds.
+    fn reconcile(&self) -> BoxFuture<'_, bool> {
+        Box::pin(std::future::ready(false))
     }
 
     /// `false` while a new group waits for its first [`reconcile`](Self::reconcile). It takes no batches until then.

@@ -158,8 +158,8 @@ impl Replica {
         self.state.close()
     }
 
-    pub(crate) async fn reconcile(&self) {
-        self.state.reconcile().await;
+    pub(crate) async fn reconcile(&self) -> bool {
+        self.state.reconcile().await
     }
 
     pub(crate) fn usage(&self) -> Usage {

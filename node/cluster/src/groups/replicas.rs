@@ -147,6 +147,23 @@ impl Replicas {
         self.open.read().values().cloned().collect()
     }
 
+    /// The open replicas that lead, as far as they know.
+    pub(crate) fn leading(&self) -> Vec<Arc<Replica>> {
+        let open = self.open.read();
+        open.values().filter(|replica| replica.leads()).cloned().collect()
+    }
+
+    /// Whether this process has met damage in any replica, open or not.
+    pub(crate) fn has_damage(&self) -> bool {
+        let has_unopened = !self.unopened.read().is_empty();
+        has_unopened
+            || self
+                .open
+                .read()
+                .values()
+                .any(|replica| replica.damage().is_some())
+    }
+
     /// Flushes all replicas before the node stops. The meta group is last, because its log is the quickest to apply again.
     pub async fn flush_all(&self) {
         let mut all = self.with_successors();

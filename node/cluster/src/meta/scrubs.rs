@@ -116,6 +116,11 @@ impl Scrubs {
         self.damage(group, replica).is_some()
     }
 
+    /// Whether any replica is known to be damaged.
+    pub(crate) fn has_damage(&self) -> bool {
+        self.replicas.values().any(|record| record.damage.is_some())
+    }
+
     /// The voters and learners of a group that are damaged.
     pub fn damaged<'a>(
         &'a self,

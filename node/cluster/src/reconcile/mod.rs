@@ -1,6 +1,7 @@
 //! What leaders do to keep their groups as the meta state wants them: membership, the entries that their kind needs, the
 //! preferred leader. Also the hand-over of leadership before a node stops.
 
+mod attention;
 mod membership;
 mod node_context;
 mod step;
@@ -15,6 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use self::attention::Attention;
 pub use self::membership::{MembershipReconciler, StepContext, StepError, StepOutcome};
 pub use self::node_context::NodeContext;
 pub use self::step::{Step, is_as_wanted};
@@ -95,16 +97,24 @@ impl Reconciler {
         tokio::select! {
             () = replica.closed() => {}
             () = self.keep_membership(&replica) => {}
-            () = keep_entries(&replica) => {}
+            () = keep_entries(&replica, self.attention(&replica)) => {}
         }
+    }
+
+    fn attention(&self, replica: &Replica) -> Attention {
+        Attention::new(replica.group().watch_leadership(), self.view.subscribe())
     }
 
     async fn keep_membership(&self, replica: &Arc<Replica>) {
         let mut steps = MembershipReconciler::new(replica.clone(), self.meta.clone(), self.peers.clone());
-        let mut failing_since = None;
+        let (mut attention, mut failing_since) = (self.attention(replica), None::<Instant>);
         loop {
             let stepped = match self.has_work(replica) {
-                true => steps.step().await,
+                true => {
+                    let stepped = steps.step().await;
+                    attention.renew();
+                    stepped
+                }
                 false => Ok(StepOutcome::Idle),
             };
             match &stepped {
@@ -116,6 +126,9 @@ impl Reconciler {
                 Err(error) => tracing::debug!(group = replica.id(), %error, "a membership step failed"),
             }
             if !matches!(stepped, Ok(StepOutcome::Advanced)) {
+                let leads = replica.leads();
+                failing_since = failing_since.filter(|_| leads);
+                attention.needed(leads).await;
                 next_round(ROUND).await;
             }
         }
@@ -154,7 +167,7 @@ impl Reconciler {
                 continue;
             }
             // One transfer a round: a moved leader has to warm up, and clients have to notice.
-            for replica in self.replicas.with_successors() {
+            for replica in self.replicas.leading() {
                 if let Some(to) = self.better_leader(&view, &replica, &steady)
                     && transfer(&replica, to).await
                 {
@@ -171,14 +184,12 @@ impl Reconciler {
         replica: &Replica,
         steady: &impl Fn(u64) -> bool,
     ) -> Option<ReplicaId> {
-        let status = replica.group().status();
-        if status.role != Role::Leader {
-            return None;
-        }
+        // The status is costly, and most rounds don't need it.
+        let as_leader = || Some(replica.group().status()).filter(|status| status.role == Role::Leader);
         // A leader is the source of snapshots, so a damaged one hands over even during a move.
         let is_damaged = |voter| view.members.scrubs.is_damaged(replica.id(), voter);
         if is_damaged(replica.replica()) {
-            return self.any_other(&status).filter(|other| !is_damaged(*other));
+            return self.any_other(&as_leader()?).filter(|other| !is_damaged(*other));
         }
         // A new leader would send the snapshot of a move again from its beginning.
         let wanted = view
@@ -189,7 +200,7 @@ impl Reconciler {
         let elsewhere = preferred != self.peers.own() && steady(preferred);
         wanted
             .on(preferred)
-            .filter(|voter| elsewhere && !is_damaged(*voter))
+            .filter(|voter| elsewhere && !is_damaged(*voter) && as_leader().is_some())
     }
 
     /// The voter with the longest log among those whose nodes can lead. One that is damaged or leaving is the last choice.
@@ -223,13 +234,14 @@ impl Reconciler {
 }
 
 /// Lets the kind of a group propose what it needs, whenever `replica` leads. It never returns.
-async fn keep_entries(replica: &Replica) {
+async fn keep_entries(replica: &Replica, mut attention: Attention) {
     loop {
+        attention.needed(replica.leads()).await;
         // A new group takes no writes before its first round.
         let is_new = replica.serves() && !replica.is_initialized();
         next_round(if is_new { FIRST_ROUND } else { ROUND }).await;
-        if replica.leads() {
-            replica.reconcile().await;
+        if replica.leads() && replica.reconcile().await {
+            attention.renew();
         }
     }
 }

@@ -18,6 +18,10 @@ use crate::meta::{ScrubCommand, ScrubPass};
 use crate::view::View;
 
 const ROUND: Duration = Duration::from_secs(1);
+/// While nothing is due, only the time can change that unnoticed. It is looked at this often, unless scrubs are frequent.
+const QUIET_ROUND: Duration = Duration::from_secs(10);
+/// Scrubs are frequent if their interval is shorter than this.
+const FREQUENT_MS: u64 = 10 * 60_000;
 /// After this time, a pass lets a more urgent one go first.
 const TURN: Duration = Duration::from_secs(1);
 /// The pause after a failure that isn't damage.
@@ -51,6 +55,10 @@ pub(super) async fn keep_scrubbing(scrubber: &Scrubber) {
         begun: BTreeMap::new(),
         failed: BTreeMap::new(),
     };
+    let (mut views, mut replicas) = (
+        scrubber.parts.view.subscribe(),
+        scrubber.parts.replicas.subscribe(),
+    );
     loop {
         // Older nodes couldn't read the reports.
         let view = scrubber
@@ -58,9 +66,17 @@ pub(super) async fn keep_scrubbing(scrubber: &Scrubber) {
             .view
             .get()
             .filter(|view| view.level >= level::MEMBERS);
+        let interval_ms = view
+            .as_ref()
+            .map_or(0, |view| view.members.settings.scrub_interval_ms);
         match view.and_then(|view| Some((passes.next(&view)?, view.members.scrubs.epoch))) {
             Some((key, epoch)) => passes.take_turn(key, epoch).await,
-            None => next_round(ROUND).await,
+            None if (1..FREQUENT_MS).contains(&interval_ms) => next_round(ROUND).await,
+            None => tokio::select! {
+                _ = views.changed() => next_round(ROUND).await,
+                _ = replicas.changed() => next_round(ROUND).await,
+                () = next_round(QUIET_ROUND) => {}
+            },
         }
     }
 }

@@ -29,6 +29,10 @@ pub(super) async fn keep_repairing(scrubber: &Scrubber) {
         let Some(view) = scrubber.parts.view.get() else {
             continue;
         };
+        if !view.members.scrubs.has_damage() && !scrubber.parts.replicas.has_damage() {
+            logged.clear();
+            continue;
+        }
         logged = log_damage(scrubber, &view, &logged);
         if view.level < level::MEMBERS {
             continue;
