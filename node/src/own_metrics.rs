@@ -8,12 +8,13 @@ use std::time::{Duration, Instant};
 use prometheus_client::metrics::counter::Counter;
 use quorate_api::{ApiError, Caller, WriteApi as _};
 use quorate_context::Context;
-use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataField, MetadataRef, TextEntries, TextEntry};
+use quorate_ingest::{
+    Batch, DecodeError, DecodeLimits, MetadataField, MetadataRef, Pace, TextEntries, TextEntry,
+};
 use quorate_metrics::Metrics;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
-use quorate_runtime::Clock;
+use quorate_runtime::{Clock, next_round};
 use quorate_write::WriteFrontend;
-use tokio::time::MissedTickBehavior;
 
 /// The label `job` of the series.
 const JOB: &str = "quorate";
@@ -59,12 +60,11 @@ impl OwnMetrics {
                 "Samples of this node's own metrics that could not be stored, usually for lack of a majority";
             registry.register("quorate_own_metrics_lost_samples", help, lost.clone());
         });
-        let begin = tokio::time::Instant::now() + self.every.min(ELECTIONS);
-        let mut ticks = tokio::time::interval_at(begin, self.every);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        tokio::time::sleep(self.every.min(ELECTIONS)).await;
+        // The first write is early. The second keeps its distance, wherever the rounds lie.
+        let second = tokio::time::Instant::now() + self.every / 2;
         let mut rounds_to_description = 0;
         loop {
-            ticks.tick().await;
             match self.store(rounds_to_description == 0).await {
                 Ok(refused) => {
                     lost.inc_by(refused);
@@ -78,6 +78,9 @@ impl OwnMetrics {
                     lost.inc_by(samples);
                 }
             }
+            tokio::time::sleep_until(second).await;
+            // The writes of all nodes then share a round of replication.
+            next_round(self.every).await;
         }
     }
 
@@ -99,6 +102,7 @@ impl OwnMetrics {
             &limits,
         )
         .map_err(|error| (samples_in(&text), error))?;
+        batch.set_pace(Pace::Background);
         let caller = Caller {
             tenant: DEFAULT_TENANT.into(),
             deadline: Instant::now() + self.every.min(WRITE_TIMEOUT),

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use quorate_cluster::{LocalSetup, Peers};
 use quorate_config::Config;
+use quorate_runtime::next_round;
 use xxhash_rust::xxh3::xxh3_64;
 
 const ROUND: Duration = Duration::from_secs(10);
@@ -22,7 +23,7 @@ pub(super) async fn follow_setup(config: Arc<Config>, peers: Arc<Peers>) {
         if let Ok(setup) = tokio::task::spawn_blocking(move || setup(&config)).await {
             peers.note_setup(peers.own(), setup);
         }
-        tokio::time::sleep(ROUND).await;
+        next_round(ROUND).await;
     }
 }
 

@@ -10,7 +10,7 @@ use quorate_cluster::{Peers, Purpose, answer_within};
 use quorate_metrics::Metrics;
 use quorate_proto::internal::RenewRequest;
 use quorate_proto::internal::certificates_client::CertificatesClient;
-use quorate_runtime::{Clock as _, SystemClock};
+use quorate_runtime::{Clock as _, SystemClock, next_round};
 
 /// How often the certificate's age is checked.
 const ROUND: Duration = Duration::from_secs(2);
@@ -28,7 +28,7 @@ pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics:
     });
     let (mut pause, mut waited) = (ROUND, Duration::ZERO);
     loop {
-        tokio::time::sleep(ROUND).await;
+        next_round(ROUND).await;
         waited += ROUND;
         // This is checked during a pause too, because an operator may replace the certificate.
         let Some(certificate) = tls.due_for_renewal(SystemClock.now_ms()) else {

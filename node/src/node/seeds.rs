@@ -8,6 +8,7 @@ use quorate_access::JoinDialer;
 use quorate_cluster::{Locator, Peers};
 use quorate_proto::internal::GetAuthoritiesRequest;
 use quorate_proto::internal::join_client::JoinClient;
+use quorate_runtime::next_round;
 use quorate_transport::connect_to_join;
 
 const ROUND: Duration = Duration::from_secs(1);
@@ -16,7 +17,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Asks the `seeds` while a member is missing. It never ends.
 pub(super) async fn ask_seeds(seeds: Vec<String>, dialer: JoinDialer, locator: Locator, peers: Arc<Peers>) {
     loop {
-        tokio::time::sleep(ROUND).await;
+        next_round(ROUND).await;
         let missing = peers.missing();
         if missing.is_empty() {
             continue;

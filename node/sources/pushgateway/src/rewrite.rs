@@ -8,7 +8,7 @@ use quorate_api::{ApiError, Caller};
 use quorate_cluster::meta::{Document, DocumentsByName};
 use quorate_cluster::{Ownership, WorkKey};
 use quorate_context::Context;
-use quorate_ingest::Batch;
+use quorate_ingest::{Batch, Pace};
 use quorate_runtime::off_worker;
 use tokio::sync::watch;
 
@@ -79,12 +79,17 @@ impl Rewriter {
             .of_kind(KIND)
             .map(|(tenant, all)| (tenant.clone(), all.clone()))
             .collect();
+        // With more tenants, some would wait for the delays of others.
+        let pace = match tenants.len() <= MAX_CONCURRENT_TENANTS {
+            true => Pace::Background,
+            false => Pace::Prompt,
+        };
         let each = |(tenant, all): (Arc<str>, Arc<DocumentsByName>)| async move {
             let caller = Caller {
                 tenant,
                 deadline: Instant::now() + TIMEOUT,
             };
-            if let Err(error) = self.rewrite(&caller, &all, slot_ms).await {
+            if let Err(error) = self.rewrite(&caller, &all, slot_ms, pace).await {
                 self.metrics.failed(Some(&caller.tenant), &error);
             }
         };
@@ -93,7 +98,14 @@ impl Rewriter {
             .await;
     }
 
-    async fn rewrite(&self, caller: &Caller, all: &DocumentsByName, slot_ms: i64) -> Result<(), ApiError> {
+    /// Only the last write has the `pace`, so that delays don't add up.
+    async fn rewrite(
+        &self,
+        caller: &Caller,
+        all: &DocumentsByName,
+        slot_ms: i64,
+        pace: Pace,
+    ) -> Result<(), ApiError> {
         let limits = self.gateway.write.decode_limits(&caller.tenant);
         let (mut batch, mut one, mut unfinished) = (self.gateway.write.batch()?, Batch::new(), Vec::new());
         for document in all.values() {
@@ -120,7 +132,9 @@ impl Rewriter {
             }
             tokio::task::coop::consume_budget().await;
         }
+        batch.set_pace(pace);
         self.gateway.store(caller, &batch).await?;
+        batch.set_pace(Pace::Prompt);
         while let Some(document) = unfinished.pop()
             && Instant::now() < caller.deadline
         {

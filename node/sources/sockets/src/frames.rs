@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::intake::Intake;
+use crate::intake::{Intake, LastWrite};
 
 /// As in Graphite.
 const MAX_PICKLE_BYTES: u64 = 1 << 20;
@@ -28,6 +28,7 @@ pub(crate) async fn pickles(intake: &Intake, mut stream: TcpStream) -> io::Resul
     // A pickle that doesn't fit into the budget together with its parsed tree would wait forever.
     let fitting_bytes =
         intake.metrics.bytes_in_flight().limit() / (1 + Format::GraphitePickle.tree_bytes(1) as u64);
+    let mut last = LastWrite::default();
     while begins(intake, &stream).await? {
         let length = timeout(intake.config.write.read_body_timeout, stream.read_u32()).await??;
         let _charge = room(
@@ -39,7 +40,7 @@ pub(crate) async fn pickles(intake: &Intake, mut stream: TcpStream) -> io::Resul
         .await?;
         let pickle = read(intake, &mut stream, length.into()).await?;
         let _logged = intake
-            .receive(GraphitePickle, &pickle, intake.clock.now_ms())
+            .receive(GraphitePickle, &pickle, intake.clock.now_ms(), &mut last)
             .await;
     }
     Ok(())
@@ -123,7 +124,9 @@ fn active_checks(intake: &Intake) -> Value {
 
 async fn values(intake: &Intake, message: &[u8]) -> Result<Value, ApiError> {
     let began = Instant::now();
-    let (report, decoded) = intake.receive(Zabbix, message, intake.clock.now_ms()).await?;
+    let (report, decoded) = intake
+        .receive(Zabbix, message, intake.clock.now_ms(), &mut LastWrite::default())
+        .await?;
     let (processed, failed) = (
         report.stored + report.duplicates,
         report.refused_samples() + decoded.skipped,

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use quorate_api::{ApiError, Caller, WriteApi, WriteReport, hold};
 use quorate_config::{Config, SocketProtocol};
-use quorate_ingest::Batch;
 use quorate_ingest::push::statsd::Gathered;
 use quorate_ingest::push::{Context, Decoded, Format, Naming};
+use quorate_ingest::{Batch, Pace};
 use quorate_intake::{Options, Received, Request};
 use quorate_metrics::Metrics;
 use quorate_runtime::Clock;
@@ -24,6 +24,10 @@ const FAILURE_PAUSE: Duration = Duration::from_millis(100);
 
 /// The result of storing what a client has sent.
 pub(crate) type Outcome = Result<(WriteReport, Decoded), ApiError>;
+
+/// When a reader's previous write ended, if it has made one.
+#[derive(Default)]
+pub(crate) struct LastWrite(Option<Instant>);
 
 pub(crate) struct Intake {
     pub(crate) config: Arc<Config>,
@@ -97,7 +101,13 @@ impl Intake {
     }
 
     /// Stores whole lines, or one message, that arrived at `now_ms`.
-    pub(crate) async fn receive(&self, protocol: SocketProtocol, bytes: &[u8], now_ms: i64) -> Outcome {
+    pub(crate) async fn receive(
+        &self,
+        protocol: SocketProtocol,
+        bytes: &[u8],
+        now_ms: i64,
+        last: &mut LastWrite,
+    ) -> Outcome {
         let decode = |context: &Context<'_>, batch: &mut Batch| {
             let format = match protocol {
                 SocketProtocol::Graphite => Format::Graphite,
@@ -113,7 +123,12 @@ impl Intake {
                 .charge(format.tree_bytes(bytes.len()) as u64)?;
             Ok(format.decode(bytes, context, batch)?)
         };
-        self.store(protocol, now_ms, bytes.len(), decode).await
+        let pace = last
+            .0
+            .map_or(Pace::Prompt, |ended| Pace::AfterIdle(ended.elapsed()));
+        let outcome = self.store(protocol, now_ms, bytes.len(), pace, decode).await;
+        last.0 = Some(Instant::now());
+        outcome
     }
 
     /// Stores what `decode` puts into a batch from `encoded_bytes` of input. Logs and counts what is not stored.
@@ -122,6 +137,7 @@ impl Intake {
         protocol: SocketProtocol,
         now_ms: i64,
         encoded_bytes: usize,
+        pace: Pace,
         decode: impl Fn(&Context<'_>, &mut Batch) -> Result<Decoded, ApiError>,
     ) -> Outcome {
         // Each attempt decodes again, so that only the bytes wait. They give the same samples at the same times.
@@ -138,6 +154,7 @@ impl Intake {
                 options: Options {
                     encoded_bytes,
                     empty_batch_succeeds: true,
+                    pace,
                     ..Options::default()
                 },
             };

@@ -12,7 +12,7 @@ use tokio::net::{TcpStream, UdpSocket};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
-use crate::intake::{Intake, Outcome};
+use crate::intake::{Intake, LastWrite, Outcome};
 
 /// Lines are stored when there are so many bytes, or the first has waited so long. No line can be longer.
 pub(crate) const BATCH_BYTES: usize = LARGE_BODY_BYTES;
@@ -26,7 +26,7 @@ pub(crate) async fn connection(
     protocol: SocketProtocol,
     mut stream: TcpStream,
 ) -> io::Result<()> {
-    let (mut buffer, mut in_long_line) = (Vec::new(), false);
+    let (mut buffer, mut in_long_line, mut last) = (Vec::new(), false, LastWrite::default());
     loop {
         let goes_on = fill(intake, &mut stream, &mut buffer).await;
         // Any page can make a browser send lines to a port, as the body of a request.
@@ -43,7 +43,9 @@ pub(crate) async fn connection(
         let is_full = buffer.len() == BATCH_BYTES;
         if let Some(end) = buffer.iter().rposition(|byte| *byte == b'\n') {
             let lines = &buffer[..end];
-            let outcome = intake.receive(protocol, lines, intake.clock.now_ms()).await;
+            let outcome = intake
+                .receive(protocol, lines, intake.clock.now_ms(), &mut last)
+                .await;
             if protocol == SocketProtocol::OpenTsdb {
                 answer_opentsdb(&stream, lines, outcome);
             }
@@ -128,8 +130,10 @@ pub(crate) async fn datagrams(intake: Arc<Intake>, protocol: SocketProtocol, soc
         }
     };
     let store = async {
+        // The socket is read meanwhile, so a write that waits for others loses no datagram.
+        let mut last = LastWrite::default();
         while let Some((lines, now_ms)) = waiting.recv().await {
-            let _logged = intake.receive(protocol, &lines, now_ms).await;
+            let _logged = intake.receive(protocol, &lines, now_ms, &mut last).await;
         }
     };
     tokio::join!(receive, store);

@@ -1,6 +1,7 @@
 //! Stores what StatsD has gathered. Counters and timers are deltas, so the shards add up those of all nodes.
 
 use quorate_config::SocketProtocol;
+use quorate_ingest::Pace;
 use quorate_ingest::push::statsd;
 use quorate_runtime::off_worker;
 
@@ -30,9 +31,13 @@ pub(crate) async fn flush_until(intake: &Intake, readers: impl Future) {
         });
         for some in flushed.chunks(SERIES_AT_ONCE) {
             let _logged = intake
-                .store(SocketProtocol::Statsd, time_ms, 0, |context, batch| {
-                    Ok(statsd::fill(some, context, batch)?)
-                })
+                .store(
+                    SocketProtocol::Statsd,
+                    time_ms,
+                    0,
+                    Pace::Prompt,
+                    |context, batch| Ok(statsd::fill(some, context, batch)?),
+                )
                 .await;
         }
     }
