@@ -48,6 +48,7 @@ pub struct Batch {
     pub(crate) metadata_repeats: bool,
     backfill: bool,
     pace: Pace,
+    leader_term: Option<u64>,
     pub(crate) refused: Vec<RefusedSeries>,
     /// By series.
     pub(crate) starts: Vec<Start>,
@@ -105,6 +106,7 @@ impl Batch {
         self.metadata_repeats = false;
         self.backfill = false;
         self.pace = Pace::Prompt;
+        self.leader_term = None;
         self.refused.clear();
         self.starts.clear();
         self.deltas.clear();
@@ -175,6 +177,16 @@ impl Batch {
     /// Sets [`Batch::pace`]. Decoding resets it, so this comes afterwards.
     pub fn set_pace(&mut self, pace: Pace) {
         self.pace = pace;
+    }
+
+    /// If it is set, the write fails unless this node leads the shards of its series in this Raft term.
+    pub fn leader_term(&self) -> Option<u64> {
+        self.leader_term
+    }
+
+    /// Sets [`Batch::leader_term`]. Decoding resets it, so this comes afterwards.
+    pub fn set_leader_term(&mut self, term: Option<u64>) {
+        self.leader_term = term;
     }
 
     /// Series that are not in the batch, by reason, because they could not be read while others could.

@@ -241,14 +241,14 @@ impl WritePath {
             if batch.is_backfill() && view.level >= level::BACKFILL {
                 part.builder.backfill();
             }
-            let (shard, samples) = (part.shard, part.builder.samples());
+            let (shard, samples, term) = (part.shard, part.builder.samples(), batch.leader_term());
             if rounds == LABEL_ROUNDS {
                 let what = format!("shard {shard} asked for labels {LABEL_ROUNDS} times; retry");
                 outcome.failure = Some(ApiError::new(ErrorCode::Overloaded, what));
                 break;
             }
             let mut committed = match self
-                .commit(view, shard, part.builder.finish(), origin, deadline)
+                .commit(view, shard, part.builder.finish(), origin, term, deadline)
                 .instrument(tracing::info_span!(target: OWN_SPANS, "commit", shard, samples))
                 .await
             {
@@ -350,13 +350,14 @@ impl WritePath {
             .await
     }
 
-    /// Has the shard's leader commit a part.
+    /// Has the shard's leader commit a part. With a `term`, that must be this node in that term, and it is tried once.
     async fn commit(
         &self,
         view: &View,
         shard: u32,
         part: Bytes,
         origin: Origin,
+        term: Option<u64>,
         deadline: Instant,
     ) -> Result<Committed, ApiError> {
         let try_at = |leader| {
@@ -371,7 +372,18 @@ impl WritePath {
                 }
             }
         };
-        self.leaders.at_leader(shard, deadline, LOST_TRIES, try_at).await
+        let Some(term) = term else {
+            return self.leaders.at_leader(shard, deadline, LOST_TRIES, try_at).await;
+        };
+        let led = self.leaders.led_here(shard).filter(|replica| {
+            let leadership = replica.group().watch_leadership();
+            leadership.borrow().term == term
+        });
+        let Some(replica) = led else {
+            let what = format!("this node does not lead shard {shard} in term {term} any more");
+            return Err(ApiError::new(ErrorCode::NotLeader, what));
+        };
+        try_at(Leader::Here(replica)).await
     }
 
     /// Sends a part to the leader on another node. Gives up early when leadership moves meanwhile, or the

@@ -112,6 +112,19 @@ pub trait Backend: Send + Sync + 'static {
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>>;
 
+    /// Like [`Backend::store`], but fails unless this scraper still owns the target in `term` when the request is stored.
+    /// If it `may_wait`, the write shares the next round of replication with others. Nothing happens until the future is
+    /// polled. `None`: the backend has no such writes.
+    fn store_in_term<'a>(
+        &'a self,
+        _key: &'a TargetKey,
+        _request: &'a [u8],
+        _term: u64,
+        _may_wait: bool,
+    ) -> Option<BoxFuture<'a, Result<Option<Refusal>, BackendError>>> {
+        None
+    }
+
     /// Reads the series that have these labels and a sample in the range, both ends included. The read is linearizable.
     fn read<'a>(
         &'a self,

@@ -78,11 +78,12 @@ fn format_of(job: &Job, media_type: &str) -> Option<ExpositionFormat> {
 }
 
 impl Exposition {
-    pub(crate) fn decompressed(&self) -> Result<Cow<'_, [u8]>, ScrapeError> {
+    /// The plain body, which probably has about `expected_bytes`.
+    pub(crate) fn decompressed(&self, expected_bytes: usize) -> Result<Cow<'_, [u8]>, ScrapeError> {
         if !self.is_gzip {
             return Ok(Cow::Borrowed(&self.body));
         }
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(expected_bytes + expected_bytes / 8);
         let mut decoder = flate2::bufread::MultiGzDecoder::new(&self.body[..])
             .take((self.max_bytes as u64).saturating_add(1));
         decoder.read_to_end(&mut bytes).map_err(ScrapeError::Gzip)?;

@@ -19,6 +19,7 @@ mod messages;
 mod metrics;
 mod pool;
 mod resolution;
+mod rounds;
 mod samples;
 mod scraper;
 mod slots;

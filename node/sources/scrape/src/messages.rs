@@ -15,12 +15,22 @@ const REQUEST_BYTES: usize = 4 << 20;
 pub struct Requests {
     requests: Vec<Vec<u8>>,
     bytes: usize,
+    /// The capacity of the next request.
+    capacity: usize,
     /// Buffers that are reused.
     series: Vec<u8>,
     sample: Vec<u8>,
 }
 
 impl Requests {
+    /// Creates requests that will probably have about this many [bytes](Requests::bytes).
+    pub(crate) fn expecting(bytes: usize) -> Requests {
+        Requests {
+            capacity: (bytes + bytes / 8).min(REQUEST_BYTES),
+            ..Requests::default()
+        }
+    }
+
     /// Adds a number. Times are milliseconds since the Unix epoch.
     pub fn float(&mut self, labels: &Labels, time_ms: i64, value: f64) {
         self.sample(labels, time_ms, ExpositionValue::Float(value), &[]);
@@ -78,7 +88,8 @@ impl Requests {
 
     /// Begins a new request, which is stored only after all earlier ones.
     pub(crate) fn begin_request(&mut self) {
-        self.requests.push(Vec::new());
+        self.requests
+            .push(Vec::with_capacity(std::mem::take(&mut self.capacity)));
     }
 
     pub(crate) fn bytes(&self) -> usize {

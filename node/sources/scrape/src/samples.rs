@@ -38,6 +38,10 @@ const REPORT: [&str; 8] = [
 const SCRAPES_PER_METADATA: u64 = 100;
 /// Labels repeat in every series, so the samples of an exposition may take up to this many times `max_body_bytes`.
 const MAX_GROWTH: usize = 8;
+/// A body of this size takes about a millisecond to read, if all of its series are cached.
+const SMALL_BODY_BYTES: usize = 256 << 10;
+/// The most that the samples of a small body may take with their labels.
+const SMALL_SAMPLES_BYTES: usize = 1 << 20;
 
 /// What one scrape has to store.
 #[derive(Default)]
@@ -48,6 +52,8 @@ pub(crate) struct Scrape {
     pub live: HashSet<Labels>,
     /// Whether some series have another `job` or `instance` than the target.
     pub has_foreign_series: bool,
+    /// Whether the live series are those of the scrape before.
+    pub has_same_series: bool,
     /// Why the target counts as down.
     pub error: Option<ScrapeError>,
     /// What was left out, although the target is up.
@@ -58,6 +64,8 @@ pub(crate) struct Scrape {
     repeated: usize,
     added: usize,
     body_bytes: usize,
+    /// Whether some series weren't in the cache.
+    has_uncached: bool,
 }
 
 /// Label names and values, as the target exposes them.
@@ -77,8 +85,8 @@ struct CachedSeries {
     /// `None`: it is dropped.
     labels: Option<Labels>,
     is_foreign: bool,
-    /// The number of the last scrape that had it.
-    last_scrape: u64,
+    /// The number of the last pass that met it.
+    last_pass: u64,
 }
 
 /// Parses the expositions of one target. It relabels each series only once.
@@ -89,6 +97,13 @@ pub(crate) struct Sampler {
     pub report: Vec<Labels>,
     known: HashMap<Box<str>, CachedSeries>,
     scrapes: u64,
+    /// How often parsing has begun. A scrape may take two passes.
+    passes: u64,
+    /// The sizes of the last scrape, for which the next one reserves memory.
+    body_bytes: usize,
+    samples_bytes: usize,
+    /// Whether [`Sampler::read_small`] could have read the last scrape.
+    was_small: bool,
     reads_metadata: bool,
     /// A hash of the metadata that was stored last.
     metadata_hash: u64,
@@ -108,6 +123,10 @@ impl Sampler {
             report,
             known: HashMap::new(),
             scrapes: 0,
+            passes: 0,
+            body_bytes: 0,
+            samples_bytes: 0,
+            was_small: false,
             reads_metadata: true,
             metadata_hash: 0,
         }
@@ -122,13 +141,54 @@ impl Sampler {
         before: &HashSet<Labels>,
         options: &ScrapeOptions,
     ) -> Scrape {
-        self.scrapes += 1;
+        let scrape = self.parse(exposition, time_ms, before, options, false);
+        self.finish(scrape, time_ms, before)
+    }
+
+    /// Like [`Sampler::read`], but fast enough for an async worker. It gives up on an exposition that is large, has a
+    /// series that isn't cached, or has an error.
+    pub(crate) fn read_small(
+        &mut self,
+        exposition: &Exposition,
+        time_ms: i64,
+        before: &HashSet<Labels>,
+        options: &ScrapeOptions,
+    ) -> Option<Scrape> {
+        if !self.was_small || exposition.body.len() > SMALL_BODY_BYTES {
+            return None;
+        }
+        let small = Exposition {
+            body: exposition.body.clone(),
+            max_bytes: exposition.max_bytes.min(SMALL_BODY_BYTES),
+            ..*exposition
+        };
+        let scrape = self.parse(Ok(small), time_ms, before, options, true);
+        scrape
+            .error
+            .is_none()
+            .then(|| self.finish(scrape, time_ms, before))
+    }
+
+    fn parse(
+        &mut self,
+        exposition: Result<Exposition, ScrapeError>,
+        time_ms: i64,
+        before: &HashSet<Labels>,
+        options: &ScrapeOptions,
+        only_small: bool,
+    ) -> Scrape {
+        self.passes += 1;
+        let scrape = Scrape {
+            samples: Requests::expecting(self.samples_bytes),
+            ..Scrape::default()
+        };
         let mut reader = Reader {
             sampler: self,
+            only_small,
             options,
             time_ms,
             before,
-            scrape: Scrape::default(),
+            scrape,
             family: None,
             series_text_bytes: 0,
             collector: None,
@@ -145,12 +205,25 @@ impl Sampler {
                 ..Scrape::default()
             };
         }
+        scrape
+    }
+
+    /// Adds the stale markers, and prepares for the next scrape.
+    fn finish(&mut self, mut scrape: Scrape, time_ms: i64, before: &HashSet<Labels>) -> Scrape {
+        self.scrapes += 1;
+        (self.body_bytes, self.samples_bytes) = (scrape.body_bytes, scrape.samples.bytes());
+        self.was_small = scrape.error.is_none()
+            && !scrape.has_uncached
+            && self.body_bytes <= SMALL_BODY_BYTES
+            && self.samples_bytes <= SMALL_SAMPLES_BYTES;
         // The cache survives an empty scrape, so the series of a target that was down aren't new when it is back.
         if scrape.scraped > 0 {
-            self.known.retain(|_, known| known.last_scrape == self.scrapes);
+            self.known.retain(|_, known| known.last_pass == self.passes);
         }
         self.drop_unchanged_metadata(&mut scrape);
+        scrape.has_same_series = before.len() == scrape.live.len();
         for ended in before.difference(&scrape.live) {
+            scrape.has_same_series = false;
             scrape.samples.stale_marker(ended, time_ms);
             scrape.has_foreign_series |= !self.target.is_origin_of(ended);
         }
@@ -177,7 +250,7 @@ impl Sampler {
         (self.reads_metadata, self.metadata_hash) = (true, 0);
     }
 
-    /// Adds the report, `up` last. The duration is stored before all else, as the claim.
+    /// Adds the report, `up` last. The duration is left out, because it is the claim.
     pub(crate) fn add_report(&self, scrape: &mut Scrape, time_ms: i64) {
         let values = [
             Some(f64::from(scrape.error.is_none())),
@@ -284,6 +357,8 @@ impl Sampler {
 /// Parses one exposition.
 struct Reader<'a> {
     sampler: &'a mut Sampler,
+    /// Whether it stops at a series that isn't cached, and when the samples outgrow [`SMALL_SAMPLES_BYTES`].
+    only_small: bool,
     options: &'a ScrapeOptions,
     time_ms: i64,
     before: &'a HashSet<Labels>,
@@ -299,7 +374,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn read(&mut self, exposition: &Exposition) -> Result<(), ScrapeError> {
-        let body = exposition.decompressed()?;
+        let body = exposition.decompressed(self.sampler.body_bytes)?;
         // Also OpenMetrics needs no `# EOF` then.
         if body.is_empty() {
             return Ok(());
@@ -389,9 +464,16 @@ impl Reader<'_> {
         self.scrape.scraped += 1;
         self.check_size().map_err(refused)?;
         let (sampler, scrape) = (&mut *self.sampler, &mut self.scrape);
+        // Nobody sees this error, because the exposition is read again.
+        let not_small = || ExpositionError::Refused(String::new());
+        if self.only_small && scrape.samples.bytes() > SMALL_SAMPLES_BYTES {
+            return Err(not_small());
+        }
         let known = match sampler.known.get_mut(sample.series) {
             Some(known) => known,
+            None if self.only_small => return Err(not_small()),
             None => {
+                scrape.has_uncached = true;
                 let labels = sampler.labels_of(&labels()?)?;
                 let is_foreign = labels
                     .as_ref()
@@ -404,11 +486,11 @@ impl Reader<'_> {
                 sampler.known.entry(sample.series.into()).or_insert(CachedSeries {
                     labels,
                     is_foreign,
-                    last_scrape: 0,
+                    last_pass: 0,
                 })
             }
         };
-        let was_seen = std::mem::replace(&mut known.last_scrape, sampler.scrapes) == sampler.scrapes;
+        let was_seen = std::mem::replace(&mut known.last_pass, sampler.passes) == sampler.passes;
         let Some(labels) = &known.labels else {
             return Ok(());
         };

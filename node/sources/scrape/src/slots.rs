@@ -5,6 +5,9 @@
 //! gets a conflict. Then it stores the samples, `up` last. So the stored series hold all that a new owner has to know:
 //! `up` gives the last slot, and the samples at that time give the live series. Targets with equal labels
 //! share `up`, and are told apart by the times of their slots.
+//!
+//! Once an owner has stored some slots in a row, it stores the claim and the samples in one write, which succeeds only
+//! in its term. That write precedes whatever a later owner stores, so it can't come between that one's claim and samples.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -26,6 +29,7 @@ use crate::http_client::blocking;
 use crate::keys::duration;
 use crate::messages::Requests;
 use crate::metrics::ScrapeMetrics;
+use crate::rounds::Rounds;
 use crate::samples::{DURATION, KEPT, Sampler, Scrape, UP};
 use crate::target::Target;
 
@@ -36,6 +40,8 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(30);
 const LOOKBACK_MS: i64 = 300_000;
 /// How many reads may run concurrently. They share `read.max_concurrent` with users' queries.
 const MAX_READS: usize = 8;
+/// After this many slots in a row, a whole interval has passed since the takeover, so no previous owner claims the next.
+const SLOTS_TO_SETTLE: u32 = 2;
 
 /// Why a scrape was not stored, or stored samples were not read.
 #[derive(Debug, thiserror::Error)]
@@ -57,6 +63,7 @@ pub(crate) struct Shared {
     reads: Semaphore,
     /// One permit for each core, because more would only hold more bodies in memory.
     parsers: Semaphore,
+    rounds: Rounds,
     same_labels: Mutex<SameLabels>,
 }
 
@@ -72,6 +79,7 @@ impl Shared {
             metrics: ScrapeMetrics::default(),
             reads: Semaphore::new(MAX_READS),
             parsers: Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)),
+            rounds: Rounds::new(),
             same_labels: Mutex::default(),
         }
     }
@@ -114,6 +122,8 @@ pub(crate) struct Slots {
     live: Option<Arc<HashSet<Labels>>>,
     /// The slot that a previous owner had claimed when this one began, and when that was.
     inherited: Option<(i64, Instant)>,
+    /// How many scrapes in a row this node has stored in its term.
+    stored_in_a_row: u32,
 }
 
 impl Slots {
@@ -139,6 +149,7 @@ impl Slots {
             last_ms: None,
             live: None,
             inherited: None,
+            stored_in_a_row: 0,
         }
     }
 
@@ -191,6 +202,7 @@ impl Slots {
 
     async fn scrape_during(&mut self, term: Option<u64>) {
         self.target = self.target.moved(self.is_outranked());
+        self.stored_in_a_row = 0;
         let interval_ms = self.target.interval_ms;
         let current_ms = self.target.slot_ms(self.shared.backend.now_ms());
         // A late sample is better than a gap, but a new target can wait for its slot. The slot before may still be
@@ -251,7 +263,11 @@ impl Slots {
         let stored = tokio::select! {
             biased;
             never = watching => never,
-            stored = self.scrape_and_store(&mut outcome, &taken_over) => stored,
+            stored = self.scrape_and_store(&mut outcome, term, &taken_over) => stored,
+        };
+        self.stored_in_a_row = match stored {
+            Ok(true) => self.stored_in_a_row.saturating_add(1),
+            Ok(false) | Err(_) => 0,
         };
         match stored {
             Ok(true) => {
@@ -283,6 +299,7 @@ impl Slots {
     async fn scrape_and_store(
         &mut self,
         outcome: &mut LastScrape,
+        term: Option<u64>,
         taken_over: &watch::Sender<bool>,
     ) -> Result<bool, StoreError> {
         let takeover = || async { taken_over.subscribe().wait_for(|is| *is).await.is_ok() };
@@ -300,6 +317,11 @@ impl Slots {
         let (mut claim, grace) = (Requests::default(), self.grace());
         claim.float(&self.key.claim, slot_ms, outcome.duration_seconds);
         let written = until_replaced(takeover(), grace, async {
+            let at_once = self.store_at_once(&claim, &scrape, slot_ms, term).await;
+            if matches!(at_once, Some(None)) {
+                return Ok(at_once);
+            }
+            // After a refusal, the claim alone tells whose slot it is. Storing an equal claim again is no conflict.
             let is_second = self
                 .store(&claim)
                 .await?
@@ -309,6 +331,9 @@ impl Slots {
                 && !self.is_abandoned(slot_ms, taken_over).await?
             {
                 return Ok(None);
+            }
+            if at_once.is_some() {
+                return Ok(at_once);
             }
             self.store(&scrape.samples).await.map(Some)
         });
@@ -342,6 +367,38 @@ impl Slots {
             sampler.resend_metadata();
         }
         Ok(true)
+    }
+
+    /// Stores the claim and the samples in one write. `None`: that isn't safe, or has failed.
+    async fn store_at_once(
+        &self,
+        claim: &Requests,
+        scrape: &Scrape,
+        slot_ms: i64,
+        term: Option<u64>,
+    ) -> Option<Option<Refusal>> {
+        let ([claim], [samples]) = (claim.all(), scrape.samples.all()) else {
+            return None;
+        };
+        // If another node has stored the slot after all, each of the same series has a value or a marker there already.
+        if self.stored_in_a_row < SLOTS_TO_SETTLE || !scrape.has_same_series {
+            return None;
+        }
+        let Shared { backend, rounds, .. } = &*self.shared;
+        let request = [claim.as_slice(), samples.as_slice()].concat();
+        let round = rounds.join(request.len(), slot_ms, self.target.interval_ms, backend.now_ms());
+        let write = backend.store_in_term(&self.key, &request, term?, round.is_some())?;
+        let written = async {
+            if let Some((wait, _permit)) = round {
+                sleep(wait).await;
+            }
+            write.await.ok()
+        };
+        tokio::select! {
+            biased;
+            _ = self.term_other_than(term) => None,
+            written = written => written,
+        }
     }
 
     async fn scrape(&mut self, slot_ms: i64) -> Scrape {
@@ -379,16 +436,26 @@ impl Slots {
         let (exposition, before) =
             tokio::join!(exposition, self.live_series(&sampler, before_ms, self.grace()));
         let shared = self.shared.clone();
-        let _turn = self.shared.parsers.acquire().await;
-        let (sampler, scrape) = blocking(move || {
-            let mut scrape = sampler.read(exposition, slot_ms, &before, &shared.options);
-            if scrape.has_foreign_series || !shared.backend.stores_targets_whole() {
-                scrape.samples.begin_request();
+        // Waking another thread would cost about as much as reading a small exposition.
+        let small = exposition
+            .as_ref()
+            .ok()
+            .and_then(|exposition| sampler.read_small(exposition, slot_ms, &before, &shared.options));
+        let (sampler, mut scrape) = match small {
+            Some(scrape) => (sampler, scrape),
+            None => {
+                let _turn = self.shared.parsers.acquire().await;
+                blocking(move || {
+                    let scrape = sampler.read(exposition, slot_ms, &before, &shared.options);
+                    (sampler, scrape)
+                })
+                .await
             }
-            sampler.add_report(&mut scrape, slot_ms);
-            (sampler, scrape)
-        })
-        .await;
+        };
+        if scrape.has_foreign_series || !self.shared.backend.stores_targets_whole() {
+            scrape.samples.begin_request();
+        }
+        sampler.add_report(&mut scrape, slot_ms);
         self.sampler = Some(sampler);
         scrape
     }

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use quorate_api::{Caller, RawParams, ReadLevel, ReadOptions};
 use quorate_cluster::WorkKey;
 use quorate_context::Context;
-use quorate_ingest::decode_write_request;
+use quorate_ingest::{Pace, decode_write_request};
 use quorate_runtime::off_worker;
 use quorate_scrape::{Backend, BackendError, Refusal, Stored, TargetKey};
 use quorate_series::{Labels, MatchOp, Matcher};
@@ -27,6 +27,49 @@ fn caller(key: &TargetKey) -> Caller {
     Caller {
         tenant: key.tenant.clone(),
         deadline: Instant::now() + TIMEOUT,
+    }
+}
+
+impl ClusterBackend {
+    async fn write(
+        &self,
+        key: &TargetKey,
+        request: &[u8],
+        term: Option<u64>,
+        pace: Pace,
+    ) -> Result<Option<Refusal>, BackendError> {
+        let mut batch = self
+            .0
+            .write
+            .batch()
+            .map_err(|error| BackendError::Overloaded(error.into()))?;
+        let limits = self.0.write.decode_limits(&key.tenant);
+        if let Err(error) = off_worker(request.len() > LARGE_BYTES, || {
+            decode_write_request(request, &limits, &mut batch)
+        }) {
+            return Ok(Some(Refusal {
+                is_conflict: false,
+                why: error.to_string(),
+            }));
+        }
+        batch.set_pace(pace);
+        batch.set_leader_term(term);
+        let outcome = self.0.write.store(PROTOCOL, &caller(key), &batch).await;
+        if let Some(error) = outcome.failure {
+            return Err(BackendError::Store(error.into()));
+        }
+        Ok(outcome
+            .report
+            .rejections
+            .iter()
+            .find(|refused| refused.samples > 0)
+            .map(|refused| Refusal {
+                is_conflict: refused.reason == RejectReason::DuplicateTimestamp.as_str(),
+                why: format!(
+                    "{} samples were refused; the first: {}",
+                    refused.samples, refused.first
+                ),
+            }))
     }
 }
 
@@ -63,39 +106,18 @@ impl Backend for ClusterBackend {
         key: &'a TargetKey,
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>> {
-        async move {
-            let mut batch = self
-                .0
-                .write
-                .batch()
-                .map_err(|error| BackendError::Overloaded(error.into()))?;
-            let limits = self.0.write.decode_limits(&key.tenant);
-            if let Err(error) = off_worker(request.len() > LARGE_BYTES, || {
-                decode_write_request(request, &limits, &mut batch)
-            }) {
-                return Ok(Some(Refusal {
-                    is_conflict: false,
-                    why: error.to_string(),
-                }));
-            }
-            let outcome = self.0.write.store(PROTOCOL, &caller(key), &batch).await;
-            if let Some(error) = outcome.failure {
-                return Err(BackendError::Store(error.into()));
-            }
-            Ok(outcome
-                .report
-                .rejections
-                .iter()
-                .find(|refused| refused.samples > 0)
-                .map(|refused| Refusal {
-                    is_conflict: refused.reason == RejectReason::DuplicateTimestamp.as_str(),
-                    why: format!(
-                        "{} samples were refused; the first: {}",
-                        refused.samples, refused.first
-                    ),
-                }))
-        }
-        .boxed()
+        self.write(key, request, None, Pace::Prompt).boxed()
+    }
+
+    fn store_in_term<'a>(
+        &'a self,
+        key: &'a TargetKey,
+        request: &'a [u8],
+        term: u64,
+        may_wait: bool,
+    ) -> Option<BoxFuture<'a, Result<Option<Refusal>, BackendError>>> {
+        let pace = if may_wait { Pace::Background } else { Pace::Prompt };
+        Some(self.write(key, request, Some(term), pace).boxed())
     }
 
     fn read<'a>(

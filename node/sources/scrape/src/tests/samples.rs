@@ -7,6 +7,19 @@ use super::*;
 use crate::fetch::Exposition;
 use crate::samples::{Sampler, Scrape};
 
+fn gzipped(page: &[u8], format: ExpositionFormat, max_bytes: usize) -> Exposition {
+    let mut body = Vec::new();
+    flate2::read::GzEncoder::new(page, flate2::Compression::fast())
+        .read_to_end(&mut body)
+        .unwrap();
+    Exposition {
+        body: body.into(),
+        is_gzip: true,
+        format,
+        max_bytes,
+    }
+}
+
 /// The scrape of the last of these pages.
 pub(super) fn last_scrape(
     keys: &str,
@@ -16,16 +29,7 @@ pub(super) fn last_scrape(
     let job = read(keys).unwrap().jobs.remove(0);
     let (mut sampler, mut scrape) = (Sampler::new(job.clone(), target(&job)), Scrape::default());
     for page in pages {
-        let mut body = Vec::new();
-        flate2::read::GzEncoder::new(page.as_ref(), flate2::Compression::fast())
-            .read_to_end(&mut body)
-            .unwrap();
-        let page = Exposition {
-            body: body.into(),
-            is_gzip: true,
-            format,
-            max_bytes: 500,
-        };
+        let page = gzipped(page.as_ref(), format, 500);
         scrape = sampler.read(Ok(page), 9, &scrape.live, &OPTIONS);
     }
     (sampler, scrape)
@@ -60,6 +64,43 @@ fn series_that_go_get_one_marker() {
         ("honor_timestamps: false", &["a 1 5"], "a=1@9"),
     ] {
         assert_eq!(scrape(keys, pages), (stored.into(), String::new()), "{pages:?}");
+    }
+}
+
+#[test]
+fn a_scrape_says_whether_it_has_the_series_of_the_one_before() {
+    for (page, is_same) in [
+        ("b 2\na 2", true),
+        ("a 1", false),
+        ("a 1\nc 1", false),
+        ("a 1\nb 1\nc 1", false),
+    ] {
+        let (_, scrape) = last_scrape("", ExpositionFormat::Text, &["a 1\nb 1", page]);
+        assert_eq!(scrape.has_same_series, is_same, "{page}");
+    }
+}
+
+#[test]
+fn only_a_small_page_of_cached_series_is_read_on_an_async_worker() {
+    let padded = |bytes: usize| format!("a 2\n#{}", " ".repeat(bytes - 5));
+    for (page, is_small, samples) in [
+        ("a 2\nb 2".to_owned(), true, 2),
+        ("a 2\nc 2".to_owned(), false, 3),
+        ("a 2\nb x".to_owned(), false, 2),
+        (padded(256 << 10), true, 2),
+        (padded((256 << 10) + 1), false, 2),
+    ] {
+        let (mut sampler, before) = last_scrape("", ExpositionFormat::Text, &["a 1\nb 1"; 2]);
+        let exposition = gzipped(page.as_bytes(), ExpositionFormat::Text, 1 << 20);
+        let small = sampler.read_small(&exposition, 9, &before.live, &OPTIONS);
+        assert_eq!(small.is_some(), is_small, "{page:.20}");
+        // A pass that gave up leaves nothing behind that changes the next.
+        let scrape = small.unwrap_or_else(|| sampler.read(Ok(exposition), 9, &before.live, &OPTIONS));
+        assert_eq!(
+            decode(&scrape.samples.all().concat()).len(),
+            samples,
+            "{page:.20}"
+        );
     }
 }
 

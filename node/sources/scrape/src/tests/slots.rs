@@ -19,6 +19,10 @@ struct Store {
     /// For each write of `up`, also a repeated one: the node's name, or `-` for a stale marker.
     writers: BTreeMap<i64, String>,
     write_takes: Duration,
+    /// When each write began.
+    writes_ms: Vec<i64>,
+    /// Whether nodes have [`Backend::store_in_term`].
+    checks_terms: bool,
     owners: &'static str,
     /// This node's claims are stored, and nothing else.
     stuck: Option<char>,
@@ -54,6 +58,7 @@ impl Backend for Node {
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>> {
         Box::pin(async move {
+            self.1.lock().writes_ms.push(self.now_ms());
             let takes = self.1.lock().write_takes;
             sleep(takes).await;
             let (mut store, mut is_conflict) = (self.1.lock(), false);
@@ -83,6 +88,25 @@ impl Backend for Node {
                 why: String::new(),
             }))
         })
+    }
+
+    fn store_in_term<'a>(
+        &'a self,
+        key: &'a TargetKey,
+        request: &'a [u8],
+        _: u64,
+        _: bool,
+    ) -> Option<BoxFuture<'a, Result<Option<Refusal>, BackendError>>> {
+        if !self.1.lock().checks_terms {
+            return None;
+        }
+        Some(Box::pin(async move {
+            let leads = self.1.lock().owners.starts_with(self.0);
+            if !leads {
+                return Err(BackendError::Store("not the leader".into()));
+            }
+            self.store(key, request).await
+        }))
     }
 
     fn read<'a>(
@@ -154,6 +178,41 @@ async fn two_owners_store_each_slot_once() {
     let world = World::new().await;
     world.run("ab", 4).await;
     assert_eq!(world.history().replace('b', "a"), "a a a a");
+}
+
+/// A world in which `a` has stored three slots, and has just scraped for the fourth.
+async fn settled() -> World {
+    let world = World::new().await;
+    world.0.lock().checks_terms = true;
+    world.run("a", 3).await;
+    sleep(Duration::from_millis(59_010)).await;
+    assert_eq!(world.history(), "a a a");
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_settled_owner_stores_a_slot_in_one_write_just_before_a_round() {
+    let world = settled().await;
+    sleep(Duration::from_secs(3)).await;
+    assert_eq!(world.history(), "a a a a");
+    let writes_ms = world.0.lock().writes_ms.clone();
+    assert_eq!(writes_ms.len(), 2 + 2 + 1 + 1);
+    assert!(
+        writes_ms[4..].iter().all(|ms| ms % 2_000 >= 1_970),
+        "{writes_ms:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slot_that_waits_for_its_round_is_stored_once_in_a_failover() {
+    // The first owner learns that it was replaced, or doesn't, or can't store its samples.
+    for (owners, stuck) in [("b", None), ("ba", None), ("b", Some('a'))] {
+        let world = settled().await;
+        world.0.lock().stuck = stuck;
+        world.run(owners, 1).await;
+        sleep(Duration::from_secs(10)).await;
+        assert_eq!(world.history().replace('b', "a"), "a a a a a", "{owners}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
