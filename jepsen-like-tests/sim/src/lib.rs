@@ -24,6 +24,7 @@ pub mod network;
 pub mod observer;
 pub mod operator;
 pub mod plan;
+mod quiescence;
 pub mod random;
 pub mod replication;
 pub mod run;

@@ -29,8 +29,13 @@ pub type Place = u64;
 pub const CLIENTS: Place = 0;
 /// The group that is simulated.
 pub const GROUP: u32 = 1;
-/// Number of the control message that asks for a vote.
+// The kinds of control messages. AppendEntries in a stream are counted as kind 0.
+const APPEND: u32 = 0;
+pub(crate) const HEARTBEAT: u32 = 1;
 const VOTE: u32 = 2;
+pub(crate) const PRE_VOTE: u32 = 3;
+pub(crate) const TRANSFER_LEADER: u32 = 4;
+pub(crate) const NODE_HEARTBEAT: u32 = 11;
 
 /// Messages in flight in one stream at most.
 const WINDOW: usize = 64;
@@ -88,6 +93,10 @@ struct HubState {
     cuts: BTreeMap<(Place, Place), u32>,
     /// Tasks that wait for the next control message of a link.
     listeners: BTreeMap<(Place, Place), Vec<oneshot::Sender<()>>>,
+    /// How many messages of each kind were sent.
+    sent: BTreeMap<u32, u64>,
+    /// Control messages of this kind are lost.
+    lost_kind: Option<u32>,
     conditions: Conditions,
     random: Random,
 }
@@ -106,6 +115,8 @@ impl Hub {
             homes: BTreeMap::new(),
             cuts: BTreeMap::new(),
             listeners: BTreeMap::new(),
+            sent: BTreeMap::new(),
+            lost_kind: None,
             conditions,
             random,
         };
@@ -161,6 +172,25 @@ impl Hub {
             .or_default()
             .push(tell);
         let _ = told.await; // it is told by being dropped
+    }
+
+    /// How many messages of the chosen kinds were sent so far.
+    pub(crate) fn sent(&self, is_chosen: impl Fn(u32) -> bool) -> u64 {
+        let state = self.state.lock();
+        let chosen = state.sent.iter().filter(|(kind, _)| is_chosen(**kind));
+        chosen.map(|(_, count)| count).sum()
+    }
+
+    /// Loses all control messages of one kind from now on, or of none.
+    pub(crate) fn lose(&self, kind: Option<u32>) {
+        self.state.lock().lost_kind = kind;
+    }
+
+    /// Counts a message. Returns false if its kind is lost.
+    fn admit(&self, kind: u32) -> bool {
+        let mut state = self.state.lock();
+        *state.sent.entry(kind).or_default() += 1;
+        state.lost_kind != Some(kind)
     }
 
     /// What links do to messages now.
@@ -327,6 +357,10 @@ pub struct Link {
 type Answers = BoxStream<'static, Result<Bytes, NetworkError>>;
 
 impl Network for Link {
+    fn node(&self, target: Target) -> Option<u64> {
+        self.hub.place_of(target.replica)
+    }
+
     fn append_stream(
         &self,
         target: Target,
@@ -345,6 +379,7 @@ impl Network for Link {
             let mut requests = requests;
             drop(R::spawn(async move {
                 while let Some(request) = requests.next().await {
+                    duplicating.admit(APPEND);
                     let again = duplicating.conditions().duplicate_permille;
                     if duplicating.chance(again) {
                         late_duplicate(&duplicating, target, request.clone());
@@ -393,7 +428,7 @@ impl Network for Link {
                 return Err(NetworkError::Unreachable("no such replica".into()));
             };
             hub.state.lock().listeners.remove(&(from, place));
-            if !hub.carry(from, place).await {
+            if !hub.admit(kind) || !hub.carry(from, place).await {
                 return std::future::pending().await;
             }
             let again = hub.conditions().duplicate_permille;

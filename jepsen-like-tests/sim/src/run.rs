@@ -14,6 +14,7 @@ use crate::nemesis;
 use crate::network::Conditions;
 use crate::observer::Violation;
 use crate::plan::{Client, Duty, Plan};
+use crate::quiescence;
 use crate::runtime::{Death, Life, NodeRuntime as R};
 use crate::series::Catalogue;
 use crate::world::node::{self, WriteAnswer};
@@ -157,6 +158,10 @@ async fn act(world: &Arc<World>) {
         }
     }
     prove(world, "after the last power cut").await;
+    for trap in quiescence::traps(world.plan.seed) {
+        quiescence::spring(world, trap).await;
+        prove(world, &format!("after {trap:?}")).await;
+    }
 }
 
 /// The limits travel in the log, so they are proposed like everything else.

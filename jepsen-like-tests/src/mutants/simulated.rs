@@ -27,7 +27,7 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
 /// Every planted bug of the log and the store, but for those that take what the simulation leaves out: a crash
 /// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) and bit rot (`wal_checksum_skipped`).
 /// Those that real nodes show too are explained at [`MUTANTS`](super::MUTANTS).
-pub const SIMULATED: [Simulated; 25] = [
+pub const SIMULATED: [Simulated; 30] = [
     // After a power cut, a node may itself find that its log lacks what it has acknowledged, and refuse to go on.
     bug(
         "ack_before_fsync",
@@ -38,6 +38,7 @@ pub const SIMULATED: [Simulated; 25] = [
             "truncated_committed",
             "vote_lost",
             "under_replicated",
+            "hung_disk_hidden",
         ],
     ),
     bug("apply_local_clock", &["wrong_outcome"]),
@@ -66,6 +67,19 @@ pub const SIMULATED: [Simulated; 25] = [
     bug("no_vote_guard", &["stale_linearizable", "went_back"]),
     bug("old_answer_confirms", &["stale_linearizable"]),
     bug("purge_beyond_snapshot", &["purged_too_far"]),
+    // RFT-17: node heartbeats go on for a leader that has offered its leadership, and so appends nothing any more.
+    bug("quiescent_after_offer", &["slow_failover", "not_live"]),
+    // RFT-17: a follower ignores the commit index in a node heartbeat.
+    bug(
+        "quiescent_follower_misses_commit",
+        &["commit_not_applied", "not_live"],
+    ),
+    // RFT-17: a follower stays quiescent when node heartbeats stop.
+    bug("quiescent_follower_sleeps_on", &["slow_failover", "not_live"]),
+    // RFT-17: a voter helps to unseat a leader that it has just confirmed in a node heartbeat.
+    bug("quiescent_voter_ignores_lease", &["leader_unseated"]),
+    // RFT-17: node heartbeats go on for a leader that has work left and makes no progress.
+    bug("quiescent_while_stuck", &["hung_disk_hidden"]),
     // STO-15: a shard registers series beyond its quota.
     bug("quota_ignored", &["over_limit", "wrong_outcome"]),
     bug("read_index_of_applied", &["went_back"]),

@@ -68,6 +68,10 @@ impl Endpoint {
 }
 
 impl Network for Endpoint {
+    fn node(&self, target: Target) -> Option<u64> {
+        Some(target.replica)
+    }
+
     fn append_stream(
         &self,
         target: Target,

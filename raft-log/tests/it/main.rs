@@ -6,6 +6,7 @@ mod cluster;
 mod departure;
 mod hazards;
 mod progress;
+mod quiescence;
 mod reads;
 mod simulated;
 mod support;

@@ -10,7 +10,7 @@ use quorate_raft_log::{AsyncRuntime, Group, WriterMode};
 
 use crate::support::Cluster;
 use crate::support::cluster::LIMIT;
-use crate::support::network::HEARTBEAT;
+use crate::support::network::NODE_HEARTBEAT;
 
 type Rt = SimRuntime;
 type Moment = <Rt as AsyncRuntime>::Instant;
@@ -127,17 +127,19 @@ fn heartbeats_are_rare_until_one_is_lost() {
         let node = cluster.form().await;
         let term = cluster.group(node).status().term;
         let in_nine_seconds = async || {
-            let sent = || cluster.hub.recorded(HEARTBEAT).len();
+            let sent = || cluster.hub.recorded(NODE_HEARTBEAT).len();
             let before = sent();
             Rt::sleep(Duration::from_secs(9)).await;
             sent() - before
         };
+        // The election is followed by heartbeats off the beat.
+        in_nine_seconds().await;
         let at_rest = in_nine_seconds().await;
-        assert!((78..=82).contains(&at_rest), "{at_rest} to two followers");
+        assert!((58..=62).contains(&at_rest), "{at_rest} to two followers");
 
         for _ in 0..20 {
-            cluster.hub.lose(&[HEARTBEAT]);
-            Rt::sleep(Duration::from_millis(420)).await;
+            cluster.hub.lose(&[NODE_HEARTBEAT]);
+            Rt::sleep(Duration::from_millis(350)).await;
             cluster.hub.lose(&[]);
             Rt::sleep(Duration::from_millis(80)).await;
             let age = cluster.group(cluster.others(node)[0]).quorum_age();
@@ -145,7 +147,7 @@ fn heartbeats_are_rare_until_one_is_lost() {
         }
         assert_eq!(cluster.group(node).status().term, term);
         let again = in_nine_seconds().await;
-        assert!((78..=82).contains(&again), "{again} to two followers");
+        assert!((58..=62).contains(&again), "{again} to two followers");
         cluster.shutdown().await;
     });
 }

@@ -21,6 +21,7 @@ pub const VOTE: u32 = 2;
 pub const PRE_VOTE: u32 = 3;
 pub const LAST_VOTE: u32 = 6;
 pub const LEFT: u32 = 7;
+pub const NODE_HEARTBEAT: u32 = 11;
 
 /// All links of a cluster.
 pub struct Hub<R: AsyncRuntime> {
@@ -200,6 +201,11 @@ pub struct Link<R: AsyncRuntime> {
 }
 
 impl<R: AsyncRuntime> Network for Link<R> {
+    fn node(&self, target: Target) -> Option<u64> {
+        let state = self.hub.state.lock();
+        state.homes.get(&(target.group, target.replica)).copied()
+    }
+
     fn append_stream(
         &self,
         target: Target,

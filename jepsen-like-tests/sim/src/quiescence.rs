@@ -1,0 +1,355 @@
+//! Faults that hit a quiescent group, and what must follow by when without the help of a client (RFT-17).
+//!
+//! They come one at a time at the end of a run, because any other fault may break these bounds. The bounds follow from
+//! the default [`GroupConfig`](quorate_raft_log::GroupConfig): a heartbeat every 300 ms, a lease of 450 ms, an election
+//! timeout of up to 450 ms, and a quorum timeout of 1 s. A message takes less than 100 ms in every plan.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_raft_log::{AsyncRuntime, Group, Role};
+
+use crate::content::Order;
+use crate::network::{Conditions, HEARTBEAT, NODE_HEARTBEAT, PRE_VOTE, Place, TRANSFER_LEADER};
+use crate::random::Random;
+use crate::runtime::{Death, NodeJoinHandle, NodeRuntime as R};
+use crate::world::World;
+use crate::world::node::{self, Running, WriteAnswer};
+
+const LOOK: Duration = Duration::from_millis(20);
+/// A group counts as quiescent after this time with node heartbeats alone. All of openraft's own timeouts are over then.
+const QUIET: Duration = Duration::from_secs(3);
+/// How many such periods it may take to get there. A broken stream may be noticed only after 5 s.
+const QUIET_TRIES: u32 = 5;
+/// The last heartbeat's delay, a lease, an election timeout, and openraft's tick.
+const ASKS_WITHIN: Duration = Duration::from_millis(1_200);
+/// An offer may wake the followers' openraft, which waits 900 ms longer if it has once seen a longer log.
+const ASKS_AFTER_OFFER_WITHIN: Duration = Duration::from_millis(2_200);
+/// Votes split by chance, so this leaves room for twenty elections.
+const ELECTS_WITHIN: Duration = Duration::from_secs(10);
+/// A spare's lag, a sync, a heartbeat, and their messages.
+const APPLIES_WITHIN: Duration = Duration::from_millis(1_500);
+/// The longest pause before a leader opens a broken stream again.
+const BACKOFF: Duration = Duration::from_secs(1);
+/// The quorum timeout, and an answer that was under way.
+const REPORTS_WITHIN: Duration = Duration::from_millis(1_300);
+/// A write's last progress, and two heartbeats that find no more.
+const WAKES_WITHIN: Duration = Duration::from_millis(1_200);
+/// How long a sync hangs. It is less than the stall timeout, so the log's watchdog doesn't help.
+const HANGS: Duration = Duration::from_secs(4);
+
+/// Which messages between the leader and a follower are lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lost {
+    FromLeader,
+    ToLeader,
+    Both,
+}
+
+/// A fault that hits a quiescent group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Trap {
+    /// Nothing follows a write, and a follower may be cut off just when that is committed.
+    LastCommit,
+    /// The leader is killed, and starts again at once.
+    LeaderRestarts,
+    /// The leader is cut off from all followers.
+    CutLeader(Lost),
+    /// One follower is cut off from the leader, and still reaches the others.
+    CutFollower(Lost),
+    /// The leader's disk hangs in a write.
+    LeaderDiskHangs,
+    /// The disks of all followers hang in a write.
+    FollowerDisksHang,
+    /// The leader offers its leadership, and the offer is lost.
+    OfferLost,
+}
+
+/// The traps of a seed. Two of five runs have some.
+pub(crate) fn traps(seed: u64) -> Vec<Trap> {
+    let mut all = vec![
+        Trap::LastCommit,
+        Trap::LeaderRestarts,
+        Trap::LeaderDiskHangs,
+        Trap::FollowerDisksHang,
+        Trap::OfferLost,
+    ];
+    for lost in [Lost::FromLeader, Lost::ToLeader, Lost::Both] {
+        all.extend([Trap::CutLeader(lost), Trap::CutFollower(lost)]);
+    }
+    let mut random = Random::new(seed).fork("quiescence", 0);
+    random.shuffle(&mut all);
+    all.truncate(if random.permille(400) { 2 } else { 0 });
+    all
+}
+
+/// The checker of a broken rule, and the details.
+type Broken = (&'static str, String);
+
+/// Lets a healthy group become quiescent, injects the fault, checks what follows, and heals the fault.
+pub(crate) async fn spring(world: &Arc<World>, trap: Trap) {
+    // A late duplicate of a heartbeat would pass a cut, and put an election off.
+    world.hub.set_conditions(Conditions {
+        loss_permille: 0,
+        duplicate_permille: 0,
+        ..world.plan.conditions
+    });
+    let checked = match quiescent(world).await {
+        Ok(Some(idle)) => {
+            world.trace(format_args!("fault {trap:?} in a quiescent group"));
+            world.counts().others += 1;
+            idle.spring(trap).await
+        }
+        Ok(None) => Ok(()),
+        Err(broken) => Err(broken),
+    };
+    if let Err((checker, detail)) = checked {
+        world.violate(checker, format!("{trap:?}: {detail}"));
+    }
+}
+
+/// Waits until the group sends nothing but node heartbeats. `None` if a fault has left a learner behind: that may be
+/// gone for good, and keep the group awake.
+async fn quiescent(world: &Arc<World>) -> Result<Option<Idle>, Broken> {
+    let others = || world.hub.sent(|kind| kind != NODE_HEARTBEAT);
+    for _ in 0..QUIET_TRIES {
+        let before = others();
+        R::sleep(QUIET).await;
+        let Some((leader, running)) = world.leader().and_then(|n| Some((n, world.running(n)?))) else {
+            continue;
+        };
+        let status = running.group.status();
+        if !status.learners.is_empty() {
+            return Ok(None);
+        }
+        if others() == before {
+            return Ok(Some(Idle {
+                world: world.clone(),
+                followers: world.nodes().into_iter().filter(|n| *n != leader).collect(),
+                leader,
+                running,
+                term: status.term,
+            }));
+        }
+    }
+    let detail = format!(
+        "an idle group still sends messages after {:?}",
+        QUIET * QUIET_TRIES
+    );
+    Err(("not_quiescent", detail))
+}
+
+/// Whether the condition comes true in time.
+async fn within(limit: Duration, condition: impl Fn() -> bool) -> bool {
+    let deadline = R::now() + limit;
+    while !condition() {
+        if R::now() >= deadline {
+            return false;
+        }
+        R::sleep(LOOK).await;
+    }
+    true
+}
+
+fn require(holds: bool, checker: &'static str, otherwise: String) -> Result<(), Broken> {
+    if holds { Ok(()) } else { Err((checker, otherwise)) }
+}
+
+/// The replicas that are up.
+fn groups(world: &World) -> impl Iterator<Item = Group<R>> {
+    let nodes = world.nodes().into_iter();
+    nodes.filter_map(move |node| Some(world.running(node)?.group))
+}
+
+/// Checks that a leader of a later term than `term` is elected. The first request for pre-votes has a tight bound,
+/// because chance plays no part in it.
+async fn fails_over(world: &World, term: u64, asks_within: Duration) -> Result<(), Broken> {
+    let pre_votes = || world.hub.sent(|kind| kind == PRE_VOTE);
+    let before = pre_votes();
+    let asked = within(asks_within, || pre_votes() > before).await;
+    let late = format!("nobody stands for election after {asks_within:?}");
+    require(asked, "slow_failover", late)?;
+    let has_leader = || {
+        let mut all = groups(world).map(|group| group.status());
+        all.any(|status| status.role == Role::Leader && status.term > term)
+    };
+    let elected = within(ELECTS_WITHIN, has_leader).await;
+    let late = format!("nobody is elected after {ELECTS_WITHIN:?}");
+    require(elected, "slow_failover", late)
+}
+
+/// A quiescent group, as it was before the fault.
+struct Idle {
+    world: Arc<World>,
+    leader: Place,
+    followers: Vec<Place>,
+    /// What runs on the leader.
+    running: Running,
+    term: u64,
+}
+
+impl Idle {
+    async fn spring(self, trap: Trap) -> Result<(), Broken> {
+        let hub = &self.world.hub;
+        match trap {
+            Trap::LastCommit => self.last_commit().await,
+            Trap::LeaderRestarts => {
+                self.world
+                    .with_slot(self.leader, |slot| slot.set_down(Duration::ZERO));
+                let life = self.running.life.clone();
+                // Nothing must keep the dead process's database open.
+                drop(self.running);
+                life.kill(Death::Killed);
+                fails_over(&self.world, self.term, ASKS_WITHIN).await
+            }
+            Trap::CutLeader(lost) => {
+                let links = self.links(&self.followers, lost);
+                hub.cut(&links);
+                let checked = match lost {
+                    // Its followers still hear from it, so only the leader can tell.
+                    Lost::ToLeader => {
+                        self.reports_lost_quorum(REPORTS_WITHIN, "quorum_loss_hidden")
+                            .await
+                    }
+                    Lost::FromLeader | Lost::Both => fails_over(&self.world, self.term, ASKS_WITHIN).await,
+                };
+                hub.heal(&links);
+                checked
+            }
+            Trap::CutFollower(lost) => {
+                let links = self.links(&self.followers[..1], lost);
+                hub.cut(&links);
+                R::sleep(3 * ASKS_WITHIN).await;
+                hub.heal(&links);
+                self.keeps_leader()
+            }
+            Trap::LeaderDiskHangs => {
+                self.with_hung_disks(&[self.leader], self.sends_own_heartbeats())
+                    .await
+            }
+            Trap::FollowerDisksHang => {
+                let reported = self.reports_lost_quorum(WAKES_WITHIN + REPORTS_WITHIN, "hung_disk_hidden");
+                self.with_hung_disks(&self.followers, reported).await
+            }
+            Trap::OfferLost => {
+                hub.lose(Some(TRANSFER_LEADER));
+                let to = self.world.with_slot(self.followers[0], |slot| slot.replica);
+                let group = self.running.group.clone();
+                let offer = async move { group.transfer_leader(to, Duration::from_secs(2)).await };
+                drop(self.running.life.spawn(offer));
+                let checked = fails_over(&self.world, self.term, ASKS_AFTER_OFFER_WITHIN).await;
+                hub.lose(None);
+                checked
+            }
+        }
+    }
+
+    fn links(&self, followers: &[Place], lost: Lost) -> Vec<(Place, Place)> {
+        let mut links = Vec::new();
+        for follower in followers {
+            if lost != Lost::ToLeader {
+                links.push((self.leader, *follower));
+            }
+            if lost != Lost::FromLeader {
+                links.push((*follower, self.leader));
+            }
+        }
+        links
+    }
+
+    /// Proposes one entry on the leader.
+    fn write(&self) -> NodeJoinHandle<WriteAnswer> {
+        let (world, group) = (self.world.clone(), self.running.group.clone());
+        let order = Order::Limits(world.plan.limits);
+        self.running
+            .life
+            .spawn(node::write(world, self.leader, group, order, HANGS))
+    }
+
+    async fn last_commit(&self) -> Result<(), Broken> {
+        let links = self.links(&self.followers[..1], Lost::FromLeader);
+        for is_cut in [false, true] {
+            let Ok(WriteAnswer::Done(position, ..)) = self.write().await else {
+                return Err(("not_live", "a healthy group commits no write".into()));
+            };
+            let mut limit = APPLIES_WITHIN;
+            if is_cut {
+                // One heartbeat is lost at least, and no election is due yet.
+                self.world.hub.cut(&links);
+                R::sleep(Duration::from_millis(320)).await;
+                self.world.hub.heal(&links);
+                limit += BACKOFF;
+            }
+            let is_applied = || groups(&self.world).all(|group| group.applied() >= Some(position));
+            let applied = within(limit, is_applied).await;
+            let late = format!("a follower has not applied {position} after {limit:?}");
+            require(applied, "commit_not_applied", late)?;
+        }
+        Ok(())
+    }
+
+    fn keeps_leader(&self) -> Result<(), Broken> {
+        let terms: Vec<u64> = groups(&self.world).map(|group| group.status().term).collect();
+        let detail = format!(
+            "term {} had a working leader, and the terms are now {terms:?}",
+            self.term
+        );
+        require(
+            terms.iter().all(|term| *term == self.term),
+            "leader_unseated",
+            detail,
+        )
+    }
+
+    async fn reports_lost_quorum(&self, limit: Duration, checker: &'static str) -> Result<(), Broken> {
+        let reported = within(limit, || self.running.group.quorum_lost().is_some()).await;
+        let late = format!("the leader reports no lost quorum after {limit:?}");
+        require(reported, checker, late)
+    }
+
+    /// Only openraft's own heartbeats stop if openraft hangs, so no others may keep the followers waiting.
+    async fn sends_own_heartbeats(&self) -> Result<(), Broken> {
+        let sent = || [NODE_HEARTBEAT, HEARTBEAT].map(|kind| self.world.hub.sent(|other| other == kind));
+        R::sleep(WAKES_WITHIN).await;
+        let before = sent();
+        R::sleep(WAKES_WITHIN).await;
+        let (of_node, own) = (sent()[0] - before[0], sent()[1] - before[1]);
+        let detail = format!("the leader sent {of_node} node heartbeats and {own} of its own");
+        require(of_node == 0, "hung_disk_hidden", detail)
+    }
+
+    /// Runs a check while a write waits for the disks of these nodes.
+    async fn with_hung_disks(
+        &self,
+        nodes: &[Place],
+        check: impl Future<Output = Result<(), Broken>>,
+    ) -> Result<(), Broken> {
+        let set_syncs = |shortest: Duration, longest: Duration| {
+            for node in nodes {
+                let disk = self.world.with_slot(*node, |slot| slot.disk.clone());
+                disk.set_behaviour(|now| (now.sync_min, now.sync_max) = (shortest, longest));
+            }
+        };
+        set_syncs(HANGS, HANGS);
+        drop(self.write());
+        let checked = check.await;
+        let healthy = self.world.plan.behaviour;
+        set_syncs(healthy.sync_min, healthy.sync_max);
+        R::sleep(HANGS).await;
+        checked
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_seeds_that_try_planted_bugs_have_each_trap_several_times() {
+        let mut times = std::collections::BTreeMap::new();
+        for trap in (0..200).flat_map(traps) {
+            *times.entry(format!("{trap:?}")).or_insert(0) += 1;
+        }
+        assert!(times.len() == 11 && times.values().all(|n| *n >= 4), "{times:?}");
+    }
+}

@@ -1,0 +1,210 @@
+//! Idle groups in virtual time: what they send, and that they still do everything (RFT-17).
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+use openraft::Instant as _;
+use openraft_rt_sim::SimRuntime;
+use quorate_raft_log::{AsyncRuntime, DeviceOp, LogDevice, LogKey, Role, WriterMode};
+
+use crate::support::cluster::LIMIT;
+use crate::support::machine::{MachineDisk, TestMachine};
+use crate::support::network::{HEARTBEAT, NODE_HEARTBEAT, Node, PRE_VOTE};
+use crate::support::{Cluster, GROUP};
+
+type Rt = SimRuntime;
+type Moment = <Rt as AsyncRuntime>::Instant;
+
+/// The time between node heartbeats with the default settings.
+const BEAT: Duration = Duration::from_millis(300);
+const SOON: Duration = Duration::from_millis(5);
+
+/// Lets so much virtual time pass that all of openraft's leases and timeouts are over.
+async fn rest() {
+    Rt::sleep(10 * BEAT).await;
+}
+
+/// Makes a group that has committed one command and then rested. Returns its leader.
+async fn form_and_rest(cluster: &mut Cluster<Rt>) -> Node {
+    cluster.config.spare_lag_ms = 120;
+    cluster.form().await;
+    cluster.commit("one").await;
+    rest().await;
+    cluster.leader().await
+}
+
+async fn quiescent() -> (Cluster<Rt>, Node) {
+    let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
+    let leader = form_and_rest(&mut cluster).await;
+    (cluster, leader)
+}
+
+/// How many messages of all other kinds than node heartbeats were sent.
+fn other_messages(cluster: &Cluster<Rt>) -> u64 {
+    let control: usize = (1..NODE_HEARTBEAT)
+        .map(|kind| cluster.hub.recorded(kind).len())
+        .sum();
+    let appends: u64 = cluster.hub.appends().borrow().values().sum();
+    control as u64 + appends
+}
+
+#[test]
+fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
+    SimRuntime::with_seed(1).block_on(async {
+        let (cluster, leader) = quiescent().await;
+        let mut replicas = Vec::new();
+        for group in GROUP + 1..=GROUP + 20 {
+            for node in cluster.ids() {
+                let (log, replica) = (cluster.log(node), cluster.replica(node));
+                cluster.hub.home(group, replica, node);
+                let machine = TestMachine::open(MachineDisk::default());
+                let opened = log.open_group(group, replica, machine, cluster.config.clone());
+                replicas.push((node, opened.await.unwrap()));
+            }
+        }
+        for (_, replica) in &replicas {
+            replica.initialize(&[101, 102, 103]).await.unwrap();
+        }
+        rest().await;
+        rest().await;
+        replicas.retain(|(_, replica)| replica.status().role == Role::Leader);
+        assert_eq!(replicas.len(), 20);
+        let leading: BTreeSet<Node> = replicas.iter().map(|(node, _)| *node).chain([leader]).collect();
+
+        let heartbeats = || cluster.hub.recorded(NODE_HEARTBEAT).len();
+        let before = (heartbeats(), other_messages(&cluster));
+        Rt::sleep(30 * BEAT).await;
+        let (sent, pairs) = (heartbeats() - before.0, 2 * leading.len());
+        assert!(
+            (29 * pairs..=31 * pairs).contains(&sent),
+            "{sent} for {pairs} pairs"
+        );
+        assert_eq!(other_messages(&cluster), before.1);
+        cluster.shutdown().await;
+    });
+}
+
+#[test]
+fn a_write_to_a_quiescent_group_waits_for_no_heartbeat_and_all_apply_it() {
+    SimRuntime::with_seed(1).block_on(async {
+        let (cluster, leader) = quiescent().await;
+        let heartbeats = cluster.hub.recorded(HEARTBEAT).len();
+        for _ in 0..5 {
+            let began = Moment::now();
+            let written = cluster.group(leader).propose("x".into()).await.unwrap();
+            assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
+            Rt::sleep(2 * BEAT).await;
+            for node in cluster.ids() {
+                assert_eq!(cluster.group(node).applied(), Some(written.position));
+            }
+            // The next write comes at another moment between two beats.
+            Rt::sleep(3 * BEAT + BEAT / 5).await;
+        }
+        assert_eq!(cluster.hub.recorded(HEARTBEAT).len(), heartbeats);
+        cluster.shutdown().await;
+    });
+}
+
+#[test]
+fn peers_that_refuse_node_heartbeats_get_those_of_the_group() {
+    SimRuntime::with_seed(1).block_on(async {
+        let (cluster, leader) = quiescent().await;
+        let term = cluster.group(leader).status().term;
+        let sent = |kind| cluster.hub.recorded(kind).len();
+        let before = (sent(HEARTBEAT), sent(PRE_VOTE));
+        cluster.hub.refuse(&[NODE_HEARTBEAT]);
+        Rt::sleep(30 * BEAT).await;
+        let heartbeats = sent(HEARTBEAT) - before.0;
+        assert!(heartbeats >= 2 * 29, "{heartbeats} to two followers");
+        assert_eq!(sent(PRE_VOTE), before.1);
+        assert_eq!(cluster.group(leader).quorum_lost(), None);
+        cluster
+            .group(leader)
+            .propose_within("two".into(), SOON)
+            .await
+            .unwrap();
+        Rt::sleep(2 * BEAT).await;
+        for node in cluster.ids() {
+            assert_eq!(cluster.group(node).status().term, term);
+            assert_eq!(cluster.machine(node).applied().commands, ["one", "two"]);
+        }
+        cluster.shutdown().await;
+    });
+}
+
+#[test]
+fn a_follower_of_a_quiescent_group_gets_lost_entries_again() {
+    SimRuntime::with_seed(1).block_on(async {
+        let (mut cluster, leader) = quiescent().await;
+        let torn = cluster.others(leader)[0];
+        let status = cluster.group(torn).status();
+        cluster.power_cut(torn, 0).await;
+        let log = LogKey {
+            group: GROUP,
+            replica: status.replica,
+        };
+        let loss = [
+            DeviceOp::Truncate(log, status.last_log.unwrap()),
+            DeviceOp::Committed(log, None),
+        ];
+        cluster.disk(torn).mount().write(&loss, true).unwrap();
+        cluster.start(torn).await;
+        rest().await;
+        assert_eq!(cluster.machine(torn).applied().commands, ["one"]);
+        assert_eq!(cluster.group(torn).status().term, status.term);
+        cluster.shutdown().await;
+    });
+}
+
+#[test]
+fn a_quiescent_group_changes_its_members_and_its_leader_at_once() {
+    SimRuntime::with_seed(1).block_on(async {
+        let (mut cluster, leader) = quiescent().await;
+        let group = cluster.group(leader);
+        cluster.add(4, 104);
+        cluster.start(4).await;
+        group.add_learner(104, 2 * BEAT).await.unwrap();
+        rest().await;
+        group
+            .change_membership(&[101, 102, 103, 104], BEAT)
+            .await
+            .unwrap();
+        rest().await;
+        group.transfer_leader(104, BEAT).await.unwrap();
+        cluster.commit("two").await;
+        rest().await;
+        assert_eq!(cluster.leader().await, 4);
+        let before = other_messages(&cluster);
+        rest().await;
+        assert_eq!(other_messages(&cluster), before, "it is quiescent again");
+        assert_eq!(cluster.converge(&[1, 2, 3, 4]).await, ["one", "two"]);
+        cluster.shutdown().await;
+    });
+}
+
+#[test]
+fn a_leader_whose_openraft_waits_for_its_disk_is_replaced_before_the_disk_counts_as_stalled() {
+    SimRuntime::with_seed(1).block_on(async {
+        let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
+        // openraft waits for room for the second command, until the first is synced.
+        cluster.options.max_queue_bytes = 4_096;
+        let leader = form_and_rest(&mut cluster).await;
+        cluster.disk(leader).set_sync_delay(15 * BEAT);
+        for _ in 0..2 {
+            let group = cluster.group(leader);
+            let command = Bytes::from(vec![0; 3_000]);
+            drop(Rt::spawn(
+                async move { group.propose_within(command, LIMIT).await },
+            ));
+            Rt::sleep(SOON).await;
+        }
+        let others = cluster.others(leader);
+        let elected = Rt::timeout(12 * BEAT, cluster.leader_among(&others)).await;
+        assert!(elected.is_ok());
+        cluster.disk(leader).set_sync_delay(Duration::ZERO);
+        cluster.commit("two").await;
+        cluster.converge(&[1, 2, 3]).await;
+        cluster.shutdown().await;
+    });
+}
