@@ -293,8 +293,8 @@ pub struct LogOptions {
     pub max_batch_bytes: usize,
     /// Bytes of entries that may wait for the writer; appends wait beyond it. Default 64 MiB.
     pub max_queue_bytes: usize,
-    /// Bytes of the newest entries each group keeps in memory after they are written, so that
-    /// replication and apply do not read the device. Default 2 MiB.
+    /// Bytes of the newest entries each group may keep in memory after they are written, until they are
+    /// replicated and applied, so that neither reads the device. Default 2 MiB.
     pub tail_bytes: usize,
     /// A write or sync that takes longer than this counts as a stalled device: groups of this node
     /// refuse proposals and reads until the device works again. Default 5 s.

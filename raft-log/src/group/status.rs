@@ -200,6 +200,11 @@ pub(super) fn follow<R: AsyncRuntime>(
             let (peers, group) = (&inner.peers, inner.log.group);
             let rank = |replica| peers.network.rank(Target { group, replica });
             peers.spares.choose(&status.voters, &status.matched, rank);
+            // A leader has no more use for entries that it has applied and that all followers have.
+            let applied = status.applied.map(|at| at.index);
+            if let Some(index) = status.matched.values().copied().fold(applied, Ord::min) {
+                inner.view.release(index);
+            }
             let is_only_voter =
                 !status.voters.is_empty() && status.voters.iter().all(|set| *set == [status.replica]);
             if inner.contact.follow(status.role == Role::Leader, is_only_voter) {

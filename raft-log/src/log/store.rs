@@ -135,6 +135,10 @@ impl<R: AsyncRuntime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
             let Some(last) = records.last() else {
                 return Ok(None);
             };
+            // Only the state machine reads by this stream. On a follower, it is the last reader.
+            if !log.view.has_voted_for_itself() {
+                log.view.release(last.position.index);
+            }
             let next = last.position.index + 1;
             let entries = records.into_iter().map(from_record);
             Ok(Some((stream::iter(entries), (log, next..rest.end))))

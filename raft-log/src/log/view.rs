@@ -12,7 +12,7 @@ use super::record::{EntryKind, Record};
 use crate::position::{LogKey, LogPosition};
 
 /// The replica's log as it will be once the writer caught up. The newest entries are in memory:
-/// all that are not written yet, and written ones up to a bound.
+/// all that are not written yet, and up to a bound the written ones that will be read again.
 pub(crate) struct LogView {
     pub(crate) log: LogKey,
     device: Arc<dyn LogDevice>,
@@ -31,6 +31,8 @@ struct State {
     /// The newest entries without holes, ending at `last`; each with the number of its append.
     tail: VecDeque<(Record, u64)>,
     tail_bytes: usize,
+    /// Entries below this index are not expected to be read again.
+    wanted_from: u64,
     /// Index of the newest membership appended since the log was opened; the highest number once one was cut off.
     members: Option<u64>,
     /// Number of the newest append.
@@ -68,6 +70,7 @@ impl LogView {
             last: last.max(purged),
             tail: VecDeque::new(),
             tail_bytes: 0,
+            wanted_from: 0,
             members: None,
             appended: 0,
             written: 0,
@@ -141,19 +144,33 @@ impl LogView {
         Ok(state.appended)
     }
 
-    /// Records that the device has everything up to this append, and evicts written entries beyond the bound.
+    /// Records that the device has everything up to this append, so that those entries may leave memory.
     pub(crate) fn written(&self, append: u64) {
         let mut state = self.state.lock();
         state.written = state.written.max(append);
-        while state.tail_bytes > self.tail_bytes
-            && state
-                .tail
-                .front()
-                .is_some_and(|(_, number)| *number <= state.written)
+        self.evict(&mut state);
+    }
+
+    /// Lets the entries up to `index` leave memory once they are written. They can still be read, from the device.
+    pub(crate) fn release(&self, index: u64) {
+        let mut state = self.state.lock();
+        state.wanted_from = state.wanted_from.max(index.saturating_add(1));
+        self.evict(&mut state);
+    }
+
+    /// Whether this replica leads or wants to, as far as its vote tells.
+    pub(crate) fn has_voted_for_itself(&self) -> bool {
+        self.vote().is_some_and(|vote| vote.voted_for == self.log.replica)
+    }
+
+    /// Drops written entries that are released or beyond the bound.
+    fn evict(&self, state: &mut State) {
+        while let Some((record, number)) = state.tail.front()
+            && *number <= state.written
+            && (state.tail_bytes > self.tail_bytes || record.position.index < state.wanted_from)
         {
-            if let Some((record, _)) = state.tail.pop_front() {
-                state.tail_bytes -= record.cost();
-            }
+            state.tail_bytes -= record.cost();
+            state.tail.pop_front();
         }
     }
 

@@ -51,6 +51,22 @@ async fn entries_are_readable_before_they_are_written_and_after_they_left_memory
 }
 
 #[tokio::test]
+async fn released_entries_leave_memory_once_they_are_written() {
+    let (view, _) = view(1 << 20);
+    let records = [record(1, 0, 10), record(1, 1, 10), record(1, 2, 10)];
+    let append = view.append(&records).unwrap();
+    view.release(0);
+    assert_eq!(positions(&view, 0..9, 1 << 20).await, [(1, 0), (1, 1), (1, 2)]);
+    // The device gets nothing, so only what is in memory is found.
+    view.written(append);
+    assert!(positions(&view, 0..1, 1 << 20).await.is_empty());
+    assert_eq!(positions(&view, 1..9, 1 << 20).await, [(1, 1), (1, 2)]);
+    view.release(1);
+    assert!(positions(&view, 1..2, 1 << 20).await.is_empty());
+    assert_eq!(positions(&view, 2..9, 1 << 20).await, [(1, 2)]);
+}
+
+#[tokio::test]
 async fn a_read_is_capped_by_bytes_but_gives_one_entry() {
     for tail_bytes in [0, 1 << 30] {
         let (view, device) = view(tail_bytes);
