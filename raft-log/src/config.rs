@@ -8,7 +8,7 @@ use thiserror::Error;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
     /// How often a leader sends heartbeats after one was not answered, and the deadline of each. While all are answered,
-    /// it sends them about every `election_timeout_min_ms`. Default 100 ms.
+    /// it waits up to four times as long. Default 100 ms.
     pub heartbeat_interval_ms: u64,
     /// Shortest election timeout. Default 300 ms.
     pub election_timeout_min_ms: u64,
@@ -151,6 +151,8 @@ pub enum ConfigError {
 }
 
 const MAX_INFLIGHT_BYTES: usize = 1 << 30;
+/// The most heartbeat intervals between two heartbeats. Followers wait for that long to learn of the last commit.
+const MAX_REST_INTERVALS: u64 = 4;
 
 impl GroupConfig {
     /// Checks the relations between the settings.
@@ -259,10 +261,10 @@ impl GroupConfig {
     /// The time between heartbeats while all are answered. If one is lost, the next is still sent before the leader's
     /// lease ends.
     pub(crate) fn heartbeat_rest(&self) -> Duration {
-        let in_time = self
-            .election_timeout_max_ms
-            .saturating_sub(self.heartbeat_interval_ms * 3 / 2);
-        Duration::from_millis(in_time.clamp(self.heartbeat_interval_ms, self.election_timeout_min_ms))
+        let interval_ms = self.heartbeat_interval_ms;
+        let in_time_ms = self.election_timeout_max_ms.saturating_sub(interval_ms * 3 / 2);
+        let longest_ms = self.election_timeout_min_ms.min(interval_ms * MAX_REST_INTERVALS);
+        Duration::from_millis(in_time_ms.min(longest_ms).max(interval_ms))
     }
 
     /// The earliest that a follower starts an election after its leader's last message. The lease has to end first.

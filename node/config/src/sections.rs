@@ -212,7 +212,8 @@ section! {
     /// The consensus protocol.
     pub struct RaftConfig {
         /// How often a node sends heartbeats after one was not answered, and how long it waits for the answer.
-        /// While all are answered, it sends one to each peer about every `raft.election_timeout_min`.
+        /// While all are answered, it sends one to each peer at up to four times this interval: by default,
+        /// every 250ms.
         pub heartbeat_interval: Duration = Duration::from_millis(75),
         /// The lower bound of the random time after which a follower that hears nothing from its leader
         /// starts an election.

@@ -46,6 +46,7 @@ pub(super) struct Quiescence<R: AsyncRuntime> {
 struct Timers<I> {
     /// `None` unless this replica leads.
     next_heartbeat: Option<I>,
+    last_heartbeat: I,
     /// What was applied at the last heartbeat, if there was work left then.
     busy_at: Option<Option<u64>>,
     /// The last term in which this replica has offered its leadership to another.
@@ -69,6 +70,7 @@ impl<R: AsyncRuntime> Quiescence<R> {
     ) -> Self {
         let timers = Timers {
             next_heartbeat: None,
+            last_heartbeat: R::Instant::now(),
             busy_at: None,
             offered_in: None,
             is_ticking: true,
@@ -105,7 +107,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let due = if self.contact.leads() {
             self.set_ticks(timers, false);
             if timers.next_heartbeat.is_none_or(|at| at <= now) {
-                timers.next_heartbeat = Some(beat);
+                (timers.last_heartbeat, timers.next_heartbeat) = (now, Some(beat));
                 if !self.add_heartbeats(timers, send) {
                     self.send_own_heartbeats();
                 }
@@ -200,9 +202,9 @@ impl<R: AsyncRuntime> GroupInner<R> {
 
     /// Notes that a heartbeat got no answer, so that the next one is sent early.
     pub(crate) fn note_missed(&self) {
-        let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
-        let soon = self.quiescence.beats.next(R::Instant::now(), interval);
-        if let Some(next) = &mut self.quiescence.timers.lock().next_heartbeat
+        let timers = &mut *self.quiescence.timers.lock();
+        let soon = timers.last_heartbeat + Duration::from_millis(self.config.heartbeat_interval_ms);
+        if let Some(next) = &mut timers.next_heartbeat
             && soon < *next
         {
             *next = soon;

@@ -92,11 +92,13 @@ mod tests {
 
     /// Replica 1 leads, and 2, 3 and so on have matched these indexes.
     fn chosen(voters: &[&[u64]], matched: &[u64]) -> Vec<u64> {
-        let spares = Spares::<TokioRuntime>::new(Duration::from_millis(60), Instant::now());
+        let spares = Spares::<TokioRuntime>::new(Duration::from_millis(60), Beats::new(Duration::ZERO));
         let voters: Vec<_> = voters.iter().map(|set| set.to_vec()).collect();
         let matched = (2..).zip(matched.iter().copied().map(Some)).collect();
         spares.choose(&voters, &matched, |id| id);
-        (1..9).filter(|id| spares.pause_of(*id).is_some()).collect()
+        (1..9)
+            .filter(|id| spares.pause_of(*id, Duration::ZERO).is_some())
+            .collect()
     }
 
     #[test]
