@@ -107,8 +107,13 @@ impl<R: AsyncRuntime> Contact<R> {
         }
     }
 
+    /// Whether this replica is its own quorum.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.alone.load(Relaxed)
+    }
+
     pub(crate) fn age(&self) -> Duration {
-        match self.alone.load(Relaxed) {
+        match self.is_alone() {
             true => Duration::ZERO,
             false => self.last.lock().elapsed(),
         }

@@ -7,12 +7,13 @@
 //! Nothing is agreed on for this. A group stays quiescent only for as long as its leader goes on naming it and its
 //! followers go on confirming. Every doubt ends in Raft's own heartbeats or in an election (`group/quiescence.rs`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use openraft::async_runtime::Select2;
 use openraft::{AsyncRuntime, Instant};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 
 use crate::group::{Group, GroupInner};
@@ -21,6 +22,16 @@ use crate::net::{Control, Network, NetworkError, Target};
 
 /// How long the task sleeps while there is no group.
 const WITHOUT_GROUPS: Duration = Duration::from_secs(60);
+
+/// A peer's node. A replica on an unknown node stands for a node of its own.
+type Peer = Result<u64, Target>;
+
+/// The way to the peers.
+struct Peers {
+    network: Arc<dyn Network>,
+    /// The peers whose version is known to take node heartbeats.
+    answering: Mutex<BTreeSet<Peer>>,
+}
 
 /// The handle of the task that runs a node's timers. The task ends when the handle and all groups are gone.
 pub(crate) struct Liveness<R: AsyncRuntime> {
@@ -33,7 +44,12 @@ impl<R: AsyncRuntime> Liveness<R> {
     pub(crate) fn start(network: Arc<dyn Network>) -> Self {
         let (opened, groups) = mpsc::unbounded_channel();
         let rescheduled = Arc::new(Notify::new());
-        drop(R::spawn(run(network, groups, rescheduled.clone())));
+        let answering = Mutex::default();
+        drop(R::spawn(run(
+            Arc::new(Peers { network, answering }),
+            groups,
+            rescheduled.clone(),
+        )));
         Self { opened, rescheduled }
     }
 
@@ -45,13 +61,13 @@ impl<R: AsyncRuntime> Liveness<R> {
 }
 
 async fn run<R: AsyncRuntime>(
-    network: Arc<dyn Network>,
+    peers: Arc<Peers>,
     mut opened: mpsc::UnboundedReceiver<Weak<GroupInner<R>>>,
     rescheduled: Arc<Notify>,
 ) {
     let (mut groups, mut is_closed) = (Vec::new(), false);
     while !is_closed || !groups.is_empty() {
-        let due = run_timers(&network, &mut groups);
+        let due = run_timers(&peers, &mut groups);
         let next = async {
             match is_closed {
                 true => std::future::pending().await,
@@ -67,14 +83,10 @@ async fn run<R: AsyncRuntime>(
 }
 
 /// Does what is due in each group, and returns when to do so again.
-fn run_timers<R: AsyncRuntime>(
-    network: &Arc<dyn Network>,
-    groups: &mut Vec<Weak<GroupInner<R>>>,
-) -> R::Instant {
+fn run_timers<R: AsyncRuntime>(peers: &Arc<Peers>, groups: &mut Vec<Weak<GroupInner<R>>>) -> R::Instant {
     let now = R::Instant::now();
     let mut due = now + WITHOUT_GROUPS;
-    // A replica on an unknown node gets a message of its own.
-    let mut messages: BTreeMap<Result<u64, Target>, NodeHeartbeat<R>> = BTreeMap::new();
+    let mut messages: BTreeMap<Peer, NodeHeartbeat<R>> = BTreeMap::new();
     groups.retain(|weak| {
         let Some(group) = weak.upgrade() else { return false };
         let next = group.run_timers(now, |heartbeat| {
@@ -82,7 +94,7 @@ fn run_timers<R: AsyncRuntime>(
                 group: heartbeat.group,
                 replica: heartbeat.member,
             };
-            let message = messages.entry(network.node(target).ok_or(target));
+            let message = messages.entry(peers.network.node(target).ok_or(target));
             let message = message.or_insert_with(|| NodeHeartbeat {
                 target,
                 sent: now,
@@ -96,8 +108,8 @@ fn run_timers<R: AsyncRuntime>(
         due = due.min(next);
         true
     });
-    for message in messages.into_values() {
-        drop(R::spawn(message.send(network.clone())));
+    for (peer, message) in messages {
+        drop(R::spawn(message.send(peers.clone(), peer)));
     }
     due
 }
@@ -114,16 +126,29 @@ struct NodeHeartbeat<R: AsyncRuntime> {
 }
 
 impl<R: AsyncRuntime> NodeHeartbeat<R> {
-    async fn send(self, network: Arc<dyn Network>) {
-        let answer = self.ask(&*network).await;
+    async fn send(self, peers: Arc<Peers>, peer: Peer) {
+        let answer = self.ask(&*peers.network).await;
+        // An older version refuses the message as a whole, and its refusal may come too late to be seen.
+        let may_be_older = match &answer {
+            Ok(_) => {
+                peers.answering.lock().insert(peer);
+                false
+            }
+            Err(NetworkError::Refused(_)) => {
+                peers.answering.lock().remove(&peer);
+                true
+            }
+            Err(NetworkError::Timeout(_)) => !peers.answering.lock().contains(&peer),
+            Err(NetworkError::Unreachable(_)) => false,
+        };
         for (position, (group, heartbeat)) in (0..).zip(self.groups.iter().zip(&self.heartbeats)) {
             let Some(group) = group.upgrade() else { continue };
             match &answer {
                 Ok(unconfirmed) if unconfirmed.binary_search(&position).is_err() => {
                     group.note_confirmed(heartbeat, self.sent);
                 }
-                // Older versions refuse the message as a whole.
-                Ok(_) | Err(NetworkError::Refused(_)) => group.send_own_heartbeats(),
+                Ok(_) => group.send_own_heartbeats(),
+                Err(_) if may_be_older => group.send_own_heartbeats(),
                 Err(_) => group.note_missed(),
             }
         }

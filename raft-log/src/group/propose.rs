@@ -98,10 +98,12 @@ impl<R: AsyncRuntime> Group<R> {
             }
             self.wait_hand_over(deadline, timeout).await?;
             self.inner.renew_lease().await;
-            permit = match self.try_propose(command.clone(), permit, deadline, timeout).await {
-                Try::Done(result) => return result,
-                Try::Again(permit) => permit,
-            };
+            if !self.inner.is_lease_outdated() {
+                permit = match self.try_propose(command.clone(), permit, deadline, timeout).await {
+                    Try::Done(result) => return result,
+                    Try::Again(permit) => permit,
+                };
+            }
             if R::Instant::now() >= deadline {
                 return Err(ProposeError::NoQuorum(timeout));
             }

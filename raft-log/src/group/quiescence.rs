@@ -279,6 +279,23 @@ impl<R: AsyncRuntime> GroupInner<R> {
         // If the lease isn't renewed, openraft refuses the entry, and says why.
         let _ = R::timeout(interval, renewed).await;
     }
+
+    /// Whether openraft's lease lasts only because [`renew_lease`](Self::renew_lease) began it anew, from confirmations
+    /// that have expired since. A leader that is cut off would take entries for twice as long otherwise.
+    pub(super) fn is_lease_outdated(&self) -> bool {
+        let (metrics, confirmations) = (
+            self.quiescence.metrics.borrow_watched(),
+            &self.peers.confirmations,
+        );
+        let is_renewed_here = |sent| !confirmations.came_from_members(sent);
+        metrics
+            .last_quorum_acked
+            .as_deref()
+            .copied()
+            .is_some_and(is_renewed_here)
+            && !confirmations.holds_lease(metrics.current_term)
+            && !self.contact.is_alone()
+    }
 }
 
 /// Passes on the heartbeats of openraft that got no answer, until the group is closed.

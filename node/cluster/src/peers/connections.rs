@@ -21,11 +21,12 @@ pub const MAX_FRAME_BYTES: u32 = 256 << 10;
 pub const MAX_MESSAGE_BYTES: usize = 80 << 20;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// The interval of HTTP/2 pings and the time for their answer, where only they end the calls to a frozen process.
+/// The interval of HTTP/2 pings and the time for their answer, on connections that are never idle while they are used.
+/// They end the calls to a frozen process, or through a proxy that has lost its other side.
 const QUICK_PINGS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(2));
-/// The same where they only keep proxies from closing the connection. Each ping wakes both nodes, and TCP's keep-alive
+/// The same on connections that are often idle. Each ping wakes both nodes, and TCP's keep-alive
 /// notices a dead host or link without that.
-const SLOW_PINGS: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(10));
+const SLOW_PINGS: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(5));
 /// A request waits at least this long before it is given up because its peer is silent.
 const LEAST_WAIT: Duration = Duration::from_secs(3);
 const SILENCE_ROUND: Duration = Duration::from_secs(1);
@@ -96,9 +97,9 @@ impl Peers {
     /// A new connection to `node` at `address`, which the table doesn't keep.
     pub(crate) fn connect_to(&self, node: u64, address: &str, purpose: Purpose) -> Result<Channel, Status> {
         let (ping_interval, ping_timeout) = match purpose {
-            Purpose::Read | Purpose::Snapshot => QUICK_PINGS,
+            Purpose::Read | Purpose::Control | Purpose::Snapshot => QUICK_PINGS,
             // Raft's messages have short timeouts, and forwarded requests end when their peer is silent.
-            Purpose::Log | Purpose::Control | Purpose::Forward => SLOW_PINGS,
+            Purpose::Log | Purpose::Forward => SLOW_PINGS,
         };
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|e| status(ErrorCode::Internal, format!("address of node {node}: {e}")))?
