@@ -24,6 +24,8 @@ async fn every_slot_is_stored_once_while_nodes_die() -> Result<()> {
     await_leaders(&cluster, HEAL).await?;
     let scrapes = Scrapes::start(&cluster.client().connect()?, "default", targets).await?;
     await_scrapes(&cluster, &scrapes, 0).await?;
+    // After its second slot, a steady target is stored in one write.
+    await_scrapes(&cluster, &scrapes, now_ms()).await?;
 
     let began_ms = now_ms();
     for victim in (1..=3).cycle().take(kills as usize) {

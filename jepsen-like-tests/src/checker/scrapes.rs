@@ -1,29 +1,44 @@
 //! Every slot of every scraped target is stored once (SCR-1), and only series that have left their page end (SCR-2).
 //!
-//! Each page has its number as the value of `page`, and of a series `turn` that the pages around it lack. So two
-//! scrapes in one slot show, although the first value of a series stays.
+//! Each page has its number as the value of `page`, and of a series `turn`. For half of the targets, the pages around it
+//! lack that series, so two scrapes in one slot show, although the first value of a series stays. The others are steady:
+//! they keep it for many pages, so their slots are stored in one write. A slot of two pages has two values there.
 
 use std::collections::BTreeMap;
 
 /// The time between two slots.
 pub const INTERVAL_MS: i64 = 5_000;
 /// How many series `turn` a target has.
-pub const TURNS: u64 = 16;
+const TURNS: u64 = 16;
+/// For how many pages a steady target keeps its series.
+const STEADY_PAGES: u64 = 8;
 
 /// What is stored of a target, by time and series. `None` is a stale marker.
 pub type History = BTreeMap<i64, BTreeMap<String, Option<u64>>>;
 /// First and last millisecond.
 pub type Span = (i64, i64);
 
-/// The rules that are broken, and when.
-pub fn check(history: &History, (from_ms, to_ms): Span) -> Vec<(&'static str, i64)> {
+/// Whether a target keeps its series for many pages.
+pub fn is_steady(target: u64) -> bool {
+    target % 2 == 1
+}
+
+/// The name of the series `turn` on a page of a target.
+pub fn turn_of(target: u64, page: u64) -> String {
+    let pages = if is_steady(target) { STEADY_PAGES } else { 1 };
+    // The target's number keeps the steady ones from changing all at once.
+    format!("turn{}", (page + target / 2) / pages % TURNS)
+}
+
+/// The rules that a target's history breaks, and when.
+pub fn check(target: u64, history: &History, (from_ms, to_ms): Span) -> Vec<(&'static str, i64)> {
     let first_ms = history.keys().next().copied().unwrap_or(from_ms);
     let off_slots = history
         .keys()
         .filter(|time_ms| (*time_ms - first_ms) % INTERVAL_MS != 0);
     let mut broken: Vec<_> = off_slots.map(|time_ms| ("between_slots", *time_ms)).collect();
     let value = |time_ms, series: &str| history.get(&time_ms)?.get(series).copied();
-    let turn = |page: u64| format!("turn{}", page % TURNS);
+    let turn = |page: u64| turn_of(target, page);
     for slot_ms in (first_ms..=to_ms)
         .step_by(INTERVAL_MS as usize)
         .filter(|ms| *ms >= from_ms)
@@ -66,14 +81,19 @@ mod tests {
 
     #[test]
     fn the_checker_tells_right_from_wrong() {
-        for (second, rules) in [
-            ("up=1 page=2 turn2=2 turn1=", &[][..]),
-            ("", &["gap"]),
-            ("up=0 page= turn1=", &["gap"]),
-            ("up= page= turn1=", &["stale"]),
-            ("up=1 page=2 turn2=2 turn3=3 turn1=", &["double"]),
-            ("up=1 page=2 turn1=", &["torn"]),
-            ("up=1 page=2 turn2=2", &["unmarked"]),
+        for (target, second, rules) in [
+            (0, "up=1 page=2 turn2=2 turn1=", &[][..]),
+            (0, "", &["gap"]),
+            (0, "up=0 page= turn1=", &["gap"]),
+            (0, "up= page= turn1=", &["stale"]),
+            (0, "up=1 page=2 turn2=2 turn3=3 turn1=", &["double"]),
+            (0, "up=1 page=2 turn1=", &["torn"]),
+            (0, "up=1 page=2 turn2=2", &["unmarked"]),
+            (1, "up=1 page=2 turn0=2", &[]),
+            (1, "up=1 page=2 turn0=3", &["torn"]),
+            (1, "up=1 page=2 turn0=", &["torn"]),
+            (1, "up=1 page=8 turn1=8 turn0=", &[]),
+            (1, "up=1 page=8 turn1=8", &["unmarked"]),
         ] {
             let slot = |text: &str| {
                 text.split(' ')
@@ -81,8 +101,9 @@ mod tests {
                     .map(|(series, value)| (series.into(), value.parse().ok()))
                     .collect()
             };
-            let history = [(0, slot("up=1 page=1 turn1=1")), (INTERVAL_MS, slot(second))].into();
-            let found: Vec<_> = check(&history, (0, INTERVAL_MS))
+            let first = format!("up=1 page=1 {}=1", turn_of(target, 1));
+            let history = [(0, slot(&first)), (INTERVAL_MS, slot(second))].into();
+            let found: Vec<_> = check(target, &history, (0, INTERVAL_MS))
                 .into_iter()
                 .map(|(rule, _)| rule)
                 .collect();

@@ -14,11 +14,13 @@ use tokio::time::sleep;
 
 use super::now_ms;
 use crate::checker::Violation;
-use crate::checker::scrapes::{History, INTERVAL_MS, Span, TURNS, check};
+use crate::checker::scrapes::{History, INTERVAL_MS, Span, check, is_steady, turn_of};
 use crate::wait;
 
 /// Pages are slow, so that many are under way when a shard changes its leader.
 const PAGE_TAKES: Duration = Duration::from_millis(1_500);
+/// A scrape waits for others only in the first third of its slot.
+const STEADY_PAGE_TAKES: Duration = Duration::from_millis(1_000);
 const STALE_NAN_BITS: u64 = 0x7ff0_0000_0000_0002;
 /// How long it may take until all targets are scraped, or none is.
 const LIMIT: Duration = Duration::from_secs(120);
@@ -103,7 +105,7 @@ impl Scrapes {
         for target in 0..self.targets {
             let history = histories.remove(&target).unwrap_or_default();
             slots.stored += history.range(span.0..=span.1).count();
-            for (rule, time_ms) in check(&history, span) {
+            for (rule, time_ms) in check(target, &history, span) {
                 // A cluster that is starved of CPU stores nothing in time. That excuses what is missing, never what is wrong.
                 let is_stalled = stalls
                     .iter()
@@ -190,19 +192,25 @@ async fn probe(client: Client, stalls: Arc<Mutex<Vec<Span>>>) {
 
 /// All targets, each at its path.
 async fn serve(listener: TcpListener) {
-    let pages = Arc::<Mutex<BTreeMap<String, u64>>>::default();
+    let pages = Arc::<Mutex<BTreeMap<u64, u64>>>::default();
     while let Ok((stream, _)) = listener.accept().await {
         let (pages, mut lines) = (pages.clone(), BufReader::new(stream).lines());
         tokio::spawn(async move {
             while let Some(line) = lines.next_line().await? {
-                if line.starts_with("GET ") {
+                let path = line.strip_prefix("GET /").and_then(|rest| rest.split(' ').next());
+                if let Some(target) = path.and_then(|path| path.parse::<u64>().ok()) {
                     let page = *pages
                         .lock()
-                        .entry(line)
+                        .entry(target)
                         .and_modify(|page| *page += 1)
                         .or_default();
-                    sleep(PAGE_TAKES).await;
-                    let body = format!("page {page}\nturn{} {page}\n", page % TURNS);
+                    sleep(if is_steady(target) {
+                        STEADY_PAGE_TAKES
+                    } else {
+                        PAGE_TAKES
+                    })
+                    .await;
+                    let body = format!("page {page}\n{} {page}\n", turn_of(target, page));
                     let answer = format!(
                         "HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ncontent-length: {}\r\n\r\n{body}",
                         body.len()
