@@ -261,7 +261,8 @@ section! {
         pub linger: Duration = Duration::from_millis(10),
         /// How much longer a write may wait for others if that doesn't hold up its sender, which saves CPU at
         /// low rates. A request waits at most a fifth of the time for which its connection was idle before it.
-        /// The node's own samples, such as scrapes, wait up to five times this long. 0s turns both off.
+        /// The node's own metrics and pushed groups wait up to five times this long, and scrapes up to 1s.
+        /// 0s turns all of these waits off. At most 100ms.
         pub idle_linger: Duration = Duration::from_millis(50),
         /// Maximum number of series whose ids this node caches, at 34 bytes each. Keep it above twice the
         /// number of series that the node receives, or samples cost more CPU. 0 means as many as fit into a

@@ -212,6 +212,11 @@ fn each_contradiction_is_named_with_its_line() {
         ),
         (
             ONE,
+            "write:\n  idle_linger: 101ms\n",
+            "q.yaml:4:3: write.idle_linger: expected at most 100ms, found 101ms",
+        ),
+        (
+            ONE,
             "kafka: {topics: a=influx}\n",
             "q.yaml:3:9: kafka.topics: expected kafka.brokers",
         ),

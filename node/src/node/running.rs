@@ -187,6 +187,7 @@ impl Core for Node {
         async {
             tokio::join!(
                 self.public.close(),
+                self.features.scraping.end_waits(),
                 cluster::announce_shutdown(&self.groups.peers)
             )
         }

@@ -321,7 +321,7 @@ impl Checker<'_> {
         self.at_most(
             "write.idle_linger",
             &write.idle_linger,
-            Duration::from_millis(200),
+            Duration::from_millis(100),
         );
         self.ordered(
             ("raft.election_timeout_max", &config.raft.election_timeout_max),

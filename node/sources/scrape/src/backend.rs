@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_series::Labels;
@@ -112,15 +113,20 @@ pub trait Backend: Send + Sync + 'static {
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>>;
 
+    /// Whether writes of [`Backend::store_in_term`] may wait for each other.
+    fn shares_rounds(&self) -> bool {
+        false
+    }
+
     /// Like [`Backend::store`], but fails unless this scraper still owns the target in `term` when the request is stored.
-    /// If it `may_wait`, the write shares the next round of replication with others. Nothing happens until the future is
-    /// polled. `None`: the backend has no such writes.
+    /// With the target's `interval`, the write shares the next round of replication with others. Nothing happens until the
+    /// future is polled. `None`: the backend has no such writes.
     fn store_in_term<'a>(
         &'a self,
         _key: &'a TargetKey,
         _request: &'a [u8],
         _term: u64,
-        _may_wait: bool,
+        _interval: Option<Duration>,
     ) -> Option<BoxFuture<'a, Result<Option<Refusal>, BackendError>>> {
         None
     }

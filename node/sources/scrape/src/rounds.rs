@@ -1,36 +1,43 @@
 //! Lets the scrapes of many targets share a round of replication, which costs far more than a scrape's samples do.
 //!
-//! A scrape begins at its slot, so its timestamp is exact. Only its write waits, for the next multiple of a period of
-//! the wall clock. All nodes then write together, and each shard needs one entry.
+//! A scrape begins at its slot, so its timestamp is exact. Only its write waits, until just before the next multiple of a
+//! period of the wall clock. All nodes then write together, and each shard needs one entry.
 
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
 use crate::keys::duration;
 
-/// Each period divides the longer ones, so that targets with different intervals share rounds too.
-const PERIODS_MS: [i64; 3] = [2_000, 1_000, 500];
+/// Each period divides a second. Rules are evaluated on whole seconds, and would miss the scrapes that wait across one.
+const PERIODS_MS: [i64; 2] = [1_000, 500];
 /// An interval is at least this many periods long.
 const PERIODS_PER_INTERVAL: i64 = 7;
-/// The wait ends this long before the round, so that the requests are decoded in time for it.
-const LEAD_MS: i64 = 30;
+/// The wait ends this long before the multiple. By default, the write path then releases the decoded requests 52 ms
+/// before it, which leaves time to commit them.
+const LEAD_MS: i64 = 80;
 /// How much may wait. With more, a round is cheap for its size, and decoding it all at once would delay other work.
-const WAITING_BYTES: usize = 8 << 20;
+const WAITING_BYTES: u32 = 8 << 20;
+/// How long a shutdown waits for the writes, which may have no majority.
+const END_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The scrapes that wait for a round.
 pub(crate) struct Rounds {
     bytes: Semaphore,
+    ended: CancellationToken,
 }
 
 impl Rounds {
     pub(crate) fn new() -> Rounds {
         Rounds {
-            bytes: Semaphore::new(WAITING_BYTES),
+            bytes: Semaphore::new(WAITING_BYTES as usize),
+            ended: CancellationToken::new(),
         }
     }
 
-    /// How long a request of this size waits, and the permit to hold meanwhile. `None`: it is stored immediately.
+    /// How long a request of this size waits, and the permit to hold until it is stored. `None`: it doesn't wait.
     pub(crate) fn join(
         &self,
         bytes: usize,
@@ -38,6 +45,9 @@ impl Rounds {
         interval_ms: i64,
         now_ms: i64,
     ) -> Option<(Duration, SemaphorePermit<'_>)> {
+        if self.ended.is_cancelled() {
+            return None;
+        }
         let period_ms = PERIODS_MS
             .into_iter()
             .find(|period_ms| period_ms * PERIODS_PER_INTERVAL <= interval_ms)?;
@@ -48,6 +58,17 @@ impl Rounds {
         }
         let permit = self.bytes.try_acquire_many(u32::try_from(bytes).ok()?).ok()?;
         Some((duration(wait_ms), permit))
+    }
+
+    /// Waits for the time that [`Rounds::join`] has given, or until [`Rounds::end`].
+    pub(crate) async fn wait(&self, time: Duration) {
+        self.ended.run_until_cancelled(sleep(time)).await;
+    }
+
+    /// Ends all waits, also future ones, and gives the requests that waited some time to be stored.
+    pub(crate) async fn end(&self) {
+        self.ended.cancel();
+        drop(timeout(END_TIMEOUT, self.bytes.acquire_many(WAITING_BYTES)).await);
     }
 }
 
@@ -66,21 +87,39 @@ mod tests {
         let longest = |interval_ms| (0..2_000).filter_map(|at| wait_ms(at, interval_ms, at)).max();
         assert_eq!(
             [1_000, 3_499, 3_500, 7_000, 15_000, 3_600_000].map(longest),
-            [None, None, Some(499), Some(999), Some(1_999), Some(1_999)]
+            [None, None, Some(499), Some(999), Some(999), Some(999)]
         );
     }
 
     #[test]
+    fn no_write_waits_across_a_second_unless_it_began_just_before() {
+        for interval_ms in [5_000, 15_000, 60_000] {
+            for at in 0..=920 {
+                let end = at as u128 + wait_ms(at, interval_ms, at).unwrap();
+                assert!([420, 920].contains(&end), "{at} {end}");
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_that_hangs_delays_the_end_for_a_limited_time() {
+        let (rounds, began) = (Rounds::new(), tokio::time::Instant::now());
+        let _hanging = rounds.join(1, 0, 15_000, 0).unwrap();
+        rounds.end().await;
+        assert_eq!(began.elapsed().as_secs(), END_TIMEOUT.as_secs());
+    }
+
+    #[test]
     fn no_write_waits_beyond_a_third_of_its_slot() {
-        assert_eq!(wait_ms(970, 15_000, 5_000), Some(970));
-        assert_eq!(wait_ms(969, 15_000, 5_000), None);
+        assert_eq!(wait_ms(920, 15_000, 5_000), Some(920));
+        assert_eq!(wait_ms(919, 15_000, 5_000), None);
     }
 
     #[test]
     fn only_so_many_bytes_wait() {
         let rounds = Rounds::new();
         let join = |bytes| rounds.join(bytes, 0, 15_000, 0);
-        let all = join(WAITING_BYTES);
+        let all = join(WAITING_BYTES as usize);
         assert!(all.is_some() && join(1).is_none());
         drop(all);
         assert!(join(1).is_some());

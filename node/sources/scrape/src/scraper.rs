@@ -152,6 +152,11 @@ impl Scraper {
         &self.shared.metrics
     }
 
+    /// Stores the scrapes that wait for others, and lets no later one wait. It takes at most a second.
+    pub async fn end_waits(&self) {
+        self.shared.rounds.end().await;
+    }
+
     /// Ends all scraping permanently. It writes no stale markers, because the targets still exist.
     pub fn stop(&self) {
         self.stop.cancel();

@@ -8,6 +8,7 @@
 //!
 //! Once an owner has stored some slots in a row, it stores the claim and the samples in one write, which succeeds only
 //! in its term. That write precedes whatever a later owner stores, so it can't come between that one's claim and samples.
+//! A target that replaces this one in a reload has the same term, so the two steps decide between those.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -63,7 +64,7 @@ pub(crate) struct Shared {
     reads: Semaphore,
     /// One permit for each core, because more would only hold more bodies in memory.
     parsers: Semaphore,
-    rounds: Rounds,
+    pub rounds: Rounds,
     same_labels: Mutex<SameLabels>,
 }
 
@@ -381,21 +382,31 @@ impl Slots {
             return None;
         };
         // If another node has stored the slot after all, each of the same series has a value or a marker there already.
-        if self.stored_in_a_row < SLOTS_TO_SETTLE || !scrape.has_same_series {
+        if self.stored_in_a_row < SLOTS_TO_SETTLE || !scrape.has_same_series || self.shares_labels() {
             return None;
         }
         let Shared { backend, rounds, .. } = &*self.shared;
         let request = [claim.as_slice(), samples.as_slice()].concat();
-        let round = rounds.join(request.len(), slot_ms, self.target.interval_ms, backend.now_ms());
-        let write = backend.store_in_term(&self.key, &request, term?, round.is_some())?;
+        let interval_ms = self.target.interval_ms;
+        let round = backend
+            .shares_rounds()
+            .then(|| rounds.join(request.len(), slot_ms, interval_ms, backend.now_ms()))
+            .flatten();
+        let interval = round.is_some().then(|| duration(interval_ms));
+        let write = backend.store_in_term(&self.key, &request, term?, interval)?;
         let written = async {
-            if let Some((wait, _permit)) = round {
-                sleep(wait).await;
+            if let Some((time, _)) = &round {
+                rounds.wait(*time).await;
+                // A reload starts the new target before it removes the old one.
+                if self.shares_labels() {
+                    return None;
+                }
             }
             write.await.ok()
         };
         tokio::select! {
             biased;
+            () = self.removed() => None,
             _ = self.term_other_than(term) => None,
             written = written => written,
         }

@@ -109,14 +109,18 @@ impl Backend for ClusterBackend {
         self.write(key, request, None, Pace::Prompt).boxed()
     }
 
+    fn shares_rounds(&self) -> bool {
+        !self.0.config.write.idle_linger.is_zero()
+    }
+
     fn store_in_term<'a>(
         &'a self,
         key: &'a TargetKey,
         request: &'a [u8],
         term: u64,
-        may_wait: bool,
+        interval: Option<Duration>,
     ) -> Option<BoxFuture<'a, Result<Option<Refusal>, BackendError>>> {
-        let pace = if may_wait { Pace::Background } else { Pace::Prompt };
+        let pace = interval.map_or(Pace::Prompt, Pace::AfterIdle);
         Some(self.write(key, request, Some(term), pace).boxed())
     }
 

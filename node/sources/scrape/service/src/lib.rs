@@ -96,6 +96,11 @@ impl Scraping {
         self.scraper.clone()
     }
 
+    /// Stores the scrapes that wait for others, and lets no more wait. A shutdown does this while the node still leads.
+    pub async fn end_waits(&self) {
+        self.scraper.end_waits().await;
+    }
+
     /// Stops all scraping, for the shutdown. It writes no stale markers, because other nodes take the targets over.
     pub fn stop(&self) {
         self.scraper.stop();

@@ -19,10 +19,12 @@ struct Store {
     /// For each write of `up`, also a repeated one: the node's name, or `-` for a stale marker.
     writers: BTreeMap<i64, String>,
     write_takes: Duration,
+    read_takes: Duration,
     /// When each write began.
     writes_ms: Vec<i64>,
     /// Whether nodes have [`Backend::store_in_term`].
     checks_terms: bool,
+    shares_rounds: bool,
     owners: &'static str,
     /// This node's claims are stored, and nothing else.
     stuck: Option<char>,
@@ -90,12 +92,16 @@ impl Backend for Node {
         })
     }
 
+    fn shares_rounds(&self) -> bool {
+        self.1.lock().shares_rounds
+    }
+
     fn store_in_term<'a>(
         &'a self,
         key: &'a TargetKey,
         request: &'a [u8],
         _: u64,
-        _: bool,
+        _: Option<Duration>,
     ) -> Option<BoxFuture<'a, Result<Option<Refusal>, BackendError>>> {
         if !self.1.lock().checks_terms {
             return None;
@@ -115,21 +121,27 @@ impl Backend for Node {
         labels: &'a Labels,
         (from, to): (i64, i64),
     ) -> BoxFuture<'a, Result<Vec<Stored>, BackendError>> {
-        let store = self.1.lock();
-        let mut last = BTreeMap::new();
-        for ((series, time_ms), value) in &store.samples {
-            if (from..=to).contains(time_ms)
-                && labels.iter().all(|label| series.iter().any(|own| own == label))
-            {
-                last.insert(series.clone(), (*time_ms, *value));
+        Box::pin(async move {
+            let takes = self.1.lock().read_takes;
+            if !takes.is_zero() {
+                sleep(takes).await;
             }
-        }
-        let found = last.into_iter().map(|(labels, (time_ms, value))| Stored {
-            labels,
-            time_ms,
-            value,
-        });
-        Box::pin(async { Ok(found.collect()) })
+            let store = self.1.lock();
+            let mut last = BTreeMap::new();
+            for ((series, time_ms), value) in &store.samples {
+                if (from..=to).contains(time_ms)
+                    && labels.iter().all(|label| series.iter().any(|own| own == label))
+                {
+                    last.insert(series.clone(), (*time_ms, *value));
+                }
+            }
+            let found = last.into_iter().map(|(labels, (time_ms, value))| Stored {
+                labels,
+                time_ms,
+                value,
+            });
+            Ok(found.collect())
+        })
     }
 }
 
@@ -138,13 +150,17 @@ struct World(Arc<Mutex<Store>>, [Scraper; 2]);
 impl World {
     /// A second after a slot has begun. Slots are a minute long.
     async fn new() -> World {
+        World::with_job(JOB).await
+    }
+
+    async fn with_job(keys: &str) -> World {
         let (store, began) = (Arc::<Mutex<Store>>::default(), Instant::now());
         let scrapers =
             ['a', 'b'].map(|name| Scraper::new(Arc::new(Node(name, store.clone(), began)), OPTIONS));
         let world = World(store, scrapers);
-        world.configure(JOB);
+        world.configure(keys);
         sleep(crate::keys::duration(
-            target(&read(JOB).unwrap().jobs[0]).slot_ms(59_999) + 1_000,
+            target(&read(keys).unwrap().jobs[0]).slot_ms(59_999) + 1_000,
         ))
         .await;
         world
@@ -180,10 +196,18 @@ async fn two_owners_store_each_slot_once() {
     assert_eq!(world.history().replace('b', "a"), "a a a a");
 }
 
+/// [`JOB`] with a path whose slots begin early in a second, so that its scrapes wait for more than 400 ms.
+fn waiting_job() -> String {
+    let is_early = |keys: &String| target(&read(keys).unwrap().jobs[0]).slot_ms(59_999) % 1_000 < 500;
+    let mut jobs = (0..100).map(|path| format!("{JOB}, metrics_path: /m{path}"));
+    jobs.find(is_early).unwrap()
+}
+
 /// A world in which `a` has stored three slots, and has just scraped for the fourth.
 async fn settled() -> World {
-    let world = World::new().await;
+    let world = World::with_job(&waiting_job()).await;
     world.0.lock().checks_terms = true;
+    world.0.lock().shares_rounds = true;
     world.run("a", 3).await;
     sleep(Duration::from_millis(59_010)).await;
     assert_eq!(world.history(), "a a a");
@@ -198,9 +222,43 @@ async fn a_settled_owner_stores_a_slot_in_one_write_just_before_a_round() {
     let writes_ms = world.0.lock().writes_ms.clone();
     assert_eq!(writes_ms.len(), 2 + 2 + 1 + 1);
     assert!(
-        writes_ms[4..].iter().all(|ms| ms % 2_000 >= 1_970),
+        writes_ms[4..].iter().all(|ms| (920..925).contains(&(ms % 1_000))),
         "{writes_ms:?}"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_scrape_waits_if_the_backend_shares_no_rounds() {
+    let world = settled().await;
+    world.0.lock().shares_rounds = false;
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(world.history(), "a a a a a");
+    assert_eq!(world.0.lock().writes_ms.len(), 2 + 2 + 1 + 1 + 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_stores_the_scrape_that_waits_and_lets_no_other_wait() {
+    let world = settled().await;
+    world.0.lock().write_takes = Duration::from_millis(5);
+    let began = Instant::now();
+    world.1[0].end_waits().await;
+    assert_eq!(world.history(), "a a a a");
+    assert!(began.elapsed() < Duration::from_millis(10));
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(world.history(), "a a a a a");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_target_that_is_replaced_while_it_waits_claims_its_slot_at_once() {
+    let world = settled().await;
+    // The claims of one node are equal here, so the new target has to come second.
+    world.0.lock().read_takes = Duration::from_millis(50);
+    world.configure(&format!("{}, scrape_timeout: 5s", waiting_job()));
+    sleep(Duration::from_millis(20)).await;
+    assert_eq!(world.history(), "a a a a");
+    assert_eq!(world.0.lock().writes_ms.len(), 2 + 2 + 1 + 2);
+    sleep(Duration::from_secs(62)).await;
+    assert_eq!(world.history(), "a a a a a");
 }
 
 #[tokio::test(start_paused = true)]
