@@ -6,6 +6,7 @@ use std::time::Duration;
 use openraft::{AsyncRuntime, Instant};
 use parking_lot::Mutex;
 
+use crate::activity::{LastTime, SharedTime};
 use crate::position::ReplicaId;
 
 /// The confirmations of one replica.
@@ -15,10 +16,12 @@ pub(crate) struct Confirmations<R: AsyncRuntime> {
 }
 
 struct State<I> {
-    /// The term that `leadership` and `members` are about.
+    /// The term that the confirmations are about.
     term: u64,
     /// On a follower, when it last confirmed its leader. On a leader, when it sent what a majority last confirmed.
-    leadership: Option<I>,
+    leadership: LastTime<I>,
+    /// On a leader, when it sent what all members last confirmed.
+    all_members: LastTime<I>,
     /// On a leader, when it sent what each member last confirmed.
     members: Vec<(ReplicaId, I)>,
     /// What was sent until then doesn't count, because the group has sent heartbeats of its own.
@@ -27,14 +30,19 @@ struct State<I> {
     answered_at: Option<I>,
 }
 
-impl<I> State<I> {
+impl<I: Ord + Copy> State<I> {
     /// Goes on to `term` if it is newer. Returns whether the record is about it.
     fn enter(&mut self, term: u64) -> bool {
         if term > self.term {
-            (self.term, self.leadership) = (term, None);
-            self.members.clear();
+            (self.term, self.leadership) = (term, LastTime::new(None));
+            self.forget_members();
         }
         term == self.term
+    }
+
+    fn forget_members(&mut self) {
+        self.members.clear();
+        self.all_members = LastTime::new(None);
     }
 }
 
@@ -43,7 +51,8 @@ impl<R: AsyncRuntime> Confirmations<R> {
     pub(crate) fn new(lease: Duration) -> Self {
         let state = State {
             term: 0,
-            leadership: None,
+            leadership: LastTime::new(None),
+            all_members: LastTime::new(None),
             members: Vec::new(),
             woken_at: None,
             answered_at: None,
@@ -54,11 +63,21 @@ impl<R: AsyncRuntime> Confirmations<R> {
         }
     }
 
-    /// Notes that this follower has confirmed the leader of `term`.
-    pub(crate) fn follow(&self, term: u64) {
+    /// Notes that this follower has confirmed the leader of `term`, and does so again whenever `heard` rises.
+    pub(crate) fn follow(&self, term: u64, heard: &SharedTime<R::Instant>) {
         let mut state = self.state.lock();
         if state.enter(term) {
-            state.leadership = Some(R::Instant::now());
+            state.leadership.raise(R::Instant::now());
+            state.leadership.share(heard);
+        }
+    }
+
+    /// Notes that all members have confirmed this leader of `term` whenever `confirmed` rises.
+    pub(crate) fn lead(&self, term: u64, confirmed: &SharedTime<R::Instant>) {
+        let mut state = self.state.lock();
+        if state.enter(term) {
+            state.leadership.share(confirmed);
+            state.all_members.share(confirmed);
         }
     }
 
@@ -90,7 +109,7 @@ impl<R: AsyncRuntime> Confirmations<R> {
         };
         let has_quorum = voters.into_iter().all(is_majority);
         if has_quorum {
-            state.leadership = state.leadership.max(Some(sent));
+            state.leadership.raise(sent);
         }
         has_quorum
     }
@@ -98,21 +117,22 @@ impl<R: AsyncRuntime> Confirmations<R> {
     /// Forgets what the members have confirmed, so that openraft's next heartbeats reach them.
     pub(crate) fn wake(&self) {
         let mut state = self.state.lock();
-        state.members.clear();
+        state.forget_members();
         state.woken_at = Some(R::Instant::now());
     }
 
     /// Whether the leader of `term` was confirmed within a lease.
     pub(crate) fn holds_lease(&self, term: u64) -> bool {
         let state = self.state.lock();
-        state.term == term && state.leadership.is_some_and(|at| at.elapsed() < self.lease)
+        state.term == term && state.leadership.get().is_some_and(|at| at.elapsed() < self.lease)
     }
 
     /// Whether a heartbeat of openraft to `member` needs no message, because that has confirmed within a lease.
     pub(crate) fn answer_for(&self, term: u64, member: ReplicaId) -> bool {
         let mut state = self.state.lock();
-        let is_fresh = |(id, at): &(ReplicaId, R::Instant)| *id == member && at.elapsed() < self.lease;
-        let answers = state.term == term && state.members.iter().any(is_fresh);
+        let own = state.members.iter().find(|(id, _)| *id == member);
+        let last = state.all_members.get().max(own.map(|(_, at)| *at));
+        let answers = state.term == term && last.is_some_and(|at| at.elapsed() < self.lease);
         if answers {
             state.answered_at = Some(R::Instant::now());
         }

@@ -8,10 +8,12 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
+use crate::activity::{LastTime, SharedTime};
+
 /// The newest sign of a quorum: on a leader, an acknowledgement by a majority; on a follower, a
 /// heartbeat of its leader.
 pub(crate) struct Contact<R: AsyncRuntime> {
-    last: Mutex<R::Instant>,
+    last: Mutex<LastTime<R::Instant>>,
     /// This replica is the only voter, so it is its own quorum.
     alone: AtomicBool,
     leads: AtomicBool,
@@ -21,41 +23,57 @@ pub(crate) struct Contact<R: AsyncRuntime> {
     renewed: Notify,
     /// Whether a leader was ever heard of.
     heard: AtomicBool,
-    /// Whether the leader's last message was a node heartbeat, which openraft hasn't seen.
-    by_node_heartbeat: AtomicBool,
+    /// When openraft last heard of the leader. It doesn't see node heartbeats.
+    last_own: Mutex<Option<R::Instant>>,
 }
 
 impl<R: AsyncRuntime> Contact<R> {
     /// Opening counts as contact with a quorum, because the replica has had no time to hear from its peers.
     pub(crate) fn new() -> Self {
         Self {
-            last: Mutex::new(R::Instant::now()),
+            last: Mutex::new(LastTime::new(Some(R::Instant::now()))),
             alone: AtomicBool::new(false),
             leads: AtomicBool::new(false),
             overdue: Notify::new(),
             renewed: Notify::new(),
             heard: AtomicBool::new(false),
-            by_node_heartbeat: AtomicBool::new(false),
+            last_own: Mutex::new(None),
         }
     }
 
     /// Notes a message of the current leader.
     pub(crate) fn heard_now(&self) {
-        self.hear(false);
+        let now = R::Instant::now();
+        *self.last_own.lock() = Some(now);
+        self.hear(now);
     }
 
     /// Notes that a node heartbeat has named the current leader.
     pub(crate) fn heard_by_node_heartbeat(&self) {
-        self.hear(true);
+        self.hear(R::Instant::now());
     }
 
+    /// Whether the leader's last message was a node heartbeat.
     pub(crate) fn is_by_node_heartbeat(&self) -> bool {
-        self.by_node_heartbeat.load(Relaxed)
+        let last = self.last.lock().get();
+        last > *self.last_own.lock()
     }
 
-    fn hear(&self, by_node_heartbeat: bool) {
-        self.by_node_heartbeat.store(by_node_heartbeat, Relaxed);
-        *self.last.lock() = R::Instant::now();
+    /// Has repeated node heartbeats count as contact. Returns whether those were others until now.
+    pub(crate) fn share(&self, shared: &SharedTime<R::Instant>) -> bool {
+        self.last.lock().share(shared)
+    }
+
+    pub(crate) fn shared(&self) -> Option<SharedTime<R::Instant>> {
+        self.last.lock().shared().cloned()
+    }
+
+    fn since_last(&self) -> Duration {
+        self.last.lock().get().map_or(Duration::MAX, |at| at.elapsed())
+    }
+
+    fn hear(&self, now: R::Instant) {
+        self.last.lock().raise(now);
         self.heard.store(true, Relaxed);
         self.renewed.notify_waiters();
     }
@@ -67,7 +85,7 @@ impl<R: AsyncRuntime> Contact<R> {
 
     /// How long until the leader's last message is `limit` old; `None` if it is that old already.
     pub(crate) fn heard_within(&self, limit: Duration) -> Option<Duration> {
-        let left = limit.saturating_sub(self.last.lock().elapsed());
+        let left = limit.saturating_sub(self.since_last());
         (self.heard.load(Relaxed) && !left.is_zero()).then_some(left)
     }
 
@@ -99,12 +117,8 @@ impl<R: AsyncRuntime> Contact<R> {
 
     /// Notes that a majority has acknowledged what this leader sent at `sent`.
     pub(crate) fn acknowledged(&self, sent: R::Instant) {
-        let mut last = self.last.lock();
-        if *last < sent {
-            *last = sent;
-            drop(last);
-            self.renewed.notify_waiters();
-        }
+        self.last.lock().raise(sent);
+        self.renewed.notify_waiters();
     }
 
     /// Whether this replica is its own quorum.
@@ -115,7 +129,7 @@ impl<R: AsyncRuntime> Contact<R> {
     pub(crate) fn age(&self) -> Duration {
         match self.is_alone() {
             true => Duration::ZERO,
-            false => self.last.lock().elapsed(),
+            false => self.since_last(),
         }
     }
 }

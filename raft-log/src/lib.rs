@@ -6,6 +6,7 @@
 //!
 //! `docs/reference/formats.md` describes the bytes, `docs/internals/invariants.md` what always holds (RFT-n).
 
+mod activity;
 mod beats;
 mod bucket;
 mod config;

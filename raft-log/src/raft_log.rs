@@ -12,14 +12,14 @@ use openraft::AsyncRuntime;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
+use crate::activity::Activity;
 use crate::beats::Beats;
 use crate::bucket::TokenBucket;
 use crate::config::{GroupConfig, LogOptions};
 use crate::group::{Group, LeftAsk, OnGroupFatal, OpenError, Parts};
-use crate::liveness::Liveness;
+use crate::liveness::{HeartbeatReceiver, Liveness};
 use crate::log::{DeviceOp, LogDevice, LogWriter, OnFatal, RiderRow, WriterStats};
 use crate::machine::StateMachine;
-use crate::net::frame::{GroupHeartbeat, Unconfirmed};
 use crate::net::{
     Control, Network, NetworkError, OnContradiction, Room, Target, TransferStats, Transfers, frame,
 };
@@ -63,7 +63,9 @@ pub struct RaftLog<R: AsyncRuntime = TokioRuntime> {
     groups: RwLock<Groups<R>>,
     groups_changed: watch::Sender<()>,
     beats: Beats<R::Instant>,
+    activity: Arc<Activity>,
     liveness: Liveness<R>,
+    heartbeats: HeartbeatReceiver<R>,
 }
 
 struct Groups<R: AsyncRuntime> {
@@ -105,8 +107,11 @@ impl<R: AsyncRuntime> RaftLog<R> {
             open: HashMap::new(),
             shut_down: false,
         });
+        let activity = Arc::new(Activity::new(writer.stalled()));
         Ok(Self {
-            liveness: Liveness::start(network.clone()),
+            liveness: Liveness::start(network.clone(), activity.clone(), beats),
+            heartbeats: HeartbeatReceiver::new(activity.clone()),
+            activity,
             device,
             network,
             writer,
@@ -150,7 +155,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             transfers: self.transfers.clone(),
             tail_bytes: self.options.tail_bytes,
             beats: self.beats,
-            rescheduled: self.liveness.rescheduled.clone(),
+            activity: self.activity.clone(),
             stalled: self.writer.stalled(),
             on_group_fatal: self.hooks.on_group_fatal.clone(),
             on_contradiction: self.hooks.on_contradiction.clone(),
@@ -309,7 +314,10 @@ impl<R: AsyncRuntime> RaftLog<R> {
             .ok_or_else(|| NetworkError::Refused(format!("control message of unknown kind {kind}")))?;
         let open = || self.group(group, replica);
         match kind {
-            Control::NodeHeartbeat => self.answer_node_heartbeat(&payload),
+            Control::NodeHeartbeat => {
+                let replica = |log| self.groups.read().open.get(&log).cloned().flatten();
+                self.heartbeats.answer(&payload, replica)
+            }
             Control::Heartbeat => open()?.inner.server.heartbeat(payload).await,
             Control::Vote | Control::PreVote => open()?.inner.server.vote(kind, payload).await,
             Control::TransferLeader => open()?.inner.server.transfer_leader(payload).await,
@@ -324,21 +332,6 @@ impl<R: AsyncRuntime> RaftLog<R> {
                 Ok(Bytes::new())
             }
         }
-    }
-
-    fn answer_node_heartbeat(&self, payload: &[u8]) -> Result<Bytes, NetworkError> {
-        let refused = |error: frame::FrameError| NetworkError::Refused(error.to_string());
-        let heartbeats: Vec<GroupHeartbeat> = frame::decode(payload).map_err(refused)?;
-        let groups = self.groups.read();
-        let mut unconfirmed = Unconfirmed::new();
-        for (position, heartbeat) in (0..).zip(&heartbeats) {
-            let (group, replica) = (heartbeat.group, heartbeat.member);
-            match groups.open.get(&LogKey { group, replica }) {
-                Some(Some(open)) if open.inner.confirm(heartbeat) => {}
-                _ => unconfirmed.push(position),
-            }
-        }
-        frame::encode(&unconfirmed).map_err(refused)
     }
 
     /// Receives a snapshot from a peer. See [`Network::snapshot`].

@@ -27,6 +27,8 @@ use crate::groups::replicas::Replicas;
 use crate::memory::MemoryBudget;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A peer that has answered within this time, between two rounds of `Hello`, gets Raft's heartbeats.
+const IN_TOUCH: Duration = Duration::from_millis(500);
 /// The shortest time between two rounds of `Hello`.
 const LEAST_PAUSE: Duration = Duration::from_millis(50);
 /// After the disk fell below its reserve, a node still takes this many bytes of commands until space is free again:
@@ -252,10 +254,12 @@ pub async fn probe_peers(
     log: Arc<OnceLock<RaftLog>>,
 ) -> StartError {
     let mut reachable: BTreeMap<u64, bool> = BTreeMap::new();
+    let mut last_batches = 0;
     loop {
         gate.follow_claim(&peers);
         // The probes carry it to the peers.
-        peers.set_fit(gate.check().is_ok());
+        let is_fit = gate.check().is_ok();
+        peers.set_fit(is_fit);
         // The clock is read once, before the probes: it could jump while they are under way.
         let reading = gate.read_clock();
         let calls = peers.greeted().into_iter().map(|node| {
@@ -287,9 +291,20 @@ pub async fn probe_peers(
             }
         }
         let called = async { tokio::join!(peers.unadmitted_call(), tokio::time::sleep(LEAST_PAUSE)) };
+        // A node whose log doesn't grow has little to compare, so it leaves out every other round.
+        let was_idle = std::mem::replace(&mut last_batches, batches) == batches;
+        let next = async {
+            next_round(CHECK_INTERVAL).await;
+            let is_in_touch =
+                |node: &u64| answers.contains_key(node) && peers.answered_within(*node, IN_TOUCH);
+            let is_idle = was_idle && log.get().is_some_and(|log| log.stats().batches == batches);
+            if is_idle && is_fit && gate.check().is_ok() && peers.greeted().iter().all(is_in_touch) {
+                next_round(CHECK_INTERVAL).await;
+            }
+        };
         tokio::select! {
             _ = called => {}
-            () = next_round(CHECK_INTERVAL) => {}
+            () = next => {}
         }
     }
 }

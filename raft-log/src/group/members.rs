@@ -235,7 +235,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
         let _pause = HandOver(&self.inner.handing_over);
         self.catch_up(to, deadline, |now| now.last_log).await?;
-        self.inner.quiescence.note_offer();
+        self.inner.note_offer();
         let offered = self.inner.raft.trigger().transfer_leader(to).await;
         offered.map_err(|fatal| TransferError::Stopped(fatal.to_string()))?;
         let taken = self

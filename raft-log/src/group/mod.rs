@@ -21,6 +21,7 @@ use quorate_fault::mutant;
 use thiserror::Error;
 use tokio::sync::{Notify, RwLock, Semaphore, watch};
 
+use crate::activity::Activity;
 use crate::beats::Beats;
 use crate::config::{ConfigError, GroupConfig};
 use crate::confirmations::Confirmations;
@@ -44,6 +45,7 @@ pub use read_quorum::LastVote;
 pub use status::{GroupStatus, Leadership, Role, WaitError};
 
 pub(crate) use departure::LeftAsk;
+pub(crate) use quiescence::{Confirmation, Standing};
 pub(crate) use status::OnGroupFatal;
 
 /// Why a group could not be opened.
@@ -133,6 +135,7 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     /// True while the log's device does not answer.
     stalled: watch::Receiver<bool>,
     quiescence: quiescence::Quiescence<R>,
+    activity: Arc<Activity>,
     status: watch::Sender<GroupStatus>,
     /// Notified by a task that waits for progress in the status.
     status_wanted: Arc<Notify>,
@@ -147,8 +150,7 @@ pub(crate) struct Parts<R: AsyncRuntime> {
     pub(crate) transfers: Arc<Transfers<R>>,
     pub(crate) tail_bytes: usize,
     pub(crate) beats: Beats<R::Instant>,
-    /// Wakes the task that runs the node's timers.
-    pub(crate) rescheduled: Arc<Notify>,
+    pub(crate) activity: Arc<Activity>,
     pub(crate) stalled: watch::Receiver<bool>,
     pub(crate) on_group_fatal: OnGroupFatal,
     pub(crate) on_contradiction: OnContradiction,
@@ -224,7 +226,8 @@ impl<R: AsyncRuntime> Group<R> {
         let (status, _) = watch::channel(status::initial(log));
         let (leadership, _) = watch::channel(Leadership::from(&*status.borrow()));
         let inner = Arc::new(GroupInner {
-            quiescence: quiescence::Quiescence::new(raft.metrics(), &config, parts.beats, parts.rescheduled),
+            quiescence: quiescence::Quiescence::new(raft.metrics(), &config, parts.beats),
+            activity: parts.activity,
             status_wanted: Arc::default(),
             log,
             raft,

@@ -86,6 +86,7 @@ impl<R: AsyncRuntime> Group<R> {
     pub async fn propose_within(&self, command: Bytes, timeout: Duration) -> Result<Committed, ProposeError> {
         let deadline = R::Instant::now() + timeout;
         let mut permit = self.admit(command.len())?;
+        self.inner.activity.note_change();
         loop {
             if self.inner.is_stalled() {
                 return Err(ProposeError::Stalled);

@@ -19,9 +19,10 @@ use openraft::{AsyncRuntime, Instant, ServerState};
 use parking_lot::Mutex;
 use quorate_fault::mutant;
 use rand::Rng;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Semaphore;
 
 use super::{GroupInner, Role};
+use crate::activity::SharedTime;
 use crate::beats::Beats;
 use crate::config::GroupConfig;
 use crate::log::StoredVote;
@@ -31,11 +32,30 @@ use crate::type_config::{TypeConfig, log_id, position};
 
 type Metrics<R> = RaftMetrics<TypeConfig<R>>;
 
+/// What a group needs of the node's timers while nothing in it changes.
+pub(crate) enum Standing<I> {
+    /// It has to be looked at.
+    Active,
+    /// Its part of the node heartbeats may be repeated.
+    QuiescentLeader,
+    /// Nothing, for as long as this time of its leader's heartbeats keeps rising.
+    QuiescentFollower(SharedTime<I>),
+}
+
+/// What a follower makes of its part of a node heartbeat.
+pub(crate) enum Confirmation {
+    /// It is as the leader says.
+    InStep,
+    /// It follows the leader, and passes the heartbeat on to openraft.
+    CatchingUp,
+    /// The leader has to send a heartbeat of its own.
+    Refused,
+}
+
 /// What the node's timer task knows of a group.
 pub(super) struct Quiescence<R: AsyncRuntime> {
     metrics: WatchReceiverOf<TypeConfig<R>, Metrics<R>>,
     beats: Beats<R::Instant>,
-    rescheduled: Arc<Notify>,
     timers: Mutex<Timers<R::Instant>>,
     /// Held by the task that hands openraft a heartbeat to send, or one that was received. openraft may hang, and
     /// neither the node's timers nor a queue of such tasks must wait for it.
@@ -66,7 +86,6 @@ impl<R: AsyncRuntime> Quiescence<R> {
         metrics: WatchReceiverOf<TypeConfig<R>, Metrics<R>>,
         config: &GroupConfig,
         beats: Beats<R::Instant>,
-        rescheduled: Arc<Notify>,
     ) -> Self {
         let timers = Timers {
             next_heartbeat: None,
@@ -79,46 +98,54 @@ impl<R: AsyncRuntime> Quiescence<R> {
         Self {
             metrics,
             beats,
-            rescheduled,
             timers: Mutex::new(timers),
             sending: Arc::new(Semaphore::new(1)),
             receiving: Arc::new(Semaphore::new(1)),
         }
     }
-
-    /// Has the node's timer task look at the group again, because its role has changed.
-    pub(super) fn reschedule(&self) {
-        self.rescheduled.notify_one();
-    }
-
-    /// openraft's leader gives up for good once it has offered its leadership. Its heartbeats stop, so that the others
-    /// elect a leader even if the offer is lost. Node heartbeats have to stop too.
-    pub(super) fn note_offer(&self) {
-        let term = self.metrics.borrow_watched().current_term;
-        self.timers.lock().offered_in = Some(term);
-    }
 }
 
 impl<R: AsyncRuntime> GroupInner<R> {
-    /// Does what is due at `now`, and returns when to call it next. `send` takes this group's part of node heartbeats.
-    pub(crate) fn run_timers(&self, now: R::Instant, send: impl FnMut(GroupHeartbeat)) -> R::Instant {
+    /// openraft's leader gives up for good once it has offered its leadership. Its heartbeats stop, so that the others
+    /// elect a leader even if the offer is lost. Node heartbeats have to stop too.
+    pub(super) fn note_offer(&self) {
+        let term = self.quiescence.metrics.borrow_watched().current_term;
+        self.quiescence.timers.lock().offered_in = Some(term);
+        self.activity.note_change();
+    }
+
+    /// Does what is due at `now`, and returns when to call it next. `send` takes this group's part of node heartbeats,
+    /// and `confirmed` rises whenever all of those were confirmed.
+    pub(crate) fn run_timers(
+        &self,
+        now: R::Instant,
+        confirmed: &SharedTime<R::Instant>,
+        send: impl FnMut(GroupHeartbeat),
+    ) -> (R::Instant, Standing<R::Instant>) {
         let beat = self.quiescence.beats.next(now, self.config.heartbeat_rest());
         let timers = &mut *self.quiescence.timers.lock();
+        let mut standing = Standing::Active;
         let due = if self.contact.leads() {
             self.set_ticks(timers, false);
             if timers.next_heartbeat.is_none_or(|at| at <= now) {
                 (timers.last_heartbeat, timers.next_heartbeat) = (now, Some(beat));
-                if !self.add_heartbeats(timers, send) {
+                if !self.add_heartbeats(timers, confirmed, send) {
                     self.send_own_heartbeats();
+                } else if timers.busy_at.is_none() {
+                    standing = Standing::QuiescentLeader;
                 }
             }
             timers.next_heartbeat
         } else {
             timers.next_heartbeat = None;
-            Some(now + self.run_election_timer(timers))
+            let left = self.run_election_timer(timers);
+            if let Some(heard) = self.contact.shared().filter(|_| !timers.is_ticking) {
+                standing = Standing::QuiescentFollower(heard);
+            }
+            Some(now + left)
         };
         let quorum_due = self.run_quorum_timer().map(|left| now + left);
-        due.into_iter().chain(quorum_due).fold(beat, Ord::min)
+        (due.into_iter().chain(quorum_due).fold(beat, Ord::min), standing)
     }
 
     /// Turns a follower's ticks on by the time that an election could be due. Returns how long that stays right.
@@ -137,12 +164,18 @@ impl<R: AsyncRuntime> GroupInner<R> {
     fn set_ticks(&self, timers: &mut Timers<R::Instant>, on: bool) {
         if std::mem::replace(&mut timers.is_ticking, on) != on {
             self.raft.runtime_config().tick(on);
+            self.activity.note_change();
             timers.election_timeout = random_election_timeout::<R>(&self.config);
         }
     }
 
     /// Gives `send` a heartbeat for each other member. Returns false if the group has to send its own instead.
-    fn add_heartbeats(&self, timers: &mut Timers<R::Instant>, mut send: impl FnMut(GroupHeartbeat)) -> bool {
+    fn add_heartbeats(
+        &self,
+        timers: &mut Timers<R::Instant>,
+        confirmed: &SharedTime<R::Instant>,
+        mut send: impl FnMut(GroupHeartbeat),
+    ) -> bool {
         let metrics = self.quiescence.metrics.borrow_watched();
         let (ServerState::Leader, Some(members)) = (metrics.state, &metrics.replication) else {
             return false;
@@ -161,6 +194,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         }
         let commit = metrics.cluster_committed.as_ref().map(position);
         self.peers.told.note(commit);
+        self.peers.confirmations.lead(term, confirmed);
+        self.contact.share(confirmed);
         for (member, matched) in members.iter().filter(|(member, _)| **member != own) {
             send(GroupHeartbeat {
                 group: self.log.group,
@@ -208,12 +243,12 @@ impl<R: AsyncRuntime> GroupInner<R> {
             && soon < *next
         {
             *next = soon;
-            self.quiescence.reschedule();
+            self.activity.reschedule();
         }
     }
 
-    /// Takes this group's part of a node heartbeat. Returns false if the leader has to send one of its own.
-    pub(crate) fn confirm(&self, heartbeat: &GroupHeartbeat) -> bool {
+    /// Takes this group's part of a node heartbeat. `heard` rises whenever that is repeated.
+    pub(crate) fn confirm(&self, heartbeat: &GroupHeartbeat, heard: &SharedTime<R::Instant>) -> Confirmation {
         let vote = StoredVote {
             term: heartbeat.term,
             voted_for: heartbeat.leader,
@@ -227,24 +262,29 @@ impl<R: AsyncRuntime> GroupInner<R> {
         };
         let last = self.view.bounds().1;
         let index = |at: Option<LogPosition>| at.map(|at| at.index);
-        let is_in_step = self.view.vote() == Some(vote)
+        let follows = self.view.vote() == Some(vote)
             && last >= heartbeat.matched
             && index(last) >= index(heartbeat.matched)
             && self.leadership.borrow().role != Role::Stopped
             && !self.is_stalled()
             && self.server.contradictions.check_append(&request).is_ok();
-        if !is_in_step {
-            return false;
+        if !follows {
+            return Confirmation::Refused;
         }
         self.contact.heard_by_node_heartbeat();
-        self.peers.confirmations.follow(heartbeat.term);
+        if self.contact.share(heard) {
+            // The heartbeat that named this group before may come again, and would no longer reach it.
+            self.activity.note_change();
+        }
+        self.peers.confirmations.follow(heartbeat.term, heard);
         let timers = &mut *self.quiescence.timers.lock();
         let lacks_commit = self.view.committed() < heartbeat.commit.min(heartbeat.matched)
             && !mutant!("quiescent_follower_misses_commit");
         // A replica whose ticks are on may be asking for pre-votes, until openraft hears of the leader too.
-        if (lacks_commit || timers.is_ticking)
-            && let Ok(turn) = self.quiescence.receiving.clone().try_acquire_owned()
-        {
+        if !lacks_commit && !timers.is_ticking {
+            return Confirmation::InStep;
+        }
+        if let Ok(turn) = self.quiescence.receiving.clone().try_acquire_owned() {
             let raft = self.raft.clone();
             drop(R::spawn(async move {
                 // If this fails, the next node heartbeat finds the same difference.
@@ -253,7 +293,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
             }));
         }
         self.set_ticks(timers, false);
-        true
+        Confirmation::CatchingUp
     }
 
     /// Renews openraft's lease, without which it appends nothing, if node heartbeats have kept the real one. That takes

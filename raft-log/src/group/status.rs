@@ -208,7 +208,7 @@ pub(super) fn follow<R: AsyncRuntime>(
             let is_only_voter =
                 !status.voters.is_empty() && status.voters.iter().all(|set| *set == [status.replica]);
             if inner.contact.follow(status.role == Role::Leader, is_only_voter) {
-                inner.quiescence.reschedule();
+                inner.activity.reschedule();
             }
             if let Some(sent) = acked.filter(|sent| peers.confirmations.came_from_members(*sent)) {
                 inner.contact.acknowledged(sent);
@@ -264,6 +264,9 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let leadership = Leadership::from(&status);
         let has_changed = self.status.send_if_modified(|last| replace(last, status));
         self.leadership.send_if_modified(|last| replace(last, leadership));
+        if has_changed {
+            self.activity.note_change();
+        }
         has_changed
     }
 }

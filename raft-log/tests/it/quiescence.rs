@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::Instant as _;
 use openraft_rt_sim::SimRuntime;
-use quorate_raft_log::{AsyncRuntime, DeviceOp, LogDevice, LogKey, Role, WriterMode};
+use quorate_raft_log::{AsyncRuntime, DeviceOp, Group, LogDevice, LogKey, Role, WriterMode};
 
 use crate::support::cluster::LIMIT;
 use crate::support::machine::{MachineDisk, TestMachine};
@@ -81,6 +81,28 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
             "{sent} for {pairs} pairs"
         );
         assert_eq!(other_messages(&cluster), before.1);
+
+        // The heartbeats that its node goes on sending don't stand for a leader that has stopped.
+        let ((node, stopped), terms) = (replicas.remove(0), |replicas: &[(Node, Group<Rt>)]| {
+            let terms = replicas.iter().map(|(_, replica)| replica.status().term);
+            terms.collect::<Vec<_>>()
+        });
+        let (before, pre_votes) = (terms(&replicas), cluster.hub.recorded(PRE_VOTE).len());
+        cluster
+            .log(node)
+            .close_group(stopped.group(), stopped.replica())
+            .await;
+        Rt::sleep(4 * BEAT).await;
+        assert!(cluster.hub.recorded(PRE_VOTE).len() > pre_votes);
+        rest().await;
+        let leads = |other: Node| {
+            let replica = cluster.log(other).group(stopped.group(), cluster.replica(other));
+            replica.unwrap().status().role == Role::Leader
+        };
+        assert!(cluster.others(node).into_iter().any(leads));
+        let asked = cluster.hub.recorded(PRE_VOTE).split_off(pre_votes);
+        assert!(asked.iter().all(|(target, _)| target.group == stopped.group()));
+        assert_eq!(terms(&replicas), before);
         cluster.shutdown().await;
     });
 }

@@ -272,12 +272,11 @@ impl Peers {
 
     /// Whether `node` answered lately.
     pub fn reachable(&self, node: u64) -> bool {
-        node == self.own
-            || self
-                .table
-                .read()
-                .get(&node)
-                .and_then(|p| p.answered)
-                .is_some_and(|at| at.elapsed() < REACHABLE_WITHIN)
+        node == self.own || self.answered_within(node, REACHABLE_WITHIN)
+    }
+
+    pub(crate) fn answered_within(&self, node: u64, time: Duration) -> bool {
+        let answered = self.table.read().get(&node).and_then(|peer| peer.answered);
+        answered.is_some_and(|at| at.elapsed() < time)
     }
 }

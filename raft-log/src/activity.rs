@@ -1,0 +1,133 @@
+//! What lets node heartbeats be repeated without a look at each group, so that an idle node's cost doesn't grow with
+//! its groups.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+
+/// All groups are looked at again after this time, even if none has reported a change. openraft reports none if it hangs.
+pub(crate) const RECHECK_AFTER: Duration = Duration::from_secs(2);
+
+/// Tells whether any group of a node has changed.
+pub(crate) struct Activity {
+    changes: AtomicU64,
+    stalled: watch::Receiver<bool>,
+    rescheduled: Notify,
+}
+
+/// The state of a node's groups at some moment. While it is current, none of them has changed.
+#[derive(Clone, Copy)]
+pub(crate) struct Generation(u64);
+
+impl Activity {
+    /// `stalled` says whether the log's device hangs.
+    pub(crate) fn new(stalled: watch::Receiver<bool>) -> Self {
+        Self {
+            changes: AtomicU64::new(0),
+            stalled,
+            rescheduled: Notify::new(),
+        }
+    }
+
+    /// Notes that a group may no longer be as the last heartbeats said.
+    pub(crate) fn note_change(&self) {
+        self.changes.fetch_add(1, SeqCst);
+    }
+
+    /// Has the node's timers run at once, because one may end sooner than its group said.
+    pub(crate) fn reschedule(&self) {
+        self.rescheduled.notify_one();
+    }
+
+    pub(crate) async fn rescheduled(&self) {
+        self.rescheduled.notified().await;
+    }
+
+    /// Take it before looking at the groups.
+    pub(crate) fn generation(&self) -> Generation {
+        Generation(self.changes.load(SeqCst))
+    }
+
+    pub(crate) fn is_current(&self, generation: Generation) -> bool {
+        self.changes.load(SeqCst) == generation.0 && !*self.stalled.borrow()
+    }
+}
+
+/// When some node heartbeats were last confirmed as a whole. All groups that they name share it.
+#[derive(Clone)]
+pub(crate) struct SharedTime<I>(Arc<Mutex<Option<I>>>);
+
+impl<I: Ord + Copy> SharedTime<I> {
+    pub(crate) fn new() -> Self {
+        Self(Arc::default())
+    }
+
+    pub(crate) fn get(&self) -> Option<I> {
+        *self.0.lock()
+    }
+
+    pub(crate) fn raise(&self, to: I) {
+        let mut time = self.0.lock();
+        *time = (*time).max(Some(to));
+    }
+
+    pub(crate) fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+/// The time of a group's last contact of some kind, by itself or as part of repeated node heartbeats.
+pub(crate) struct LastTime<I> {
+    own: Option<I>,
+    shared: Option<SharedTime<I>>,
+}
+
+impl<I: Ord + Copy> LastTime<I> {
+    pub(crate) fn new(own: Option<I>) -> Self {
+        Self { own, shared: None }
+    }
+
+    pub(crate) fn get(&self) -> Option<I> {
+        self.own.max(self.shared.as_ref().and_then(SharedTime::get))
+    }
+
+    pub(crate) fn raise(&mut self, to: I) {
+        self.own = self.own.max(Some(to));
+    }
+
+    /// From now on, the time rises with `shared` and no other. Returns whether that is a change.
+    pub(crate) fn share(&mut self, shared: &SharedTime<I>) -> bool {
+        let is_new = !self.shared.as_ref().is_some_and(|known| known.is(shared));
+        if is_new {
+            (self.own, self.shared) = (self.get(), Some(shared.clone()));
+        }
+        is_new
+    }
+
+    pub(crate) fn shared(&self) -> Option<&SharedTime<I>> {
+        self.shared.as_ref()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_rises_with_what_it_shares_and_never_goes_back() {
+        let (mut last, first, second) = (LastTime::new(Some(1)), SharedTime::new(), SharedTime::new());
+        last.share(&first);
+        assert_eq!(last.get(), Some(1));
+        first.raise(5);
+        last.raise(3);
+        assert_eq!(last.get(), Some(5));
+        last.share(&second);
+        first.raise(9);
+        assert_eq!(last.get(), Some(5));
+        second.raise(6);
+        assert_eq!(last.get(), Some(6));
+    }
+}

@@ -1,0 +1,164 @@
+//! The timers of all groups of a node, and one heartbeat for each peer.
+//!
+//! A *node heartbeat* says, for each group that this node leads and the peer follows, what that group's own heartbeat
+//! would say. The peer compares it with its replica, and answers which groups it can't confirm. Neither side wakes a
+//! group for that, so an idle group is *quiescent*: it has no timer, runs no task, and sends no message. While all groups
+//! of a node are quiescent, the same messages are repeated without a look at them ([`crate::activity`]).
+//!
+//! Nothing is agreed on for this. A group stays quiescent only for as long as its leader goes on naming it and its
+//! followers go on confirming. Every doubt ends in Raft's own heartbeats or in an election (`group/quiescence.rs`).
+
+mod receiver;
+mod sender;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use openraft::async_runtime::Select2;
+use openraft::{AsyncRuntime, Instant};
+use tokio::sync::mpsc;
+
+use crate::activity::{Activity, Generation, RECHECK_AFTER, SharedTime};
+use crate::beats::Beats;
+use crate::group::{Group, GroupInner, Standing};
+use crate::net::{Network, Target};
+pub(crate) use receiver::HeartbeatReceiver;
+use sender::{HeartbeatSender, NodeHeartbeat, Round};
+
+/// How long the task sleeps while there is no group.
+const WITHOUT_GROUPS: Duration = Duration::from_secs(60);
+
+/// The handle of the task that runs a node's timers. The task ends when the handle and all groups are gone.
+pub(crate) struct Liveness<R: AsyncRuntime>(mpsc::UnboundedSender<Weak<GroupInner<R>>>);
+
+impl<R: AsyncRuntime> Liveness<R> {
+    pub(crate) fn start(
+        network: Arc<dyn Network>,
+        activity: Arc<Activity>,
+        beats: Beats<R::Instant>,
+    ) -> Self {
+        let (sender, opened) = mpsc::unbounded_channel();
+        let timers = Timers {
+            sender: Arc::new(HeartbeatSender::new(network, activity.clone())),
+            activity,
+            beats,
+            groups: Vec::new(),
+            idle: None,
+        };
+        drop(R::spawn(timers.run(opened)));
+        Self(sender)
+    }
+
+    /// Runs the timers of a group for as long as it exists.
+    pub(crate) fn add(&self, group: &Group<R>) {
+        // The task outlives this handle, unless the runtime is stopping.
+        let _ = self.0.send(Arc::downgrade(&group.inner));
+    }
+}
+
+struct Timers<R: AsyncRuntime> {
+    sender: Arc<HeartbeatSender>,
+    activity: Arc<Activity>,
+    beats: Beats<R::Instant>,
+    groups: Vec<Weak<GroupInner<R>>>,
+    /// Set if all groups were quiescent at the last look.
+    idle: Option<Idle<R>>,
+}
+
+/// All that has to be done while no group changes.
+struct Idle<R: AsyncRuntime> {
+    generation: Generation,
+    until: R::Instant,
+    /// The time between two rounds.
+    rest: Duration,
+    round: Arc<Round<R>>,
+    /// When the leaders of the other groups were last heard of, and how long they may be silent.
+    leaders: Vec<(SharedTime<R::Instant>, Duration)>,
+}
+
+impl<R: AsyncRuntime> Timers<R> {
+    async fn run(mut self, mut opened: mpsc::UnboundedReceiver<Weak<GroupInner<R>>>) {
+        let mut is_closed = false;
+        while !is_closed || !self.groups.is_empty() {
+            let now = R::Instant::now();
+            let due = self.repeat(now).unwrap_or_else(|| self.look_at_groups(now));
+            let next = async {
+                match is_closed {
+                    true => std::future::pending().await,
+                    false => opened.recv().await,
+                }
+            };
+            match R::timeout_at(due, R::select2(next, self.activity.rescheduled())).await {
+                Ok(Select2::First(Some(group))) => self.groups.push(group),
+                Ok(Select2::First(None)) => is_closed = true,
+                Ok(Select2::Second(())) => {}
+                Err(_) => continue,
+            }
+            self.idle = None;
+        }
+    }
+
+    /// Sends the last heartbeats again if nothing else can be due before the next ones. Returns when those are due.
+    fn repeat(&self, now: R::Instant) -> Option<R::Instant> {
+        let idle = self.idle.as_ref()?;
+        let beat = self.beats.next(now, idle.rest);
+        let is_heard = |(heard, silence): &(SharedTime<R::Instant>, Duration)| {
+            heard.get().is_some_and(|at| beat <= at + *silence)
+        };
+        let still_holds = now < idle.until
+            && self.activity.is_current(idle.generation)
+            && idle.leaders.iter().all(is_heard);
+        still_holds.then(|| {
+            self.sender.repeat(&idle.round, now);
+            beat
+        })
+    }
+
+    /// Does what is due in each group, and returns when to do so again.
+    fn look_at_groups(&mut self, now: R::Instant) -> R::Instant {
+        let (generation, confirmed) = (self.activity.generation(), SharedTime::new());
+        let (mut due, mut rest, mut is_idle) = (now + WITHOUT_GROUPS, WITHOUT_GROUPS, true);
+        let (mut messages, mut leaders) = (BTreeMap::new(), Vec::<(SharedTime<_>, Duration)>::new());
+        self.groups.retain(|weak| {
+            let Some(group) = weak.upgrade() else { return false };
+            let (next, standing) = group.run_timers(now, &confirmed, |heartbeat| {
+                let target = Target {
+                    group: heartbeat.group,
+                    replica: heartbeat.member,
+                };
+                let peer = self.sender.peer_of(target);
+                let new = || NodeHeartbeat::new(peer, target, &group.config);
+                messages.entry(peer).or_insert_with(new).add(heartbeat, weak);
+            });
+            (due, rest) = (due.min(next), rest.min(group.config.heartbeat_rest()));
+            match standing {
+                Standing::Active => is_idle = false,
+                Standing::QuiescentLeader => {}
+                Standing::QuiescentFollower(heard) => {
+                    let silence = group.config.first_election();
+                    if !leaders
+                        .iter()
+                        .any(|(known, limit)| known.is(&heard) && *limit <= silence)
+                    {
+                        leaders.push((heard, silence));
+                    }
+                }
+            }
+            true
+        });
+        let round = Arc::new(Round {
+            messages: messages.into_values().collect(),
+            confirmed,
+        });
+        self.sender.send(&round, now);
+        self.idle = is_idle.then(|| Idle {
+            generation,
+            until: self.beats.next(now, RECHECK_AFTER),
+            rest,
+            round,
+            leaders,
+        });
+        due
+    }
+}

@@ -1,0 +1,84 @@
+//! Answers node heartbeats.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use openraft::{AsyncRuntime, Instant};
+use parking_lot::Mutex;
+
+use crate::activity::{Activity, Generation, RECHECK_AFTER, SharedTime};
+use crate::group::{Confirmation, Group};
+use crate::net::NetworkError;
+use crate::net::frame::{self, FrameError, GroupHeartbeat, Unconfirmed};
+use crate::position::LogKey;
+
+/// Knows which node heartbeats can be confirmed again without a look at their groups.
+pub(crate) struct HeartbeatReceiver<R: AsyncRuntime> {
+    activity: Arc<Activity>,
+    /// Usually one for each peer.
+    confirmed: Mutex<Vec<Confirmed<R::Instant>>>,
+}
+
+/// A node heartbeat with which all of its groups were in step.
+struct Confirmed<I> {
+    payload: Vec<u8>,
+    generation: Generation,
+    at: I,
+    heard: SharedTime<I>,
+}
+
+impl<R: AsyncRuntime> HeartbeatReceiver<R> {
+    pub(crate) fn new(activity: Arc<Activity>) -> Self {
+        Self {
+            activity,
+            confirmed: Mutex::default(),
+        }
+    }
+
+    /// `replica` finds an open replica of this node.
+    pub(crate) fn answer(
+        &self,
+        payload: &[u8],
+        replica: impl Fn(LogKey) -> Option<Group<R>>,
+    ) -> Result<Bytes, NetworkError> {
+        let refused = |error: FrameError| NetworkError::Refused(error.to_string());
+        let (now, mut unconfirmed) = (R::Instant::now(), Unconfirmed::new());
+        let age = |known: &Confirmed<R::Instant>| now.saturating_duration_since(known.at);
+        let mut confirmed = self.confirmed.lock();
+        let position = confirmed.iter().position(|known| known.payload == payload);
+        if let Some(known) = position.map(|position| &confirmed[position])
+            && age(known) < RECHECK_AFTER
+            && self.activity.is_current(known.generation)
+        {
+            known.heard.raise(now);
+            return frame::encode(&unconfirmed).map_err(refused);
+        }
+        // The groups keep the time that they share, because the node's timers watch it.
+        let heard = position.map_or_else(SharedTime::new, |position| confirmed.swap_remove(position).heard);
+        confirmed.retain(|known| age(known) < 2 * RECHECK_AFTER);
+
+        let heartbeats: Vec<GroupHeartbeat> = frame::decode(payload).map_err(refused)?;
+        let (generation, mut is_in_step) = (self.activity.generation(), true);
+        for (position, heartbeat) in (0..).zip(&heartbeats) {
+            let open = replica(LogKey {
+                group: heartbeat.group,
+                replica: heartbeat.member,
+            });
+            match open.map(|open| open.inner.confirm(heartbeat, &heard)) {
+                Some(Confirmation::InStep) => {}
+                Some(Confirmation::CatchingUp) => is_in_step = false,
+                Some(Confirmation::Refused) | None => unconfirmed.push(position),
+            }
+        }
+        if is_in_step && unconfirmed.is_empty() {
+            heard.raise(now);
+            confirmed.push(Confirmed {
+                payload: payload.to_vec(),
+                generation,
+                at: now,
+                heard,
+            });
+        }
+        frame::encode(&unconfirmed).map_err(refused)
+    }
+}

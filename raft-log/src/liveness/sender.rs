@@ -1,0 +1,153 @@
+//! Sends node heartbeats, and passes their answers to the groups.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use openraft::AsyncRuntime;
+use parking_lot::Mutex;
+
+use crate::activity::{Activity, SharedTime};
+use crate::config::GroupConfig;
+use crate::group::GroupInner;
+use crate::net::frame::{self, FrameError, GroupHeartbeat, Unconfirmed};
+use crate::net::{Control, Network, NetworkError, Target};
+
+/// A peer's node. A replica on an unknown node stands for a node of its own.
+type Peer = Result<u64, Target>;
+
+/// The heartbeats for one peer.
+pub(super) struct NodeHeartbeat<R: AsyncRuntime> {
+    peer: Peer,
+    /// Any replica on that peer.
+    target: Target,
+    timeout: Duration,
+    heartbeats: Vec<GroupHeartbeat>,
+    /// The group of each heartbeat.
+    groups: Vec<Weak<GroupInner<R>>>,
+    payload: OnceLock<Result<Bytes, FrameError>>,
+}
+
+impl<R: AsyncRuntime> NodeHeartbeat<R> {
+    pub(super) fn new(peer: Peer, target: Target, config: &GroupConfig) -> Self {
+        Self {
+            peer,
+            target,
+            timeout: Duration::from_millis(config.heartbeat_interval_ms),
+            heartbeats: Vec::new(),
+            groups: Vec::new(),
+            payload: OnceLock::new(),
+        }
+    }
+
+    pub(super) fn add(&mut self, heartbeat: GroupHeartbeat, group: &Weak<GroupInner<R>>) {
+        self.heartbeats.push(heartbeat);
+        self.groups.push(group.clone());
+    }
+
+    async fn ask(&self, network: &dyn Network) -> Result<Unconfirmed, NetworkError> {
+        let refused = |error: FrameError| NetworkError::Refused(error.to_string());
+        let payload = self.payload.get_or_init(|| frame::encode(&self.heartbeats));
+        let kind = Control::NodeHeartbeat as u32;
+        let call = network.control(self.target, kind, payload.clone().map_err(refused)?, self.timeout);
+        // The transport has the deadline too; this one holds even if the transport forgets it.
+        let answer = R::timeout(self.timeout, call).await;
+        frame::decode(&answer.map_err(|_| NetworkError::Timeout(self.timeout))??).map_err(refused)
+    }
+
+    fn tell_groups(&self, answer: &Result<Unconfirmed, NetworkError>, sent: R::Instant, may_be_older: bool) {
+        for (position, (group, heartbeat)) in (0..).zip(self.groups.iter().zip(&self.heartbeats)) {
+            let Some(group) = group.upgrade() else { continue };
+            match answer {
+                Ok(unconfirmed) if unconfirmed.binary_search(&position).is_err() => {
+                    group.note_confirmed(heartbeat, sent);
+                }
+                Ok(_) => group.send_own_heartbeats(),
+                Err(_) if may_be_older => group.send_own_heartbeats(),
+                Err(_) => group.note_missed(),
+            }
+        }
+    }
+}
+
+/// The heartbeats for all peers.
+pub(super) struct Round<R: AsyncRuntime> {
+    pub(super) messages: Vec<NodeHeartbeat<R>>,
+    /// When they were last sent and then confirmed by every peer for every group.
+    pub(super) confirmed: SharedTime<R::Instant>,
+}
+
+/// The way to the peers.
+pub(super) struct HeartbeatSender {
+    network: Arc<dyn Network>,
+    activity: Arc<Activity>,
+    /// The peers whose version is known to take node heartbeats.
+    answering: Mutex<BTreeSet<Peer>>,
+}
+
+impl HeartbeatSender {
+    pub(super) fn new(network: Arc<dyn Network>, activity: Arc<Activity>) -> Self {
+        Self {
+            network,
+            activity,
+            answering: Mutex::default(),
+        }
+    }
+
+    pub(super) fn peer_of(&self, target: Target) -> Peer {
+        self.network.node(target).ok_or(target)
+    }
+
+    /// Sends a new round. Each group learns of each answer.
+    pub(super) fn send<R: AsyncRuntime>(self: &Arc<Self>, round: &Arc<Round<R>>, now: R::Instant) {
+        self.spawn(round, now, false);
+    }
+
+    /// Sends a round again. The groups learn only of answers that don't confirm them all.
+    pub(super) fn repeat<R: AsyncRuntime>(self: &Arc<Self>, round: &Arc<Round<R>>, now: R::Instant) {
+        self.spawn(round, now, true);
+    }
+
+    fn spawn<R: AsyncRuntime>(self: &Arc<Self>, round: &Arc<Round<R>>, sent: R::Instant, is_repeat: bool) {
+        let unconfirmed = Arc::new(AtomicUsize::new(round.messages.len()));
+        for position in 0..round.messages.len() {
+            let (sender, round, unconfirmed) = (self.clone(), round.clone(), unconfirmed.clone());
+            drop(R::spawn(async move {
+                let message = &round.messages[position];
+                let answer = message.ask(&*sender.network).await;
+                let is_confirmed = answer.as_ref().is_ok_and(Vec::is_empty);
+                if !(is_confirmed && is_repeat) {
+                    message.tell_groups(&answer, sent, sender.may_be_older(message.peer, &answer));
+                }
+                if is_confirmed && unconfirmed.fetch_sub(1, SeqCst) == 1 {
+                    round.confirmed.raise(sent);
+                } else if !is_confirmed {
+                    sender.activity.note_change();
+                    // The other peers' answers to a repeated round are lost with this one, so a new round is due.
+                    if is_repeat {
+                        sender.activity.reschedule();
+                    }
+                }
+            }));
+        }
+    }
+
+    /// An older version refuses a node heartbeat as a whole, and its refusal may come too late to be seen.
+    fn may_be_older(&self, peer: Peer, answer: &Result<Unconfirmed, NetworkError>) -> bool {
+        let mut answering = self.answering.lock();
+        match answer {
+            Ok(_) => {
+                answering.insert(peer);
+                false
+            }
+            Err(NetworkError::Refused(_)) => {
+                answering.remove(&peer);
+                true
+            }
+            Err(NetworkError::Timeout(_)) => !answering.contains(&peer),
+            Err(NetworkError::Unreachable(_)) => false,
+        }
+    }
+}
