@@ -275,6 +275,7 @@ impl<R: AsyncRuntime> Group<R> {
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::warn!(log = %self.inner.log, %error, "the group did not stop cleanly");
         }
+        self.inner.activity.note_change();
     }
 }
 

@@ -242,6 +242,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         if let Some(next) = &mut timers.next_heartbeat
             && soon < *next
         {
+            // After repeated heartbeats both times are past, so the next one is sent at once.
             *next = soon;
             self.activity.reschedule();
         }

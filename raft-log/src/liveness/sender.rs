@@ -1,7 +1,6 @@
 //! Sends node heartbeats, and passes their answers to the groups.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -79,6 +78,15 @@ pub(super) struct Round<R: AsyncRuntime> {
     pub(super) confirmed: SharedTime<R::Instant>,
 }
 
+/// The answers to one sending of a round.
+#[derive(Default)]
+struct Tally {
+    answers: usize,
+    has_failed: bool,
+    /// The messages that were confirmed without their groups being told.
+    untold: Vec<usize>,
+}
+
 /// The way to the peers.
 pub(super) struct HeartbeatSender {
     network: Arc<dyn Network>,
@@ -105,30 +113,35 @@ impl HeartbeatSender {
         self.spawn(round, now, false);
     }
 
-    /// Sends a round again. The groups learn only of answers that don't confirm them all.
+    /// Sends a round again. The groups learn of the answers only if some don't confirm them all.
     pub(super) fn repeat<R: AsyncRuntime>(self: &Arc<Self>, round: &Arc<Round<R>>, now: R::Instant) {
         self.spawn(round, now, true);
     }
 
     fn spawn<R: AsyncRuntime>(self: &Arc<Self>, round: &Arc<Round<R>>, sent: R::Instant, is_repeat: bool) {
-        let unconfirmed = Arc::new(AtomicUsize::new(round.messages.len()));
+        let tally = Arc::new(Mutex::new(Tally::default()));
         for position in 0..round.messages.len() {
-            let (sender, round, unconfirmed) = (self.clone(), round.clone(), unconfirmed.clone());
+            let (sender, round, tally) = (self.clone(), round.clone(), tally.clone());
             drop(R::spawn(async move {
                 let message = &round.messages[position];
                 let answer = message.ask(&*sender.network).await;
                 let is_confirmed = answer.as_ref().is_ok_and(Vec::is_empty);
-                if !(is_confirmed && is_repeat) {
+                let tally = &mut *tally.lock();
+                tally.has_failed |= !is_confirmed;
+                if is_repeat && !tally.has_failed {
+                    tally.untold.push(position);
+                } else {
+                    // The round's time won't rise now, but the other peers may be a majority.
+                    for untold in tally.untold.drain(..) {
+                        round.messages[untold].tell_groups(&Ok(Vec::new()), sent, false);
+                    }
                     message.tell_groups(&answer, sent, sender.may_be_older(message.peer, &answer));
                 }
-                if is_confirmed && unconfirmed.fetch_sub(1, SeqCst) == 1 {
-                    round.confirmed.raise(sent);
-                } else if !is_confirmed {
+                tally.answers += 1;
+                if tally.has_failed {
                     sender.activity.note_change();
-                    // The other peers' answers to a repeated round are lost with this one, so a new round is due.
-                    if is_repeat {
-                        sender.activity.reschedule();
-                    }
+                } else if tally.answers == round.messages.len() {
+                    round.confirmed.raise(sent);
                 }
             }));
         }
