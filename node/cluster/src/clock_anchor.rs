@@ -2,7 +2,7 @@
 //!
 //! The time of a log entry moves its shard's retention cut and its bounds of what is too old and too new, for
 //! ever and on every replica (STO-6). One entry of a clock that jumped a year ahead would hide all that
-//! the shard holds. Comparing clocks with the other nodes once a second finds a wrong clock up to a second
+//! the shard holds. Comparing clocks with the other nodes every second or two finds a wrong clock that much
 //! late, so between comparisons the wall clock is checked against the monotonic one.
 
 use std::time::{Duration, Instant};

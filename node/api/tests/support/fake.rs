@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use quorate_api::*;
 use quorate_backend::Apis;
 use quorate_dashboards_api::{DashboardApi, Report, Saved, Summary};
-use quorate_ingest::{Batch, DecodeLimits};
+use quorate_ingest::{Batch, DecodeLimits, Pace};
 use quorate_proto::{ErrorCode, v1};
 use quorate_query::value::Value;
 use quorate_ruler_api::{RulerApi, RulerRequest, RulerResponse};
@@ -33,6 +33,7 @@ pub(super) struct Fake {
     pub(super) decode_limits: Option<DecodeLimits>,
     pub(super) warnings: Vec<String>,
     pub(super) writes: Mutex<Vec<Written>>,
+    pub(super) paces: Mutex<Vec<Pace>>,
     pub(super) write_outcome: Mutex<WriteOutcome>,
     pub(super) traces: Arc<traces::FakeTraces>,
     pub(super) asked: Mutex<Vec<String>>,
@@ -164,6 +165,7 @@ impl WriteApi for Fake {
             let samples = samples.map(|(t, v)| (*t, *v)).collect();
             let write = (protocol, caller.tenant.to_string(), samples);
             self.writes.lock().push(write);
+            self.paces.lock().push(batch.pace());
             self.write_outcome.lock().clone()
         })
     }

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use quorate_ingest::Pace;
 use quorate_query::value::{Value, VectorSample};
 use quorate_series::Labels;
 
@@ -119,6 +120,23 @@ fn is_healthy(mut stream: &TcpStream) -> bool {
         answer.extend(byte);
     }
     answer.starts_with(b"HTTP/1.1 200")
+}
+
+#[test]
+fn a_write_says_for_how_long_its_connection_was_idle() {
+    let server = server();
+    let write = "POST /write HTTP/1.1\r\nhost: x\r\ncontent-length: 7\r\nconnection: close\r\n\r\ncpu v=1";
+    assert!(read_all(server.raw(write)).starts_with("HTTP/1.1 204"));
+
+    let (mut used, began) = (server.raw(""), Instant::now());
+    assert!(is_healthy(&used));
+    used.write_all(write.as_bytes()).unwrap();
+    assert!(read_all(used).starts_with("HTTP/1.1 204"));
+    let paces = server.fake.paces.lock().clone();
+    assert!(
+        matches!(paces[..], [Pace::Prompt, Pace::AfterIdle(idle)] if idle < began.elapsed()),
+        "{paces:?}"
+    );
 }
 
 #[test]
