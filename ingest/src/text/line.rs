@@ -8,9 +8,6 @@ use crate::METRIC_NAME_LABEL;
 /// The NaN that Prometheus stores for a `NaN` it reads, other than the staleness marker.
 pub(super) const NORMAL_NAN_BITS: u64 = 0x7ff8_0000_0000_0001;
 
-/// What may stand between words. No-break spaces come along when text is copied from a web page.
-const BLANKS: [char; 3] = [' ', '\t', '\u{a0}'];
-
 /// Name and value.
 pub(super) type TextLabel<'a> = (Cow<'a, str>, Cow<'a, str>);
 
@@ -80,6 +77,25 @@ impl<'a> Line<'a> {
         // It has no end. The parser knows why.
         self.pos = start;
         self.series().map(|_| &self.text[start..self.pos])
+    }
+
+    /// Like [`Line::unchecked_series`], if that would return `expected`, which it has returned for another line.
+    pub(super) fn take_series(&mut self, expected: &str) -> Option<&'a str> {
+        let start = self.pos;
+        if !self.rest().starts_with(expected) {
+            return None;
+        }
+        let end = start + expected.len();
+        self.pos = end;
+        // A name without labels may be the beginning of another series.
+        if !expected.ends_with('}') {
+            self.skip_blanks();
+            if self.pos == end || self.peek() == Some(b'{') {
+                self.pos = start;
+                return None;
+            }
+        }
+        Some(&self.text[start..end])
     }
 
     /// What stands in braces, added to `labels`.
@@ -258,7 +274,9 @@ impl<'a> Line<'a> {
     /// All up to the next blank.
     pub(super) fn word(&mut self) -> &'a str {
         let rest = &self.text[self.pos..];
-        let len = rest.find(BLANKS).unwrap_or(rest.len());
+        let len = (0..rest.len())
+            .find(|&at| blank_len(&rest.as_bytes()[at..]).is_some())
+            .unwrap_or(rest.len());
         self.pos += len;
         &rest[..len]
     }
@@ -269,7 +287,9 @@ impl<'a> Line<'a> {
     }
 
     pub(super) fn skip_blanks(&mut self) {
-        self.pos = self.text.len() - self.rest().trim_start_matches(BLANKS).len();
+        while let Some(len) = blank_len(&self.text.as_bytes()[self.pos..]) {
+            self.pos += len;
+        }
     }
 
     pub(super) fn peek(&self) -> Option<u8> {
@@ -293,6 +313,15 @@ impl<'a> Line<'a> {
             column: before.chars().count() + 1,
             what,
         }
+    }
+}
+
+/// The length of the blank that UTF-8 text begins with. No-break spaces come along when text is copied from a web page.
+fn blank_len(text: &[u8]) -> Option<usize> {
+    match text {
+        [b' ' | b'\t', ..] => Some(1),
+        [0xc2, 0xa0, ..] => Some(2),
+        _ => None,
     }
 }
 

@@ -96,6 +96,15 @@ pub trait ExpositionReader {
     fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError>;
     /// What a metric is.
     fn description(&mut self, description: TextDescription<'_>);
+    /// Whether the descriptions in text are read. Without them, [`ExpositionSample::labels`] leaves bounds as written.
+    fn needs_descriptions(&self) -> bool {
+        true
+    }
+    /// The series that probably comes next, which spares the search for its end in text. It must be the
+    /// [`ExpositionSample::series`] of an earlier sample in the same format, whose labels were valid.
+    fn expected_series(&self) -> Option<&str> {
+        None
+    }
 }
 
 /// Reads a body.
@@ -135,14 +144,18 @@ fn read_text(
     })?;
     super::check_line_ends(body).map_err(|what| wrong(1, what))?;
     let (mut number, mut has_ended, mut bound_label) = (0, false, None);
-    for text in text.trim_start_matches('\u{feff}').split('\n') {
+    let needs_descriptions = reader.needs_descriptions();
+    let (text, mut start) = (text.trim_start_matches('\u{feff}'), 0);
+    for end in memchr::memchr_iter(b'\n', text.as_bytes()).chain([text.len()]) {
         number += 1;
-        let mut line = Line::new(text, number);
+        let mut line = Line::new(&text[start..end], number);
+        start = end + 1;
         line.skip_blanks();
         match line.peek() {
             None => {}
             Some(_) if has_ended => return Err(wrong(number, "text after # EOF")),
             Some(b'#') if is_openmetrics && line.rest().trim_end() == "# EOF" => has_ended = true,
+            Some(b'#') if !needs_descriptions => {}
             Some(b'#') => {
                 let Some(said) = description(&mut line) else {
                     continue;
@@ -153,7 +166,11 @@ fn read_text(
                 reader.description(said);
             }
             Some(_) => {
-                let series = line.unchecked_series()?;
+                let expected = reader.expected_series();
+                let series = match expected.and_then(|series| line.take_series(series)) {
+                    Some(series) => series,
+                    None => line.unchecked_series()?,
+                };
                 let value = ExpositionValue::Float(line.value()?);
                 let (timestamp_ms, exemplar) = behind_value(&mut line, is_openmetrics)?;
                 reader.sample(&ExpositionSample {
