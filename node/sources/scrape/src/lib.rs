@@ -15,6 +15,7 @@ mod fed;
 mod fetch;
 mod http_client;
 mod keys;
+mod layout;
 mod messages;
 mod metrics;
 mod pool;

@@ -1,5 +1,7 @@
 //! Samples as requests of remote write 1.0, which a node decodes quickest and an agent sends as they are.
 
+use std::ops::Range;
+
 use prost::Message as _;
 use prost::encoding::{WireType, double, encode_key, encode_varint, encoded_len_varint, int64, message};
 use quorate_ingest::{BucketSpan, ExpositionValue, HistogramRef, TextExemplar, WireCount};
@@ -50,12 +52,7 @@ impl Requests {
     ) {
         let mut series = std::mem::take(&mut self.series);
         series.clear();
-        for pair in canonical_pairs(labels.as_bytes()) {
-            let length = |text: &[u8]| 1 + encoded_len_varint(text.len() as u64) + text.len();
-            begin(&mut series, 1, length(pair.name) + length(pair.value));
-            put(&mut series, 1, pair.name);
-            put(&mut series, 2, pair.value);
-        }
+        put_labels(&mut series, labels);
         match value {
             ExpositionValue::Float(value) => {
                 // The generated message would leave -0 out.
@@ -78,12 +75,18 @@ impl Requests {
             };
             message::encode(3, &exemplar, &mut series);
         }
-        self.add(1, &series);
+        self.add(1, &series, &[]);
         self.series = series;
     }
 
+    /// Like [`Requests::float`], for labels that [`put_labels`] has encoded.
+    pub(crate) fn encoded_float(&mut self, labels: &[u8], sample: &mut FloatSample, value: f64) {
+        sample.0[FloatSample::VALUE].copy_from_slice(&value.to_le_bytes());
+        self.add(1, labels, &sample.0);
+    }
+
     pub(crate) fn metadata(&mut self, metadata: &v1::MetricMetadata) {
-        self.add(3, &metadata.encode_to_vec());
+        self.add(3, &metadata.encode_to_vec(), &[]);
     }
 
     /// Begins a new request, which is stored only after all earlier ones.
@@ -101,7 +104,9 @@ impl Requests {
         &self.requests
     }
 
-    fn add(&mut self, field: u32, message: &[u8]) {
+    /// Adds a message that is given in two parts.
+    fn add(&mut self, field: u32, head: &[u8], tail: &[u8]) {
+        let length = head.len() + tail.len();
         if self
             .requests
             .last()
@@ -110,9 +115,37 @@ impl Requests {
             self.begin_request();
         }
         if let Some(last) = self.requests.last_mut() {
-            put(last, field, message);
+            begin(last, field, length);
+            last.extend_from_slice(head);
+            last.extend_from_slice(tail);
         }
-        self.bytes += message.len();
+        self.bytes += length;
+    }
+}
+
+/// The encoded sample of a series at one time. Only its value differs between series.
+pub(crate) struct FloatSample(Vec<u8>);
+
+impl FloatSample {
+    /// The value follows the sample's key, the sample's length and its own key, of one byte each.
+    const VALUE: Range<usize> = 3..11;
+
+    pub(crate) fn at(time_ms: i64) -> FloatSample {
+        let (mut sample, mut field) = (Vec::new(), Vec::new());
+        double::encode(1, &0.0, &mut sample);
+        int64::encode(2, &time_ms, &mut sample);
+        put(&mut field, 2, &sample);
+        FloatSample(field)
+    }
+}
+
+/// Encodes the labels of a series.
+pub(crate) fn put_labels(out: &mut Vec<u8>, labels: &Labels) {
+    for pair in canonical_pairs(labels.as_bytes()) {
+        let length = |text: &[u8]| 1 + encoded_len_varint(text.len() as u64) + text.len();
+        begin(out, 1, length(pair.name) + length(pair.value));
+        put(out, 1, pair.name);
+        put(out, 2, pair.value);
     }
 }
 

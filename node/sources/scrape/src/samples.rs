@@ -16,6 +16,7 @@ use crate::classic::Collector;
 use crate::config::Job;
 use crate::error::ScrapeError;
 use crate::fetch::Exposition;
+use crate::layout::Layout;
 use crate::messages::Requests;
 use crate::resolution::with_value;
 use crate::target::{NAME, Target};
@@ -49,7 +50,7 @@ pub(crate) struct Scrape {
     pub samples: Requests,
     pub metadata: Requests,
     /// The series that need a stale marker when they go.
-    pub live: HashSet<Labels>,
+    pub live: Arc<HashSet<Labels>>,
     /// Whether some series have another `job` or `instance` than the target.
     pub has_foreign_series: bool,
     /// Whether the live series are those of the scrape before.
@@ -66,6 +67,8 @@ pub(crate) struct Scrape {
     body_bytes: usize,
     /// Whether some series weren't in the cache.
     has_uncached: bool,
+    /// Whether it had the layout of the scrape before, and was read without the cache.
+    has_same_layout: bool,
 }
 
 /// Label names and values, as the target exposes them.
@@ -97,6 +100,8 @@ pub(crate) struct Sampler {
     pub report: Vec<Labels>,
     known: HashMap<Box<str>, CachedSeries>,
     scrapes: u64,
+    /// The layout of the last scrape. It costs memory, so only a small scrape of cached series leaves one.
+    layout: Option<Layout>,
     /// How often parsing has begun. A scrape may take two passes.
     passes: u64,
     /// The sizes of the last scrape, for which the next one reserves memory.
@@ -123,6 +128,7 @@ impl Sampler {
             report,
             known: HashMap::new(),
             scrapes: 0,
+            layout: None,
             passes: 0,
             body_bytes: 0,
             samples_bytes: 0,
@@ -183,6 +189,8 @@ impl Sampler {
             ..Scrape::default()
         };
         let mut reader = Reader {
+            layout: self.layout.take(),
+            live: HashSet::new(),
             sampler: self,
             only_small,
             options,
@@ -195,7 +203,8 @@ impl Sampler {
             keeps_classic: false,
         };
         let error = exposition.and_then(|exposition| reader.read(&exposition)).err();
-        let mut scrape = reader.scrape;
+        let (mut scrape, layout) = (reader.scrape, reader.layout);
+        self.layout = layout.filter(|_| error.is_none());
         if error.is_some() {
             scrape = Scrape {
                 error,
@@ -217,11 +226,14 @@ impl Sampler {
             && self.body_bytes <= SMALL_BODY_BYTES
             && self.samples_bytes <= SMALL_SAMPLES_BYTES;
         // The cache survives an empty scrape, so the series of a target that was down aren't new when it is back.
-        if scrape.scraped > 0 {
+        if scrape.scraped > 0 && !scrape.has_same_layout {
             self.known.retain(|_, known| known.last_pass == self.passes);
         }
         self.drop_unchanged_metadata(&mut scrape);
         scrape.has_same_series = before.len() == scrape.live.len();
+        if scrape.has_same_layout {
+            return scrape;
+        }
         for ended in before.difference(&scrape.live) {
             scrape.has_same_series = false;
             scrape.samples.stale_marker(ended, time_ms);
@@ -363,6 +375,9 @@ struct Reader<'a> {
     time_ms: i64,
     before: &'a HashSet<Labels>,
     scrape: Scrape,
+    live: HashSet<Labels>,
+    /// At first the layout of the last scrape, then that of this one as long as it can have one.
+    layout: Option<Layout>,
     /// The metadata of the current family. It is stored with the first sample that is kept.
     family: Option<MetricMetadata>,
     series_text_bytes: usize,
@@ -374,20 +389,59 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn read(&mut self, exposition: &Exposition) -> Result<(), ScrapeError> {
+        let last = self.layout.take();
         let body = exposition.decompressed(self.sampler.body_bytes)?;
         // Also OpenMetrics needs no `# EOF` then.
         if body.is_empty() {
             return Ok(());
         }
         self.scrape.body_bytes = body.len();
-        self.scrape.live.reserve(self.before.len());
         let format = self.choose_histograms(exposition.format);
+        if let Some(scrape) = last
+            .as_ref()
+            .and_then(|last| self.read_values(last, &body, format))
+        {
+            (self.scrape, self.layout) = (scrape, last);
+            return Ok(());
+        }
+        let has_layout = self.collector.is_none() && body.len() <= SMALL_BODY_BYTES;
+        self.layout = has_layout.then(|| Layout::new(format));
+        self.live.reserve(self.before.len());
         read_exposition(&body, format, self).and_then(|()| self.store_collected())?;
+        self.scrape.live = Arc::new(std::mem::take(&mut self.live));
+        if let Some(layout) = &mut self.layout {
+            layout.live = self.scrape.live.clone();
+            layout.kept = self.scrape.kept;
+            layout.has_foreign_series = self.scrape.has_foreign_series;
+            layout.shrink_to_fit();
+        }
         let count = self.scrape.kept - self.scrape.repeated;
         match self.sampler.job.settings.sample_limit {
             Some(limit) if count > limit => Err(ScrapeError::SampleLimit { count, limit }),
             _ => self.scrape.error.take().map_or(Ok(()), Err),
         }
+    }
+
+    /// Reads a body that differs from the last one only in its values. `None`: it has to be read in full.
+    fn read_values(&self, last: &Layout, body: &[u8], format: ExpositionFormat) -> Option<Scrape> {
+        // If the last scrape wasn't stored, other series than its own may need stale markers.
+        if self.sampler.reads_metadata || !std::ptr::eq(self.before, Arc::as_ptr(&last.live)) {
+            return None;
+        }
+        let samples = Requests::expecting(self.sampler.samples_bytes);
+        let samples = last.read(body, format, self.time_ms, samples)?;
+        self.check_limits(last.scraped(), samples.bytes().max(last.texts.len()))
+            .ok()?;
+        (samples.bytes() <= SMALL_SAMPLES_BYTES).then(|| Scrape {
+            samples,
+            live: last.live.clone(),
+            has_foreign_series: last.has_foreign_series,
+            scraped: last.scraped(),
+            kept: last.kept,
+            body_bytes: body.len(),
+            has_same_layout: true,
+            ..Scrape::default()
+        })
     }
 
     /// Settles which forms of histograms are stored. The target's labels count before the job's keys.
@@ -410,16 +464,21 @@ impl Reader<'_> {
     }
 
     fn check_size(&self) -> Result<(), ScrapeError> {
+        let waiting = self.collector.as_ref().map_or(0, Collector::waiting);
+        let bytes = self.scrape.samples.bytes().max(self.series_text_bytes);
+        self.check_limits(self.scrape.scraped + waiting, bytes)
+    }
+
+    fn check_limits(&self, samples: usize, bytes: usize) -> Result<(), ScrapeError> {
         let ScrapeOptions {
             max_samples,
             max_body_bytes,
             ..
         } = *self.options;
-        let waiting = self.collector.as_ref().map_or(0, Collector::waiting);
-        if self.scrape.scraped + waiting > max_samples {
+        if samples > max_samples {
             return Err(ScrapeError::TooManySamples { max_samples });
         }
-        if self.scrape.samples.bytes().max(self.series_text_bytes) / MAX_GROWTH > max_body_bytes {
+        if bytes / MAX_GROWTH > max_body_bytes {
             return Err(ScrapeError::LabelsTooLarge { factor: MAX_GROWTH });
         }
         Ok(())
@@ -490,8 +549,14 @@ impl Reader<'_> {
                 })
             }
         };
+        if scrape.has_uncached || scrape.samples.bytes() > SMALL_SAMPLES_BYTES {
+            self.layout = None;
+        }
         let was_seen = std::mem::replace(&mut known.last_pass, sampler.passes) == sampler.passes;
         let Some(labels) = &known.labels else {
+            if let Some(layout) = &mut self.layout {
+                layout.push(sample.series, None);
+            }
             return Ok(());
         };
         scrape.kept += 1;
@@ -499,7 +564,10 @@ impl Reader<'_> {
         let own_ms = sample.timestamp_ms.filter(|_| sampler.job.honor_timestamps);
         scrape.repeated += usize::from(was_seen && own_ms.is_none());
         let is_tracked = own_ms.is_none() || sampler.job.track_timestamps_staleness;
-        let is_repeated = is_tracked && !scrape.live.insert(labels.clone());
+        let is_repeated = is_tracked && !self.live.insert(labels.clone());
+        if let Some(layout) = &mut self.layout {
+            layout.push(sample.series, (!is_repeated).then_some(labels));
+        }
         if !is_repeated || own_ms.is_some() {
             let time_ms = own_ms.unwrap_or(self.time_ms);
             let fitted = sampler.job.settings.resolution.fit(sample.value, |value| {
@@ -521,6 +589,9 @@ impl Reader<'_> {
 impl ExpositionReader for Reader<'_> {
     fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError> {
         self.series_text_bytes += sample.series.len();
+        if Layout::value_of(sample).is_none() {
+            self.layout = None;
+        }
         if let Some(collector) = &mut self.collector
             && collector.collect(sample)?
             && !self.keeps_classic

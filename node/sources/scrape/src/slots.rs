@@ -351,7 +351,7 @@ impl Slots {
                 tracing::warn!(url = self.target.shown_url, %error, "series that ended in a failover got no stale markers");
             }
         }
-        (self.last_ms, self.live) = (Some(slot_ms), Some(Arc::new(scrape.live)));
+        (self.last_ms, self.live) = (Some(slot_ms), Some(scrape.live));
         outcome.error = scrape
             .error
             .map(|error| error.to_string())

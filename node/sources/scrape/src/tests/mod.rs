@@ -3,6 +3,7 @@
 mod alerting;
 mod classic;
 mod config;
+mod layout;
 mod samples;
 mod slots;
 
