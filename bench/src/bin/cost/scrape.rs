@@ -22,6 +22,8 @@ const BETWEEN_PAGES: Duration = Duration::from_millis(250);
 /// Prometheus reads this file in the directory that it is started below. The others are given the same one.
 const CONFIG_FILE: &str = "prometheus.yml";
 const ALL_UP: Duration = Duration::from_secs(120);
+/// Quorate stores the first two scrapes of a target in two writes each, so the third is the first like all later ones.
+const WARM_UP_SCRAPES: u32 = 3;
 const VISIBLE: Duration = Duration::from_secs(30);
 /// Scrapes at the edges of the measurement may fall on either side, and VictoriaMetrics drops samples that are NaN.
 const TOLERANCE: f64 = 0.03;
@@ -123,7 +125,7 @@ fn measure(args: &Args, targets: &Targets, products: &[Product]) -> Result<Vec<U
     Ok(usages)
 }
 
-/// Returns when all targets are up, after two intervals at least, or after one if the run is quick.
+/// Returns when all targets are up and have been scraped [`WARM_UP_SCRAPES`] times, or once if the run is quick.
 fn warm_up(args: &Args, server: &Server, targets: &Targets) -> Result<()> {
     let mut begun = server.started;
     if is_quorate(server.product) {
@@ -132,16 +134,19 @@ fn warm_up(args: &Args, server: &Server, targets: &Targets) -> Result<()> {
         apply(server, &server.directory.path().join(CONFIG_FILE))?;
         begun = Instant::now();
     }
-    let intervals: u32 = if args.quick { 1 } else { 2 };
-    std::thread::sleep((INTERVAL * intervals).saturating_sub(begun.elapsed()));
+    let scrapes = if args.quick { 1 } else { WARM_UP_SCRAPES };
+    let window = ALL_UP.as_secs();
+    let query =
+        format!(r#"sum(up{{job="node"}} and count_over_time(up{{job="node"}}[{window}s]) >= {scrapes})"#);
+    std::thread::sleep((INTERVAL * scrapes).saturating_sub(begun.elapsed()));
     loop {
-        let up = server.running.query(r#"sum(up{job="node"})"#, now_ms())?;
+        let up = server.running.query(&query, now_ms())?;
         if up == [targets.count as f64] {
             return Ok(());
         }
         ensure!(
             begun.elapsed() < ALL_UP,
-            "{up:?} of {} targets are up after {ALL_UP:?}",
+            "{up:?} of {} targets are up with {scrapes} scrapes after {ALL_UP:?}",
             targets.count
         );
         std::thread::sleep(POLL);
