@@ -52,6 +52,10 @@ impl Rounds {
             .into_iter()
             .find(|period_ms| period_ms * PERIODS_PER_INTERVAL <= interval_ms)?;
         let wait_ms = (-now_ms - LEAD_MS).rem_euclid(period_ms);
+        // It has just missed a round, and the next one is after the rules' evaluation.
+        if wait_ms > period_ms - LEAD_MS {
+            return None;
+        }
         // If this node dies while it waits, the next owner needs the rest of the slot.
         if now_ms + wait_ms - slot_ms > interval_ms / 3 {
             return None;
@@ -87,16 +91,18 @@ mod tests {
         let longest = |interval_ms| (0..2_000).filter_map(|at| wait_ms(at, interval_ms, at)).max();
         assert_eq!(
             [1_000, 3_499, 3_500, 7_000, 15_000, 3_600_000].map(longest),
-            [None, None, Some(499), Some(999), Some(999), Some(999)]
+            [None, None, Some(420), Some(920), Some(920), Some(920)]
         );
     }
 
     #[test]
-    fn no_write_waits_across_a_second_unless_it_began_just_before() {
+    fn no_write_waits_across_a_second() {
         for interval_ms in [5_000, 15_000, 60_000] {
-            for at in 0..=920 {
-                let end = at as u128 + wait_ms(at, interval_ms, at).unwrap();
-                assert!([420, 920].contains(&end), "{at} {end}");
+            for at in 0..1_000 {
+                let end = wait_ms(at, interval_ms, at).map(|wait| at as u128 + wait);
+                let has_just_missed = at > 920 || (interval_ms == 5_000 && (421..500).contains(&at));
+                assert_eq!(end.is_none(), has_just_missed, "{at}");
+                assert!(matches!(end, None | Some(420 | 920)), "{at} {end:?}");
             }
         }
     }
