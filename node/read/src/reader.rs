@@ -272,7 +272,10 @@ impl Reader {
             kind,
             deadline: session.deadline.into(),
         };
-        let holders = || self.view().and_then(|view| Holders::of(&view, shard));
+        let holders = || {
+            self.view()
+                .and_then(|view| Holders::of(&view, shard, &self.peers))
+        };
         let may_catch_up = || async move {
             match session.level_of(shard) {
                 Level::Linearizable => true,

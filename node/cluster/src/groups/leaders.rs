@@ -158,8 +158,10 @@ impl Leaders {
         let holds = |node: &u64| *node != own && info.serving().any(|held| held.node == *node);
         let mut balancer = self.balancer.lock();
         balancer.set_targets(view.nodes.values().map(|n| (n.id, n.weight)));
-        // A draining node is asked only while no active one works.
-        let is_active = |node: &u64| holds(node) && view.members.state(*node) == NodeState::Active;
+        // A draining or silent node is asked only while no other works.
+        let is_active = |node: &u64| {
+            holds(node) && view.members.state(*node) == NodeState::Active && !self.peers.is_silent(*node)
+        };
         let has_active = balancer
             .targets()
             .any(|node| is_active(node) && balancer.is_healthy(node));
@@ -249,12 +251,12 @@ impl Leaders {
         (!self.gate.log_stalled() && replica.group().quorum_lost().is_none()).then_some(replica)
     }
 
-    /// The leader according to a peer, unless that is this node, which knows better. A hint ends when its node gives up its
+    /// The leader according to a peer, unless that is this node, which knows better, or is silent. A hint ends when its node gives up its
     /// replica: two former holders could otherwise name each other for ever.
     fn hinted(&self, group: GroupId) -> Option<u64> {
         let node = self.hints.read().get(&group).copied()?;
         self.view.get()?.groups.get(&group)?.held_by(node)?;
-        (node != self.peers.own()).then_some(node)
+        (node != self.peers.own() && !self.peers.is_silent(node)).then_some(node)
     }
 
     fn local_knowledge(&self, group: GroupId) -> Option<u64> {

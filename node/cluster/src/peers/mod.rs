@@ -275,6 +275,11 @@ impl Peers {
         node == self.own || self.answered_within(node, REACHABLE_WITHIN)
     }
 
+    /// Whether `node` has answered before, but not lately. A request to a frozen process would wait for seconds.
+    pub fn is_silent(&self, node: u64) -> bool {
+        self.answered_within(node, Duration::MAX) && !self.reachable(node)
+    }
+
     pub(crate) fn answered_within(&self, node: u64, time: Duration) -> bool {
         let answered = self.table.read().get(&node).and_then(|peer| peer.answered);
         answered.is_some_and(|at| at.elapsed() < time)

@@ -1,31 +1,31 @@
 //! Which replicas of a shard may be read.
 
 use quorate_api::ApiError;
-use quorate_cluster::View;
 use quorate_cluster::meta::{GroupInfo, Members, NodeState, ReplicaRole};
+use quorate_cluster::{Peers, View};
 use quorate_proto::ErrorCode;
 
 /// The nodes that may be asked for a shard.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Holders {
-    /// The active nodes with a voter that isn't known to be damaged.
+    /// The active nodes that answer, with a voter that isn't known to be damaged.
     pub(super) preferred: Vec<u64>,
-    /// The draining nodes with a voter, and those whose voter is leaving or damaged. They are asked if no other answers.
+    /// The draining or silent nodes with a voter, and those whose voter is leaving or damaged. They are asked if no other answers.
     pub(super) fallback: Vec<u64>,
     /// All members of the cluster, with their weights.
     pub(super) weights: Vec<(u64, f64)>,
 }
 
 impl Holders {
-    pub(crate) fn of(view: &View, shard: u32) -> Result<Holders, ApiError> {
+    pub(crate) fn of(view: &View, shard: u32, peers: &Peers) -> Result<Holders, ApiError> {
         let unplaced = || ApiError::new(ErrorCode::Internal, format!("shard {shard} is not placed"));
         let group = view.groups.get(&shard).ok_or_else(unplaced)?;
         let weights = view.nodes.values().map(|node| (node.id, node.weight));
         let mut holders = Holders::new(group, &view.members, weights.collect());
-        let damaged = holders
+        let doubtful = holders
             .preferred
-            .extract_if(.., |node| view.is_damaged(shard, *node));
-        holders.fallback.extend(damaged);
+            .extract_if(.., |node| view.is_damaged(shard, *node) || peers.is_silent(*node));
+        holders.fallback.extend(doubtful);
         Ok(holders)
     }
 
