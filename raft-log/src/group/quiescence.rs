@@ -187,9 +187,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
             || self.inflight.available_permits() < self.config.max_inflight_bytes;
         let before = std::mem::replace(&mut timers.busy_at, is_busy.then_some(applied));
         let is_stuck = (is_busy && before == Some(applied)) || self.is_stalled();
-        if (is_stuck && !mutant!("quiescent_while_stuck"))
-            || (timers.offered_in == Some(term) && !mutant!("quiescent_after_offer"))
-        {
+        let has_offered = timers.offered_in == Some(term) && !mutant!("quiescent_after_offer");
+        if has_offered || (is_stuck && !mutant!("quiescent_while_stuck")) {
             return false;
         }
         let commit = metrics.cluster_committed.as_ref().map(position);
