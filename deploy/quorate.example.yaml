@@ -167,8 +167,9 @@ http_route_prefix: ""
 
 # Timeouts of the Raft consensus protocol.
 raft:
-  # How often a leader sends heartbeats to its followers. While all of them answer, it skips up to two
-  # heartbeats of three.
+  # How often a node sends heartbeats after one was not answered, and how long it waits for the answer.
+  # While all are answered, it sends one to each peer at up to four times this interval: by default,
+  # every 250ms.
   heartbeat_interval: 75ms
   # The lower bound of the random time after which a follower that hears nothing from its leader
   # starts an election.
@@ -207,10 +208,15 @@ write:
   read_body_timeout: 10s
   # The size at which a leader closes a batch and proposes it. A batch is always closed at 2000KiB.
   batch_bytes: 256KiB
-  # The longest time that a write waits to be batched. All leaders on a node propose their batches
+  # The longest time that a write waits at its leader to be batched. All leaders on a node propose their batches
   # together at this interval, because a round of replication costs about the same for many samples as
   # for few. A batch of 1 KiB or more waits at most a fifth of this time.
   linger: 10ms
+  # How much longer a write may wait for others if that doesn't hold up its sender, which saves CPU at
+  # low rates. A request waits at most a fifth of the time for which its connection was idle before it.
+  # The node's own metrics and pushed groups wait up to five times this long, and scrapes up to 1s.
+  # 0s turns all of these waits off. At most 100ms.
+  idle_linger: 50ms
   # Maximum number of series whose ids this node caches, at 34 bytes each. Keep it above twice the
   # number of series that the node receives, or samples cost more CPU. 0 means as many as fit into a
   # fifteenth of `memory.budget_bytes`.
