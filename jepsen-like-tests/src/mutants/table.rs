@@ -226,6 +226,8 @@ impl Scenario {
                 ("raft.election_timeout_min", "4s"),
                 ("raft.election_timeout_max", "5s"),
                 ("raft.quorum_timeout", "5s"),
+                // A write during the cut would leave the candidate behind.
+                ("own_metrics_interval", "0s"),
             ]),
             _ => {}
         }
