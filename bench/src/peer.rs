@@ -31,7 +31,7 @@ impl PeerArgs {
     }
 }
 
-/// The version of a VictoriaMetrics. For a build that doesn't know it, this is its package's version or else its path.
+/// The version of a VictoriaMetrics. For a build that doesn't know it, this is its package's version, else its file name.
 pub fn version(program: &Path) -> Result<String> {
     let output = Command::new(program).arg("-version").output();
     let output = output.with_context(|| format!("can't run {}", program.display()))?;
@@ -46,7 +46,7 @@ pub fn version(program: &Path) -> Result<String> {
         said = package.map(|output| output.stdout).unwrap_or_default();
     }
     Ok(match said.trim_ascii() {
-        [] => program.display().to_string(),
+        [] => program.file_name().unwrap_or_default().display().to_string(),
         version => String::from_utf8_lossy(version).into_owned(),
     })
 }
