@@ -1,12 +1,13 @@
 //! What rules cost: the same ones over the same fleet, evaluated by each product while scrapes keep coming.
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use clap::Parser;
 use quorate_bench::fleet::{self, SERIES_PER_HOST, Stamps};
 use quorate_bench::history::HistoryArgs;
 use quorate_bench::load::LoadOptions;
+use quorate_bench::measure::now_ms;
 use quorate_bench::servers::{DataArgs, Product, Running, measure_each};
 use quorate_bench::table;
 use serde::Serialize;
@@ -153,7 +154,7 @@ fn measure(product: Product, args: &Args) -> Result<Cost> {
         batch: 2_000,
         scrapes_per_request: 1,
         connections: 1,
-        start_ms: now_ms()? - i64::from(HISTORY + 1) * INTERVAL_MS,
+        start_ms: now_ms() - i64::from(HISTORY + 1) * INTERVAL_MS,
         stamps: Stamps::Target,
         churn_percent: 0,
         rate: None,
@@ -176,7 +177,7 @@ fn measure(product: Product, args: &Args) -> Result<Cost> {
     let rules_per_interval = (evaluations()? - before) / began.elapsed().div_duration_f64(INTERVAL);
     let failures = running.figure(&format!("{prefix}_rule_evaluation_failures_total"))?;
     ensure!(failures == 0.0, "{failures} evaluations failed");
-    let alerts = running.query("count(ALERTS{team!=''})", now_ms()?)?.iter().sum();
+    let alerts = running.query("count(ALERTS{team!=''})", now_ms())?.iter().sum();
     running.stop()?;
     Ok(Cost {
         product: product.name(),
@@ -196,10 +197,4 @@ fn scrape(running: &Running, load: &mut LoadOptions, scrapes: u32) -> Result<f64
     load.send(&running.targets)?;
     std::thread::sleep((INTERVAL * scrapes).saturating_sub(began.elapsed()));
     Ok((running.cpu_seconds()? - before_s) / began.elapsed().as_secs_f64())
-}
-
-fn now_ms() -> Result<i64> {
-    Ok(i64::try_from(
-        SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis(),
-    )?)
 }
