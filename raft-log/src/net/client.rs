@@ -40,9 +40,9 @@ type Snap = Snapshot<CommittedLeaderId, ReplicaId, (), SnapshotBody>;
 type Answers<'s, R> = BoxStream<'s, Result<StreamAppendResult<C<R>>, RPCError<C<R>>>>;
 type OnMissed = Box<dyn Fn() + Send + Sync>;
 
-/// First and longest pause after a peer was unreachable.
-const BACKOFF_FIRST_MS: u64 = 50;
-const BACKOFF_LONGEST_MS: u64 = 1_000;
+/// The pauses after a peer was unreachable.
+const RECONNECT: quorate_backoff::Backoff =
+    quorate_backoff::Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 
 /// What all connections of a group share.
 pub(crate) struct Peers<R: AsyncRuntime> {
@@ -186,17 +186,11 @@ fn unreachable<R: AsyncRuntime>(error: impl ToString) -> RPCError<C<R>> {
 
 impl<R: AsyncRuntime> NetBackoff<C<R>> for Peer<R> {
     fn backoff(&self) -> Option<Backoff> {
-        // Exponential backoff with up to half of jitter, so that groups do not all reconnect to a returning node at
-        // once.
+        // The runtime's randomness keeps a simulation repeatable.
         let mut random = R::thread_rng();
-        let jitter: Vec<u64> = (0..8).map(|_| random.next_u64()).collect();
-        let pauses = (0u32..).map(move |i| {
-            let pause = BACKOFF_FIRST_MS
-                .saturating_mul(1 << i.min(10))
-                .min(BACKOFF_LONGEST_MS);
-            let cut = jitter[i as usize % jitter.len()] % (pause / 2);
-            Duration::from_millis(pause - cut)
-        });
+        let jitter = [(); 8].map(|()| f64::from(random.next_u32()) / f64::from(u32::MAX));
+        let pauses = (1..).zip(jitter.into_iter().cycle());
+        let pauses = pauses.map(|(failures, jitter)| RECONNECT.pause(failures, jitter));
         Some(Backoff::new(pauses))
     }
 }

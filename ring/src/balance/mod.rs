@@ -19,6 +19,7 @@ mod simulated;
 use std::time::Duration;
 
 use load::{InFlight, Load};
+use quorate_backoff::Backoff;
 
 /// A target that is this many picks behind its share has the best odds, and one that is as far ahead the worst.
 const FULL_CORRECTION_PICKS: f64 = 4.0;
@@ -89,13 +90,9 @@ impl BackoffOptions {
     /// The pause after `failures` consecutive failures (at least 1): between half and all of the
     /// exponential time, `jitter` in `0.0..=1.0` says where.
     pub fn pause_ms(&self, failures: u32, jitter: f64) -> u64 {
-        let doublings = failures.saturating_sub(1).min(32);
-        let full = self
-            .initial_ms
-            .saturating_mul(1u64 << doublings)
-            .min(self.max_ms.max(self.initial_ms));
-        let half = full / 2;
-        half + ((full - half) as f64 * jitter.clamp(0.0, 1.0)) as u64
+        let [initial, max] = [self.initial_ms, self.max_ms].map(Duration::from_millis);
+        let pause = Backoff::new(initial, max).pause(failures, jitter);
+        u64::try_from(pause.as_millis()).unwrap_or(u64::MAX)
     }
 }
 

@@ -17,8 +17,9 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("fault", &[]),
     ("series", &[]),
     ("proto", &[]),
-    ("ring", &[]),
-    ("raft-log", &["fault"]),
+    ("backoff", &[]),
+    ("ring", &["backoff"]),
+    ("raft-log", &["backoff", "fault"]),
     ("packing", &["series"]),
     ("span", &["series"]),
     ("records", &["fault", "packing", "series", "span"]),
@@ -62,7 +63,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "cluster",
         &[
-            "fault", "series", "proto", "ring", "raft-log", "storage", "api", "replica", "runtime",
+            "backoff", "fault", "series", "proto", "ring", "raft-log", "storage", "api", "replica", "runtime",
         ],
     ),
     (
