@@ -7,8 +7,8 @@ use thiserror::Error;
 /// Settings of one group. Every replica of a group must use the same times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
-    /// How often a leader sends heartbeats after one was not answered, and the deadline of each. While all are answered,
-    /// it waits up to four times as long. Default 100 ms.
+    /// How often a leader sends heartbeats after one was not answered within this time. While all are, it waits up to four
+    /// times as long. A response counts if it comes within the lease. Default 100 ms.
     pub heartbeat_interval_ms: u64,
     /// Shortest election timeout. Default 300 ms.
     pub election_timeout_min_ms: u64,
@@ -149,6 +149,10 @@ pub enum ConfigError {
     #[error("openraft: {0}")]
     Openraft(String),
 }
+
+/// The longest round trip between voters that a node's default timeouts support. A vote has to be stored and confirmed
+/// within the shortest election timeout.
+pub const MAX_ROUND_TRIP: Duration = Duration::from_millis(200);
 
 const MAX_INFLIGHT_BYTES: usize = 1 << 30;
 /// The most heartbeat intervals between two heartbeats. Followers wait for that long to learn of the last commit.

@@ -1,5 +1,5 @@
-//! What node heartbeats have confirmed of a group's leadership. openraft doesn't see them, so its lease runs out in a
-//! quiescent group, and this record stands in for it. No read relies on it.
+//! What heartbeats have confirmed of a group's leadership. openraft sees neither node heartbeats nor late responses to
+//! its own, so its lease runs out in a quiescent or a distant group, and this record stands in for it. No read relies on it.
 
 use std::time::Duration;
 
@@ -9,8 +9,26 @@ use parking_lot::Mutex;
 use crate::activity::{LastTime, SharedTime};
 use crate::position::ReplicaId;
 
+/// What a member has accepted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    NodeHeartbeat,
+    /// One of openraft's, in time.
+    Heartbeat,
+    /// One of openraft's, after that had stopped waiting.
+    LateHeartbeat,
+}
+
+/// The newest heartbeat that a member has accepted.
+struct Accepted<I> {
+    member: ReplicaId,
+    sent: I,
+    source: Source,
+}
+
 /// The confirmations of one replica.
 pub(crate) struct Confirmations<R: AsyncRuntime> {
+    own: ReplicaId,
     lease: Duration,
     state: Mutex<State<R::Instant>>,
 }
@@ -22,9 +40,11 @@ struct State<I> {
     leadership: LastTime<I>,
     /// On a leader, when it sent what all members last confirmed.
     all_members: LastTime<I>,
-    /// On a leader, when it sent what each member last confirmed.
-    members: Vec<(ReplicaId, I)>,
-    /// What was sent until then doesn't count, because the group has sent heartbeats of its own.
+    /// On a leader, at most one for each member.
+    members: Vec<Accepted<I>>,
+    /// One set, or two while they are being changed.
+    voters: Vec<Vec<ReplicaId>>,
+    /// A node heartbeat that was sent until then replaces none of openraft's, because those have to reach the members.
     woken_at: Option<I>,
     /// When a heartbeat of openraft was last answered from this record.
     answered_at: Option<I>,
@@ -35,29 +55,39 @@ impl<I: Ord + Copy> State<I> {
     fn enter(&mut self, term: u64) -> bool {
         if term > self.term {
             (self.term, self.leadership) = (term, LastTime::new(None));
-            self.forget_members();
+            self.members.clear();
+            self.all_members = LastTime::new(None);
         }
         term == self.term
     }
 
-    fn forget_members(&mut self) {
-        self.members.clear();
-        self.all_members = LastTime::new(None);
+    /// When the leader `own` sent the newest heartbeat that a majority of each set of voters has accepted.
+    fn accepted_by_majority(&self, own: ReplicaId) -> Option<I> {
+        let has_accepted = |voter: &&ReplicaId, at: I| {
+            **voter == own || (self.members.iter()).any(|one| one.member == **voter && one.sent >= at)
+        };
+        let is_majority =
+            |set: &Vec<ReplicaId>, at| set.iter().filter(|id| has_accepted(id, at)).count() * 2 > set.len();
+        let times = self.members.iter().map(|one| one.sent);
+        let accepted = times.filter(|at| self.voters.iter().all(|set| is_majority(set, *at)));
+        accepted.max().filter(|_| !self.voters.is_empty())
     }
 }
 
 impl<R: AsyncRuntime> Confirmations<R> {
     /// A confirmation counts for the time of a `lease`.
-    pub(crate) fn new(lease: Duration) -> Self {
+    pub(crate) fn new(own: ReplicaId, lease: Duration) -> Self {
         let state = State {
             term: 0,
             leadership: LastTime::new(None),
             all_members: LastTime::new(None),
             members: Vec::new(),
+            voters: Vec::new(),
             woken_at: None,
             answered_at: None,
         };
         Self {
+            own,
             lease,
             state: Mutex::new(state),
         }
@@ -81,43 +111,42 @@ impl<R: AsyncRuntime> Confirmations<R> {
         }
     }
 
-    /// Notes that `member` has confirmed what the leader `own` sent at `sent`. Returns whether a majority of each set
-    /// of `voters` has now done so.
-    pub(crate) fn note<'a, V: IntoIterator<Item = &'a ReplicaId>>(
+    pub(crate) fn set_voters(&self, voters: &[Vec<ReplicaId>]) {
+        let mut state = self.state.lock();
+        if state.voters != voters {
+            state.voters = voters.to_vec();
+        }
+    }
+
+    /// Notes that `member` has accepted what this leader of `term` sent at `sent`. Returns when it sent what a majority
+    /// has last accepted.
+    pub(crate) fn note(
         &self,
-        (term, own): (u64, ReplicaId),
+        term: u64,
         member: ReplicaId,
         sent: R::Instant,
-        voters: impl IntoIterator<Item = V>,
-    ) -> bool {
+        source: Source,
+    ) -> Option<R::Instant> {
         let mut state = self.state.lock();
-        if !state.enter(term) || state.woken_at.is_some_and(|at| sent <= at) {
-            return false;
+        let is_newer = |one: &Accepted<R::Instant>| one.member == member && one.sent > sent;
+        if !state.enter(term) || state.members.iter().any(is_newer) {
+            return None;
         }
         // This also forgets the members that have left.
         let counts = |at: R::Instant| sent.saturating_duration_since(at) < self.lease;
         state
             .members
-            .retain(|(other, at)| *other != member && counts(*at));
-        state.members.push((member, sent));
-        let has_confirmed = |voter: ReplicaId| {
-            voter == own || state.members.iter().any(|(id, at)| *id == voter && *at >= sent)
-        };
-        let is_majority = |set: V| {
-            let lead = set.into_iter().map(|id| if has_confirmed(*id) { 1 } else { -1 });
-            lead.sum::<i64>() > 0
-        };
-        let has_quorum = voters.into_iter().all(is_majority);
-        if has_quorum {
-            state.leadership.raise(sent);
-        }
-        has_quorum
+            .retain(|one| one.member != member && counts(one.sent));
+        state.members.push(Accepted { member, sent, source });
+        let accepted = state.accepted_by_majority(self.own)?;
+        state.leadership.raise(accepted);
+        Some(accepted)
     }
 
-    /// Forgets what the members have confirmed, so that openraft's next heartbeats reach them.
+    /// Lets openraft's next heartbeats reach the members, whatever node heartbeats they have confirmed.
     pub(crate) fn wake(&self) {
         let mut state = self.state.lock();
-        state.forget_members();
+        state.all_members = LastTime::new(None);
         state.woken_at = Some(R::Instant::now());
     }
 
@@ -127,11 +156,17 @@ impl<R: AsyncRuntime> Confirmations<R> {
         state.term == term && state.leadership.get().is_some_and(|at| at.elapsed() < self.lease)
     }
 
-    /// Whether a heartbeat of openraft to `member` needs no message, because that has confirmed within a lease.
-    pub(crate) fn answer_for(&self, term: u64, member: ReplicaId) -> bool {
+    /// Whether openraft need not wait for the response of `member`, because the last thing that it has accepted is of
+    /// this `source`, and was sent within a lease.
+    pub(crate) fn answer_for(&self, term: u64, member: ReplicaId, source: Source) -> bool {
         let mut state = self.state.lock();
-        let own = state.members.iter().find(|(id, _)| *id == member);
-        let last = state.all_members.get().max(own.map(|(_, at)| *at));
+        let own = (state.members.iter()).find(|one| (one.member, one.source) == (member, source));
+        let mut last = own.map(|one| one.sent);
+        if source == Source::NodeHeartbeat {
+            last = last
+                .filter(|at| Some(*at) > state.woken_at)
+                .max(state.all_members.get());
+        }
         let answers = state.term == term && last.is_some_and(|at| at.elapsed() < self.lease);
         if answers {
             state.answered_at = Some(R::Instant::now());

@@ -235,15 +235,32 @@ impl<R: AsyncRuntime> Group<R> {
         }
         let _pause = HandOver(&self.inner.handing_over);
         self.catch_up(to, deadline, |now| now.last_log).await?;
-        self.inner.note_offer();
+        self.inner.note_offer(false);
+        self.offer(to, half).await
+    }
+
+    /// Hands leadership to `to` without the entries that it lacks, for a leader whose links are too slow to send them. The
+    /// target must have all that is committed. Proposals that aren't committed yet get an unknown outcome.
+    pub async fn step_down(&self, to: ReplicaId, timeout: Duration) -> Result<(), TransferError> {
+        let locked = R::timeout(timeout, self.inner.voters_lock.clone().read_owned()).await;
+        let _same_voters = locked.map_err(|_| TransferError::Busy)?;
+        self.lag_of(to, |now| now.committed.map(|at| at.index))?;
+        if !self.status().voters.iter().all(|set| set.contains(&to)) {
+            return Err(TransferError::NotVoter(to));
+        }
+        self.inner.note_offer(true);
+        self.offer(to, timeout).await
+    }
+
+    async fn offer(&self, to: ReplicaId, timeout: Duration) -> Result<(), TransferError> {
         let offered = self.inner.raft.trigger().transfer_leader(to).await;
         offered.map_err(|fatal| TransferError::Stopped(fatal.to_string()))?;
         let taken = self
-            .wait_for("target leads", half, |s| s.leader == Some(to))
+            .wait_for("target leads", timeout, |s| s.leader == Some(to))
             .await;
         taken.map(drop).map_err(|_| TransferError::NotTaken {
             to,
-            timeout: half,
+            timeout,
             leader: self.status().leader,
         })
     }

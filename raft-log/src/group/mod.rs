@@ -1,6 +1,7 @@
 //! One group, as this node takes part in it.
 
 mod changes;
+mod check_quorum;
 mod departure;
 mod members;
 mod propose;
@@ -13,7 +14,7 @@ mod status;
 mod voters;
 
 use std::io;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::{AsyncRuntime, Raft};
@@ -29,8 +30,8 @@ use crate::contact::Contact;
 use crate::log::{DeviceOp, LogDevice, LogStore, LogView, LogWriter, RecoveredLog};
 use crate::machine::{Machine, MachineState, SnapshotOut, StateMachine};
 use crate::net::{
-    Contradictions, Network, OnContradiction, PeerFactory, Peers, PurgeHolds, SentCommitted, Server, Spares,
-    Transfers,
+    Contradictions, LeaderFlags, Network, OnContradiction, PeerFactory, Peers, PurgeHolds, SentCommitted,
+    Server, Spares, Transfers,
 };
 use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
 use crate::runtime::TokioRuntime;
@@ -131,6 +132,8 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     /// which loses its vote meanwhile is taken by nobody, and a leader that is the only voter would never get it back.
     voters_lock: Arc<RwLock<()>>,
     reads: read::Rounds,
+    /// Held by the task that probes the voters of a leader without a quorum.
+    probing: Arc<Semaphore>,
     contact: Arc<Contact<R>>,
     /// True while the log's device does not answer.
     stalled: watch::Receiver<bool>,
@@ -171,14 +174,17 @@ impl<R: AsyncRuntime> Group<R> {
         let raft_config = config.openraft(format!("group {}", log.group), !guard)?;
         let view = Arc::new(LogView::new(log, parts.device, parts.tail_bytes, recovered));
         let store = LogStore::<R>::new(view.clone(), parts.writer, config.max_append_bytes);
+        let contact = Arc::new(Contact::new());
         let peers = Arc::new(Peers {
             group: log.group,
             network: parts.network,
             transfers: machine.is_large().then_some(parts.transfers),
             holds: PurgeHolds::new(Duration::from_millis(config.purge_hold_ms)),
             config: config.clone(),
-            on_missed: OnceLock::new(),
-            confirmations: Confirmations::new(config.election_timeout_max()),
+            activity: parts.activity.clone(),
+            contact: contact.clone(),
+            flags: LeaderFlags::default(),
+            confirmations: Confirmations::new(log.replica, config.election_timeout_max()),
             told: SentCommitted::default(),
             spares: Arc::new(Spares::new(
                 Duration::from_millis(config.spare_lag_ms),
@@ -208,7 +214,6 @@ impl<R: AsyncRuntime> Group<R> {
                 raft.runtime_config().elect(true);
             }));
         }
-        let contact = Arc::new(Contact::new());
         let contradictions = Contradictions::new(view.clone(), state.applied(), parts.on_contradiction);
         let server = Server {
             contradictions: Arc::new(contradictions),
@@ -239,6 +244,7 @@ impl<R: AsyncRuntime> Group<R> {
             handing_over,
             voters_lock: Arc::default(),
             reads: read::Rounds::default(),
+            probing: Arc::new(Semaphore::new(1)),
             contact,
             stalled: parts.stalled,
             status,
@@ -246,7 +252,6 @@ impl<R: AsyncRuntime> Group<R> {
             config,
         });
         status::follow(&inner, parts.on_group_fatal, parts.beats);
-        quiescence::follow_misses(&inner);
         Ok(Self { inner })
     }
 

@@ -5,10 +5,12 @@
 //!   followers' disks.
 //! - **A follower** confirms a heartbeat only if it has the vote and the entries that the leader believes it to have.
 //!   Otherwise it gets one of openraft's, which repairs the difference. A newer commit index is passed to openraft.
+//! - **A leader without a quorum** is named in none, and sends none of its own (`check_quorum.rs`).
 //! - **Silence** turns a follower's ticks on, after the leader's lease and an election timeout. A leader that has
 //!   restarted leads nothing, so its node names none of its former groups.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use openraft::alias::WatchReceiverOf;
@@ -25,6 +27,7 @@ use super::{GroupInner, Role};
 use crate::activity::SharedTime;
 use crate::beats::Beats;
 use crate::config::GroupConfig;
+use crate::confirmations::Source;
 use crate::log::StoredVote;
 use crate::net::frame::{self, GroupHeartbeat};
 use crate::position::LogPosition;
@@ -108,7 +111,8 @@ impl<R: AsyncRuntime> Quiescence<R> {
 impl<R: AsyncRuntime> GroupInner<R> {
     /// openraft's leader gives up for good once it has offered its leadership. Its heartbeats stop, so that the others
     /// elect a leader even if the offer is lost. Node heartbeats have to stop too.
-    pub(super) fn note_offer(&self) {
+    pub(super) fn note_offer(&self, is_stepping_down: bool) {
+        self.peers.flags.is_stepping_down.store(is_stepping_down, Relaxed);
         let term = self.quiescence.metrics.borrow_watched().current_term;
         self.quiescence.timers.lock().offered_in = Some(term);
         self.activity.note_change();
@@ -117,7 +121,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
     /// Does what is due at `now`, and returns when to call it next. `send` takes this group's part of node heartbeats,
     /// and `confirmed` rises whenever all of those were confirmed.
     pub(crate) fn run_timers(
-        &self,
+        self: &Arc<Self>,
         now: R::Instant,
         confirmed: &SharedTime<R::Instant>,
         send: impl FnMut(GroupHeartbeat),
@@ -125,11 +129,18 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let beat = self.quiescence.beats.next(now, self.config.heartbeat_rest());
         let timers = &mut *self.quiescence.timers.lock();
         let mut standing = Standing::Active;
+        let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
+        if self.peers.flags.has_missed.swap(false, Relaxed) {
+            // After repeated heartbeats both times are past, so the next one is sent at once.
+            timers.next_heartbeat = timers.next_heartbeat.min(Some(timers.last_heartbeat + interval));
+        }
         let due = if self.contact.leads() {
             self.set_ticks(timers, false);
             if timers.next_heartbeat.is_none_or(|at| at <= now) {
                 (timers.last_heartbeat, timers.next_heartbeat) = (now, Some(beat));
-                if !self.add_heartbeats(timers, confirmed, send) {
+                if self.check_quorum() {
+                    timers.next_heartbeat = Some(now + interval);
+                } else if !self.add_heartbeats(timers, confirmed, send) {
                     self.send_own_heartbeats();
                 } else if timers.busy_at.is_none() {
                     standing = Standing::QuiescentLeader;
@@ -138,6 +149,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
             timers.next_heartbeat
         } else {
             timers.next_heartbeat = None;
+            self.peers.flags.is_paused.store(false, Relaxed);
             let left = self.run_election_timer(timers);
             if let Some(heard) = self.contact.shared().filter(|_| !timers.is_ticking) {
                 standing = Standing::QuiescentFollower(heard);
@@ -156,7 +168,10 @@ impl<R: AsyncRuntime> GroupInner<R> {
             true => self.config.election_timeout_max() + timers.election_timeout,
             false => self.config.first_election().saturating_sub(interval),
         };
-        let left = self.contact.heard_within(silence);
+        let left = self.contact.heard_within(silence).or_else(|| {
+            let leader = self.leadership.borrow().leader?;
+            self.contact.heard_within(silence + self.peers.allowance(leader))
+        });
         self.set_ticks(timers, left.is_none());
         left.unwrap_or(interval)
     }
@@ -227,24 +242,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         if (metrics.state, metrics.current_term) != (ServerState::Leader, heartbeat.term) {
             return;
         }
-        let voters = metrics.membership_config.membership().get_joint_config();
-        let (confirmations, leader) = (&self.peers.confirmations, (heartbeat.term, heartbeat.leader));
-        if confirmations.note(leader, heartbeat.member, sent, voters) {
-            self.contact.acknowledged(sent);
-        }
-    }
-
-    /// Notes that a heartbeat got no answer, so that the next one is sent early.
-    pub(crate) fn note_missed(&self) {
-        let timers = &mut *self.quiescence.timers.lock();
-        let soon = timers.last_heartbeat + Duration::from_millis(self.config.heartbeat_interval_ms);
-        if let Some(next) = &mut timers.next_heartbeat
-            && soon < *next
-        {
-            // After repeated heartbeats both times are past, so the next one is sent at once.
-            *next = soon;
-            self.activity.reschedule();
-        }
+        drop(metrics);
+        (self.peers).note_accepted(heartbeat.term, heartbeat.member, sent, Source::NodeHeartbeat);
     }
 
     /// Takes this group's part of a node heartbeat. `heard` rises whenever that is repeated.
@@ -336,16 +335,4 @@ impl<R: AsyncRuntime> GroupInner<R> {
             && !confirmations.holds_lease(metrics.current_term)
             && !self.contact.is_alone()
     }
-}
-
-/// Passes on the heartbeats of openraft that got no answer, until the group is closed.
-pub(super) fn follow_misses<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>) {
-    let weak = Arc::downgrade(inner);
-    inner.peers.on_missed.get_or_init(|| {
-        Box::new(move || {
-            if let Some(inner) = weak.upgrade() {
-                inner.note_missed();
-            }
-        })
-    });
 }

@@ -20,20 +20,31 @@ pub(super) enum Unavailable {
 }
 
 impl<R: AsyncRuntime> GroupInner<R> {
-    /// The time without contact after which the quorum counts as lost. A replica that doesn't lead waits for two
-    /// elections more, because a dead leader is no lost quorum.
-    fn quorum_limit(&self) -> Duration {
+    /// The time without contact after which the quorum counts as lost, if the last contact is `age` ago. A replica that
+    /// doesn't lead waits for two elections more, because a dead leader is no lost quorum.
+    fn quorum_limit(&self, age: Duration) -> Duration {
         let limit = Duration::from_millis(self.config.quorum_timeout_ms);
-        match self.contact.leads() {
-            true => limit,
-            false => limit + 2 * self.config.election_timeout_max(),
+        if self.contact.leads() {
+            return limit;
         }
+        let limit = limit + 2 * self.config.election_timeout_max();
+        if age <= limit {
+            // Most calls end here, and are spared a look at the round trips.
+            return limit;
+        }
+        let status = self.status.borrow();
+        let allowances = status
+            .voters
+            .iter()
+            .flatten()
+            .map(|voter| self.peers.allowance(*voter));
+        limit + allowances.max().unwrap_or_default()
     }
 
     /// For how long there was no sign of a quorum, if that is too long.
     pub(super) fn quorum_lost(&self) -> Option<Duration> {
         let age = self.contact.age();
-        (age > self.quorum_limit()).then_some(age)
+        (age > self.quorum_limit(age)).then_some(age)
     }
 
     /// Waits until the quorum is lost. Returns the time since the last contact with it.
@@ -49,7 +60,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
 
     /// Ends [`until_quorum_lost`](Self::until_quorum_lost) if it is due, or returns how long that takes at least.
     pub(super) fn run_quorum_timer(&self) -> Option<Duration> {
-        let left = self.quorum_limit().checked_sub(self.contact.age());
+        let age = self.contact.age();
+        let left = self.quorum_limit(age).checked_sub(age);
         if left.is_none() {
             self.contact.notify_overdue();
         }

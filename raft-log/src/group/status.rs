@@ -199,6 +199,7 @@ pub(super) fn follow<R: AsyncRuntime>(
             };
             let (peers, group) = (&inner.peers, inner.log.group);
             let rank = |replica| peers.network.rank(Target { group, replica });
+            peers.confirmations.set_voters(&status.voters);
             peers.spares.choose(&status.voters, &status.matched, rank);
             // A leader has no more use for entries that it has applied and that all followers have.
             let applied = status.applied.map(|at| at.index);

@@ -1,7 +1,6 @@
 //! Asks voters for their last vote, when a read has no other confirmation of leadership.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -108,7 +107,7 @@ impl<R: AsyncRuntime> Group<R> {
         })
     }
 
-    /// Sends a request to a voter, with the deadline of a heartbeat.
+    /// Sends a request to a voter, and waits for as long as for the response to a heartbeat.
     pub(super) async fn ask_voter(
         &self,
         voter: ReplicaId,
@@ -119,7 +118,7 @@ impl<R: AsyncRuntime> Group<R> {
             group: self.group(),
             replica: voter,
         };
-        let within = Duration::from_millis(self.inner.config.heartbeat_interval_ms);
+        let within = self.inner.config.election_timeout_max();
         let network = &self.inner.peers.network;
         let answer = R::timeout(within, network.control(target, kind as u32, ask, within));
         answer.await.unwrap_or(Err(NetworkError::Timeout(within)))

@@ -5,8 +5,10 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use openraft::AsyncRuntime;
 use parking_lot::Mutex;
+use quorate_fault::mutant;
 
 use crate::activity::{Activity, SharedTime};
 use crate::config::GroupConfig;
@@ -22,7 +24,10 @@ pub(super) struct NodeHeartbeat<R: AsyncRuntime> {
     peer: Peer,
     /// Any replica on that peer.
     target: Target,
-    timeout: Duration,
+    /// Without a response in this time, the next heartbeat is sent early.
+    interval: Duration,
+    /// A response counts for this long.
+    lease: Duration,
     heartbeats: Vec<GroupHeartbeat>,
     /// The group of each heartbeat.
     groups: Vec<Weak<GroupInner<R>>>,
@@ -34,7 +39,8 @@ impl<R: AsyncRuntime> NodeHeartbeat<R> {
         Self {
             peer,
             target,
-            timeout: Duration::from_millis(config.heartbeat_interval_ms),
+            interval: Duration::from_millis(config.heartbeat_interval_ms),
+            lease: config.election_timeout_max(),
             heartbeats: Vec::new(),
             groups: Vec::new(),
             payload: OnceLock::new(),
@@ -46,14 +52,15 @@ impl<R: AsyncRuntime> NodeHeartbeat<R> {
         self.groups.push(group.clone());
     }
 
-    async fn ask(&self, network: &dyn Network) -> Result<Unconfirmed, NetworkError> {
+    fn send(&self, network: &dyn Network) -> BoxFuture<'static, Result<Unconfirmed, NetworkError>> {
         let refused = |error: FrameError| NetworkError::Refused(error.to_string());
-        let payload = self.payload.get_or_init(|| frame::encode(&self.heartbeats));
+        let payload = self
+            .payload
+            .get_or_init(|| frame::encode(&self.heartbeats))
+            .clone();
         let kind = Control::NodeHeartbeat as u32;
-        let call = network.control(self.target, kind, payload.clone().map_err(refused)?, self.timeout);
-        // The transport has the deadline too; this one holds even if the transport forgets it.
-        let answer = R::timeout(self.timeout, call).await;
-        frame::decode(&answer.map_err(|_| NetworkError::Timeout(self.timeout))??).map_err(refused)
+        let call = payload.map(|payload| network.control(self.target, kind, payload, self.lease));
+        Box::pin(async move { frame::decode(&call.map_err(refused)?.await?).map_err(refused) })
     }
 
     fn tell_groups(&self, answer: &Result<Unconfirmed, NetworkError>, sent: R::Instant, may_be_older: bool) {
@@ -65,7 +72,7 @@ impl<R: AsyncRuntime> NodeHeartbeat<R> {
                 }
                 Ok(_) => group.send_own_heartbeats(),
                 Err(_) if may_be_older => group.send_own_heartbeats(),
-                Err(_) => group.note_missed(),
+                Err(_) => group.peers.note_missed(),
             }
         }
     }
@@ -124,26 +131,48 @@ impl HeartbeatSender {
             let (sender, round, tally) = (self.clone(), round.clone(), tally.clone());
             drop(R::spawn(async move {
                 let message = &round.messages[position];
-                let answer = message.ask(&*sender.network).await;
-                let is_confirmed = answer.as_ref().is_ok_and(Vec::is_empty);
-                let tally = &mut *tally.lock();
-                tally.has_failed |= !is_confirmed;
-                if is_repeat && !tally.has_failed {
-                    tally.untold.push(position);
-                } else {
-                    // The round's time won't rise now, but the other peers may be a majority.
-                    for untold in tally.untold.drain(..) {
-                        round.messages[untold].tell_groups(&Ok(Vec::new()), sent, false);
-                    }
+                let mut call = message.send(&*sender.network);
+                let in_time = R::timeout(message.interval, &mut call).await;
+                let is_late = in_time.is_err();
+                let answer = in_time.unwrap_or(Err(NetworkError::Timeout(message.interval)));
+                sender.count(&round, &mut tally.lock(), position, &answer, sent, is_repeat);
+                if is_late
+                    && let Ok(answer @ Ok(_)) = R::timeout_at(sent + message.lease, call).await
+                    && !mutant!("late_heartbeat_ignored")
+                {
                     message.tell_groups(&answer, sent, sender.may_be_older(message.peer, &answer));
                 }
-                tally.answers += 1;
-                if tally.has_failed {
-                    sender.activity.note_change();
-                } else if tally.answers == round.messages.len() {
-                    round.confirmed.raise(sent);
-                }
             }));
+        }
+    }
+
+    /// Takes what has come of the message at `position` within one interval.
+    fn count<R: AsyncRuntime>(
+        &self,
+        round: &Round<R>,
+        tally: &mut Tally,
+        position: usize,
+        answer: &Result<Unconfirmed, NetworkError>,
+        sent: R::Instant,
+        is_repeat: bool,
+    ) {
+        let message = &round.messages[position];
+        let is_confirmed = answer.as_ref().is_ok_and(Vec::is_empty);
+        tally.has_failed |= !is_confirmed;
+        if is_repeat && !tally.has_failed {
+            tally.untold.push(position);
+        } else {
+            // The round's time won't rise now, but the other peers may be a majority.
+            for untold in tally.untold.drain(..) {
+                round.messages[untold].tell_groups(&Ok(Vec::new()), sent, false);
+            }
+            message.tell_groups(answer, sent, self.may_be_older(message.peer, answer));
+        }
+        tally.answers += 1;
+        if tally.has_failed {
+            self.activity.note_change();
+        } else if tally.answers == round.messages.len() {
+            round.confirmed.raise(sent);
         }
     }
 

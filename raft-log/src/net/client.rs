@@ -2,7 +2,8 @@
 
 use std::collections::VecDeque;
 use std::future::Future;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -22,42 +23,25 @@ use parking_lot::Mutex;
 use rand::Rng;
 use tokio::sync::Notify;
 
-use super::commits::{COMMIT_WAIT, SentCommitted, paced};
+use super::commits::{COMMIT_WAIT, paced};
 use super::frame::{self, Control, FrameError, TransferAnswer, TransferAsk, VoteAnswer, VoteAsk};
-use super::hold::PurgeHolds;
+use super::heartbeats::Heartbeats;
+use super::peers::{Peers, unreachable};
 use super::snapshot_frame::SnapshotHeader;
 use super::snapshot_sender::SnapshotSender;
-use super::{Network, NetworkError, Spares, Target, Transfers};
-use crate::config::GroupConfig;
-use crate::confirmations::Confirmations;
+use super::{NetworkError, Target};
 use crate::machine::SnapshotBody;
 use crate::membership;
-use crate::position::{GroupId, ReplicaId};
+use crate::position::ReplicaId;
 use crate::type_config::{CommittedLeaderId, TypeConfig, Vote, log_id, position};
 
 type C<R> = TypeConfig<R>;
 type Snap = Snapshot<CommittedLeaderId, ReplicaId, (), SnapshotBody>;
 type Answers<'s, R> = BoxStream<'s, Result<StreamAppendResult<C<R>>, RPCError<C<R>>>>;
-type OnMissed = Box<dyn Fn() + Send + Sync>;
 
 /// The pauses after a peer was unreachable.
 const RECONNECT: quorate_backoff::Backoff =
     quorate_backoff::Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
-
-/// What all connections of a group share.
-pub(crate) struct Peers<R: AsyncRuntime> {
-    pub(crate) group: GroupId,
-    pub(crate) network: Arc<dyn Network>,
-    pub(crate) holds: PurgeHolds<R>,
-    pub(crate) config: GroupConfig,
-    /// Called when a heartbeat got no answer.
-    pub(crate) on_missed: OnceLock<OnMissed>,
-    pub(crate) confirmations: Confirmations<R>,
-    pub(crate) told: SentCommitted,
-    pub(crate) spares: Arc<Spares<R>>,
-    /// `None` if the group's snapshots are small.
-    pub(crate) transfers: Option<Arc<Transfers<R>>>,
-}
 
 /// Makes a [`Peer`] per member.
 pub(crate) struct PeerFactory<R: AsyncRuntime>(pub(crate) Arc<Peers<R>>);
@@ -79,7 +63,7 @@ impl<R: AsyncRuntime> PeerFactory<R> {
             peers: self.0.clone(),
             target,
             snapshots: SnapshotSender::new(network.clone(), target, config.clone(), transfers.clone()),
-            heartbeats,
+            heartbeats: heartbeats.then(|| Heartbeats::new(self.0.clone(), target)),
         }
     }
 }
@@ -102,7 +86,7 @@ pub(crate) struct Peer<R: AsyncRuntime> {
     target: Target,
     snapshots: SnapshotSender<R>,
     /// Sends AppendEntries as control messages, so that they never wait behind bulk.
-    heartbeats: bool,
+    heartbeats: Option<Arc<Heartbeats<R>>>,
 }
 
 impl<R: AsyncRuntime> Peer<R> {
@@ -125,28 +109,6 @@ impl<R: AsyncRuntime> Peer<R> {
         frame::decode(&answer.map_err(unreachable)?).map_err(unreachable)
     }
 
-    async fn heartbeat(
-        &self,
-        request: AppendEntriesRequest<C<R>>,
-        option: RPCOption,
-    ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
-        let (term, member) = (request.vote.leader_id.term, self.target.replica);
-        if self.peers.confirmations.answer_for(term, member) {
-            return Ok(Ok(request.prev_log_id));
-        }
-        self.peers.told.note(request.leader_commit.as_ref().map(position));
-        let payload = frame::encode_append(request).map_err(unreachable)?;
-        let mut unanswered = UnansweredHeartbeat(self.peers.on_missed.get());
-        let (network, kind) = (&self.peers.network, Control::Heartbeat as u32);
-        // openraft has a timer of its own for this.
-        let answer = network
-            .control(self.target, kind, payload, option.hard_ttl())
-            .await;
-        let answer = answer.map_err(unreachable)?;
-        unanswered.0 = None;
-        frame::decode_append_answer(&answer).map_err(unreachable)
-    }
-
     async fn vote_rpc(
         &self,
         kind: Control,
@@ -165,23 +127,6 @@ impl<R: AsyncRuntime> Peer<R> {
             last_log_id: answer.last.map(log_id),
         })
     }
-}
-
-/// Reports a missed heartbeat when it is dropped, because openraft cancels a late heartbeat by dropping its future.
-struct UnansweredHeartbeat<'a>(Option<&'a OnMissed>);
-
-impl Drop for UnansweredHeartbeat<'_> {
-    fn drop(&mut self) {
-        if let Some(on_missed) = self.0 {
-            on_missed();
-        }
-    }
-}
-
-/// Everything that goes wrong on the way is reported as "unreachable": other errors make openraft
-/// try again at once.
-fn unreachable<R: AsyncRuntime>(error: impl ToString) -> RPCError<C<R>> {
-    RPCError::Unreachable(Unreachable::from_string(error))
 }
 
 impl<R: AsyncRuntime> NetBackoff<C<R>> for Peer<R> {
@@ -212,9 +157,8 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
     where
         S: futures_util::Stream<Item = AppendEntriesRequest<C<R>>> + OptionalSend + Unpin + 'static,
     {
-        if self.heartbeats {
-            let this = &*self;
-            let answers = input.then(move |request| this.heartbeat(request, option.clone()));
+        if let Some(heartbeats) = self.heartbeats.clone() {
+            let answers = input.then(move |request| heartbeats.clone().send(request, option.hard_ttl()));
             return Box::pin(async move { Ok(Box::pin(answers) as Answers<'s, R>) });
         }
         Box::pin(async move {
@@ -224,8 +168,13 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
             let Some(first) = input.next().await else {
                 return Ok(Box::pin(stream::empty()) as Answers<'s, R>);
             };
+            if self.peers.is_paused() {
+                return Err(unreachable("this leader has no quorum, and sends no entries"));
+            }
             let wait = (self.peers.config.spare_lag_ms == 0).then_some(COMMIT_WAIT);
             let later = paced(input, wait, self.peers.spares.clone(), self.target.replica);
+            let peers = self.peers.clone();
+            let later = later.take_while(move |_| std::future::ready(!peers.is_paused()));
             let input = stream::iter([first]).chain(later);
             let sent = Arc::new(Unanswered {
                 sent: Mutex::default(),
@@ -317,10 +266,11 @@ impl<R: AsyncRuntime> NetTransferLeader<C<R>> for Peer<R> {
         req: TransferLeaderRequest<C<R>>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<C<R>>, RPCError<C<R>>> {
+        let is_stepping_down = self.peers.flags.is_stepping_down.load(Relaxed);
         let ask = TransferAsk {
             from: frame::to_stored(req.from_leader()),
             to: *req.to_node_id(),
-            last: req.last_log_id().map(position),
+            last: req.last_log_id().map(position).filter(|_| !is_stepping_down),
         };
         let answer: TransferAnswer = self.control(Control::TransferLeader, &ask, &option).await?;
         Ok(match answer {

@@ -4,7 +4,9 @@ mod client;
 mod commits;
 mod contradiction;
 pub(crate) mod frame;
+mod heartbeats;
 mod hold;
+mod peers;
 mod server;
 mod snapshot_frame;
 mod snapshot_sender;
@@ -21,11 +23,12 @@ use thiserror::Error;
 
 use crate::position::{GroupId, ReplicaId};
 
-pub(crate) use client::{PeerFactory, Peers};
+pub(crate) use client::PeerFactory;
 pub(crate) use commits::SentCommitted;
 pub(crate) use contradiction::{Contradictions, OnContradiction};
 pub(crate) use frame::Control;
 pub(crate) use hold::PurgeHolds;
+pub(crate) use peers::{LeaderFlags, Peers};
 pub use server::Room;
 pub(crate) use server::Server;
 pub(crate) use spares::Spares;
@@ -74,6 +77,11 @@ pub trait Network: Send + Sync + 'static {
     /// addressed to any of them.
     fn node(&self, _target: Target) -> Option<u64> {
         None
+    }
+
+    /// The round trip to a replica, or zero if it is unknown. Followers wait longer for a distant leader.
+    fn round_trip(&self, _target: Target) -> Duration {
+        Duration::ZERO
     }
 
     /// Opens the bulk stream to a replica: one answer per request, in order. Ends when `requests`

@@ -1,0 +1,71 @@
+//! A leader that no majority responds to stops holding its followers' votes (AVL-1).
+//!
+//! A follower that hears from its leader votes for no other. If that leader can't commit, one such follower may keep a
+//! connected majority from electing. So the leader sends neither heartbeats nor entries until a majority responds again.
+//! It finds that out by asking for their last votes, which renews no lease.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use openraft::AsyncRuntime;
+use quorate_fault::mutant;
+
+use super::{Group, GroupInner};
+use crate::position::ReplicaId;
+
+impl<R: AsyncRuntime> GroupInner<R> {
+    /// Probes the voters if this replica leads without a quorum. Returns whether it has to send nothing else.
+    pub(super) fn check_quorum(self: &Arc<Self>) -> bool {
+        if !self.leads_without_quorum() {
+            self.peers.flags.is_paused.store(false, Relaxed);
+            return false;
+        }
+        if let Ok(permit) = self.probing.clone().try_acquire_owned() {
+            let group = Group { inner: self.clone() };
+            drop(R::spawn(async move {
+                group.probe_voters().await;
+                drop(permit);
+            }));
+        }
+        self.peers.is_paused()
+    }
+
+    fn leads_without_quorum(&self) -> bool {
+        self.contact.leads() && self.quorum_lost().is_some() && !mutant!("heartbeats_without_quorum")
+    }
+}
+
+impl<R: AsyncRuntime> Group<R> {
+    async fn probe_voters(&self) {
+        let (inner, is_paused) = (&self.inner, &self.inner.peers.flags.is_paused);
+        let pauses = !self.is_worth_heartbeats().await && inner.leads_without_quorum();
+        let was_paused = is_paused.swap(pauses, Relaxed);
+        if pauses && !was_paused {
+            tracing::debug!(log = %inner.log, "no majority responds to this leader; it lets the others elect");
+        } else if was_paused && !pauses {
+            inner.peers.note_missed();
+        }
+    }
+
+    /// Whether a majority responds, or a voter is in a later term, which a heartbeat would make this leader learn.
+    async fn is_worth_heartbeats(&self) -> bool {
+        let status = self.status();
+        let voters: BTreeSet<ReplicaId> = status.voters.iter().flatten().copied().collect();
+        let others = voters.into_iter().filter(|voter| *voter != status.replica);
+        let mut requests: FuturesUnordered<_> = others.map(|voter| self.ask_last_vote(voter)).collect();
+        let mut responded = BTreeSet::from([status.replica]);
+        while let Some(response) = requests.next().await {
+            let Some(vote) = response else { continue };
+            responded.insert(vote.replica);
+            let is_majority =
+                |set: &Vec<ReplicaId>| set.iter().filter(|id| responded.contains(id)).count() * 2 > set.len();
+            if vote.term > status.term || status.voters.iter().all(is_majority) {
+                return true;
+            }
+        }
+        false
+    }
+}

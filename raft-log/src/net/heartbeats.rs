@@ -1,0 +1,108 @@
+//! Sends openraft's own heartbeats to one member.
+//!
+//! openraft waits for a response for one heartbeat interval, which is less than the round trip to another region. So a
+//! response that comes later, but within the lease, is recorded in [`Confirmations`](crate::confirmations::Confirmations),
+//! and openraft gets it as the response to its next heartbeat.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use openraft::alias::LogIdOf;
+use openraft::errors::RPCError;
+use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::{AsyncRuntime, Instant};
+use parking_lot::Mutex;
+use quorate_fault::mutant;
+
+use super::frame::{self, Control};
+use super::peers::{Peers, unreachable};
+use super::{NetworkError, Target};
+use crate::confirmations::Source;
+use crate::type_config::{TypeConfig, position};
+
+type C<R> = TypeConfig<R>;
+type Response<R> = Result<StreamAppendResult<C<R>>, RPCError<C<R>>>;
+
+/// A rejection that openraft didn't wait for, and the entry that its heartbeat expected the member to have.
+type Rejection<R> = (StreamAppendError<C<R>>, Option<LogIdOf<C<R>>>);
+
+/// The heartbeats to one member.
+pub(super) struct Heartbeats<R: AsyncRuntime> {
+    peers: Arc<Peers<R>>,
+    target: Target,
+    rejection: Mutex<Option<Rejection<R>>>,
+}
+
+impl<R: AsyncRuntime> Heartbeats<R> {
+    pub(super) fn new(peers: Arc<Peers<R>>, target: Target) -> Arc<Self> {
+        Arc::new(Self {
+            peers,
+            target,
+            rejection: Mutex::default(),
+        })
+    }
+
+    /// Sends a heartbeat, unless the member has just confirmed a node heartbeat. openraft waits for `timeout`.
+    pub(super) async fn send(
+        self: Arc<Self>,
+        request: AppendEntriesRequest<C<R>>,
+        timeout: Duration,
+    ) -> Response<R> {
+        let (peers, member) = (&self.peers, self.target.replica);
+        let (term, expected) = (request.vote.leader_id.term, request.prev_log_id);
+        if let Some((rejection, about)) = self.rejection.lock().take()
+            && (about == expected || matches!(rejection, StreamAppendError::HigherVote(_)))
+        {
+            return Ok(Err(rejection));
+        }
+        if peers
+            .confirmations
+            .answer_for(term, member, Source::NodeHeartbeat)
+        {
+            return Ok(Ok(expected));
+        }
+        peers.told.note(request.leader_commit.as_ref().map(position));
+        let payload = frame::encode_append(request).map_err(unreachable)?;
+        let (sent, lease) = (R::Instant::now(), peers.config.election_timeout_max());
+        let mut call = (peers.network).control(self.target, Control::Heartbeat as u32, payload, lease);
+        // This has to end before openraft drops the call.
+        let timeout = timeout * 9 / 10;
+        let is_usually_late = peers
+            .confirmations
+            .answer_for(term, member, Source::LateHeartbeat);
+        if !is_usually_late && let Ok(response) = R::timeout(timeout, &mut call).await {
+            return (self.receive(response, term, sent, timeout)).inspect_err(|_| peers.note_missed());
+        }
+        peers.note_missed();
+        let this = self.clone();
+        drop(R::spawn(async move {
+            if let Ok(response) = R::timeout_at(sent + lease, call).await
+                && !mutant!("late_heartbeat_ignored")
+                && let Ok(Err(rejection)) = this.receive(response, term, sent, timeout)
+            {
+                *this.rejection.lock() = Some((rejection, expected));
+            }
+        }));
+        (is_usually_late.then_some(Ok(expected))).ok_or_else(|| unreachable(NetworkError::Timeout(timeout)))
+    }
+
+    fn receive(
+        &self,
+        response: Result<Bytes, NetworkError>,
+        term: u64,
+        sent: R::Instant,
+        timeout: Duration,
+    ) -> Response<R> {
+        let result = frame::decode_append_answer(&response.map_err(unreachable)?).map_err(unreachable)?;
+        if result.is_ok() {
+            let source = if sent.elapsed() < timeout {
+                Source::Heartbeat
+            } else {
+                Source::LateHeartbeat
+            };
+            self.peers.note_accepted(term, self.target.replica, sent, source);
+        }
+        Ok(result)
+    }
+}

@@ -1,0 +1,90 @@
+//! What all connections of a group share.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use openraft::AsyncRuntime;
+use openraft::errors::{RPCError, Unreachable};
+use quorate_fault::mutant;
+
+use super::commits::SentCommitted;
+use super::hold::PurgeHolds;
+use super::{Network, Spares, Target, Transfers};
+use crate::activity::Activity;
+use crate::config::{GroupConfig, MAX_ROUND_TRIP};
+use crate::confirmations::{Confirmations, Source};
+use crate::contact::Contact;
+use crate::position::{GroupId, ReplicaId};
+use crate::type_config::TypeConfig;
+
+/// The election timeouts have room for round trips up to this.
+const SHORT_ROUND_TRIP: Duration = Duration::from_millis(10);
+/// TCP takes about two round trips to repeat a lost packet, so this leaves room for three losses in a row.
+const ROUND_TRIPS_OF_SILENCE: u32 = 6;
+
+/// The other members of a group, as this replica deals with them.
+pub(crate) struct Peers<R: AsyncRuntime> {
+    pub(crate) group: GroupId,
+    pub(crate) network: Arc<dyn Network>,
+    pub(crate) holds: PurgeHolds<R>,
+    pub(crate) config: GroupConfig,
+    pub(crate) activity: Arc<Activity>,
+    pub(crate) contact: Arc<Contact<R>>,
+    pub(crate) confirmations: Confirmations<R>,
+    pub(crate) told: SentCommitted,
+    pub(crate) spares: Arc<Spares<R>>,
+    /// `None` if the group's snapshots are small.
+    pub(crate) transfers: Option<Arc<Transfers<R>>>,
+    pub(crate) flags: LeaderFlags,
+}
+
+/// What a leader's timers and its connections tell each other.
+#[derive(Default)]
+pub(crate) struct LeaderFlags {
+    /// A heartbeat got no response in time, so the next one is sent early.
+    pub(crate) has_missed: AtomicBool,
+    /// No majority responds, so neither heartbeats nor entries are sent (`group/check_quorum.rs`).
+    pub(crate) is_paused: AtomicBool,
+    /// The target of the last offer of leadership is to stand for election with the log that it has.
+    pub(crate) is_stepping_down: AtomicBool,
+}
+
+impl<R: AsyncRuntime> Peers<R> {
+    /// Has the next heartbeat sent early.
+    pub(crate) fn note_missed(&self) {
+        if !self.flags.has_missed.swap(true, Relaxed) {
+            self.activity.reschedule();
+        }
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        self.flags.is_paused.load(Relaxed)
+    }
+
+    /// Notes that `member` has accepted a heartbeat that this leader of `term` sent at `sent`.
+    pub(crate) fn note_accepted(&self, term: u64, member: ReplicaId, sent: R::Instant, source: Source) {
+        if let Some(sent) = self.confirmations.note(term, member, sent, source) {
+            self.contact.acknowledged(sent);
+        }
+    }
+
+    /// How much longer than usual `member` may be silent, because it is far away.
+    pub(crate) fn allowance(&self, member: ReplicaId) -> Duration {
+        let target = Target {
+            group: self.group,
+            replica: member,
+        };
+        let round_trip = self.network.round_trip(target).min(MAX_ROUND_TRIP);
+        if mutant!("timeouts_ignore_round_trip") {
+            return Duration::ZERO;
+        }
+        round_trip.saturating_sub(SHORT_ROUND_TRIP) * ROUND_TRIPS_OF_SILENCE
+    }
+}
+
+/// Everything that goes wrong on the way is reported as "unreachable": other errors make openraft
+/// try again at once.
+pub(super) fn unreachable<R: AsyncRuntime>(error: impl ToString) -> RPCError<TypeConfig<R>> {
+    RPCError::Unreachable(Unreachable::from_string(error))
+}
