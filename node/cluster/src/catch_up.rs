@@ -33,8 +33,8 @@ enum Lack {
 }
 
 /// Makes the node unready at once. The future makes it ready when each of its voters has had its vote and the
-/// leader's entries, and its meta replica those entries in any role. It isn't asked again:
-/// one shard without a leader would empty every load balancer.
+/// leader's entries, and its meta replica those entries in any role. From then on,
+/// [`Availability`](crate::groups::Availability) decides.
 pub fn await_replicas(
     host: GroupHost,
     meta: MetaReplica,
@@ -124,14 +124,17 @@ async fn lack(log: &RaftLog, LogKey { group, replica }: LogKey, needs_vote: bool
 }
 
 fn reason(lack: Lack, groups: &[GroupId], replicas: &Replicas) -> String {
-    let named: Vec<String> = groups.iter().take(NAMED_GROUPS).map(u32::to_string).collect();
-    let named = named.join(", ");
     match groups {
         [group] => format!("{lack} in {}", replicas.describe(*group)),
-        _ if groups.len() <= NAMED_GROUPS => format!("{lack} in groups {named}"),
-        _ => format!(
-            "{lack} in groups {named} and {} more",
-            groups.len() - NAMED_GROUPS
-        ),
+        _ => format!("{lack} in groups {}", list_groups(groups)),
+    }
+}
+
+/// The ids of the first groups, and how many more there are.
+pub fn list_groups(groups: &[GroupId]) -> String {
+    let named: Vec<String> = groups.iter().take(NAMED_GROUPS).map(u32::to_string).collect();
+    match groups.len() - named.len() {
+        0 => named.join(", "),
+        more => format!("{} and {more} more", named.join(", ")),
     }
 }

@@ -27,14 +27,16 @@ use tonic::metadata::MetadataMap;
 use super::identity::{DataDir, Founding, Identity, IdentityError};
 use super::level;
 use super::meta::{Command, FIRST_RESTORED_REPLICA, NodeInfo, Reply};
-use super::meta_replica::propose_remote;
-use super::peers::{Peers, Purpose};
+use super::meta_replica::propose;
+use super::peers::{Peers, Purpose, answer_within, now};
 use super::pending_join::PendingJoin;
 use super::roster::Roster;
 use super::starts::{StartError, Starts};
 
 const POLL: Duration = Duration::from_millis(200);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+/// A link is checked if a `Hello` takes longer than this.
+const SUSPECT_AFTER: Duration = Duration::from_secs(1);
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an empty node leaves a founder the chance to bind it before it asks to join.
 const JOIN_AFTER_POLLS: u32 = 15;
@@ -461,7 +463,7 @@ async fn join(
         node: own.clone(),
         nonce,
     };
-    match propose_remote(peers, &command, CALL_TIMEOUT).await {
+    match propose(peers, None, &command).await {
         Ok(Reply::Joined {
             meta_replica,
             meta_replicas,
@@ -483,7 +485,7 @@ async fn join(
         Ok(Reply::Done | Reply::Leased(_) | Reply::LeaseAwaits(_) | Reply::Document(_)) => {
             readiness.wait_for("cluster", "an answer of the meta group that names replica ids")
         }
-        Err(e) => readiness.wait_for("cluster", format!("the meta group to answer: {}", e.message())),
+        Err(e) => readiness.wait_for("cluster", format!("the meta group to answer: {}", e.message)),
     }
     Ok(())
 }
@@ -539,19 +541,31 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         grpc: own.grpc,
         start_count: own.start_count,
         missing: peers.missing(),
+        connectivity: Some(peers.own_report()),
     };
-    let reply = PeerClient::new(channel)
-        .hello(peers.request(request, Some(CALL_TIMEOUT)))
-        .await
-        .inspect_err(|refusal| {
-            peers.note_refusal(refusal);
-            peers.note_found(node, false);
-        })?;
+    let (began, mut client) = (now(), PeerClient::new(channel));
+    let mut call = std::pin::pin!(answer_within(
+        CALL_TIMEOUT,
+        client.hello(peers.request(request, Some(CALL_TIMEOUT)))
+    ));
+    let reply = match tokio::time::timeout(SUSPECT_AFTER, &mut call).await {
+        Ok(reply) => reply,
+        Err(_) => {
+            peers.suspects().add(node);
+            call.await
+        }
+    };
+    let reply = reply.inspect_err(|refusal| {
+        peers.suspects().add(node);
+        peers.note_refusal(refusal);
+        peers.note_found(node, false);
+    })?;
     let reply = reply.into_inner();
     let is_of_cluster = peers.cluster_id().is_some() && peers.may_belong_to(&reply.cluster_id, &reply.origin);
     peers.note_found(node, is_of_cluster && reply.node_id == node);
     // Another node may have taken over the address.
     if reply.node_id != node {
+        peers.suspects().add(node);
         return Ok(reply);
     }
     if reply.cluster_id.is_empty() || peers.may_belong_to(&reply.cluster_id, &reply.origin) {
@@ -560,6 +574,9 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     peers.note_release(node, &reply.version, reply.highest_level.max(level::FIRST));
     peers.note_authority(node, reply.has_authority);
     if is_of_cluster {
+        peers.note_response(node, began);
+        peers.note_led(node, reply.led.clone());
+        peers.note_report(node, reply.connectivity.as_ref());
         peers.note_setup(node, reply.local_setup.clone().into_iter().collect());
         for address in &reply.addresses {
             peers.note_relayed_address(address);
@@ -587,6 +604,7 @@ pub fn note_greeting(peers: &Peers, request: &HelloRequest, metadata: &MetadataM
     }
     if let Ok(node) = peers.caller(metadata) {
         peers.note_leaving(node, request.leaving);
+        peers.note_report(node, request.connectivity.as_ref());
     }
 }
 
@@ -600,6 +618,8 @@ pub fn answer_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, no
         has_authority: peers.has_authority(peers.own()),
         addresses: peers.told_addresses(&request.missing),
         local_setup: peers.own_setup().into_iter().collect(),
+        connectivity: Some(peers.own_report()),
+        led: peers.own_led(),
         ..binding.hello(request, now_ms)
     }
 }

@@ -298,6 +298,7 @@ pub async fn probe_peers(
             let is_in_touch =
                 |node: &u64| answers.contains_key(node) && peers.answered_within(*node, IN_TOUCH);
             let is_idle = was_idle && log.get().is_some_and(|log| log.stats().batches == batches);
+            let is_idle = is_idle && peers.connectivity().is_settled();
             if is_idle && is_fit && gate.check().is_ok() && peers.greeted().iter().all(is_in_touch) {
                 next_round(CHECK_INTERVAL).await;
             }

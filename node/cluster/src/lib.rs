@@ -7,6 +7,7 @@ mod audit;
 mod callers;
 mod catch_up;
 mod clock_anchor;
+pub mod connectivity;
 mod control_links;
 mod db;
 mod document_store;
@@ -19,7 +20,9 @@ mod gather;
 pub mod groups;
 mod health;
 mod identity;
+mod leader_call;
 pub mod level;
+mod link_monitor;
 mod links;
 mod locator;
 pub mod memory;
@@ -45,7 +48,8 @@ mod view;
 pub use announce::announce;
 pub use audit::Audit;
 pub use callers::Callers;
-pub use catch_up::await_replicas;
+pub use catch_up::{await_replicas, list_groups};
+pub use connectivity::{LinkState, LinkStatus};
 pub use db::{BlockCache, Db};
 pub use document_store::{DocumentStore, DocumentSubscription};
 pub use errors::propose_error;
@@ -56,13 +60,14 @@ pub use gather::{Frames, Gather};
 pub use groups::{Leader, Leaders};
 pub use health::{Gate, monitor_disk, probe_peers};
 pub use identity::{DataDir, Identity, IdentityError, REJOIN, founding_name, is_recovered_from};
+pub use link_monitor::monitor_links;
 pub use locator::{CallerProof, Locator};
 pub use meta::{ClusterLimits, MetaMachine, NodeInfo};
 pub use meta_replica::{MetaKind, MetaReplica, flush_meta};
 pub use ownership::{Ownership, WorkKey};
 pub use peers::{
-    CONNECTION_WINDOW_BYTES, Connect, LocalSetup, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Peers, Purpose,
-    Release, STREAM_WINDOW_BYTES, answer_within,
+    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, Connect, Dial, LocalSetup, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES,
+    Peers, Purpose, RelayRoute, Release, STREAM_WINDOW_BYTES, Suspects, answer_within,
 };
 pub use pending_join::PendingJoin;
 pub use reconcile::{

@@ -72,10 +72,18 @@ impl Transport {
 }
 
 impl Network for Transport {
-    /// Each node prefers the next one, so all have the same work.
+    /// Each node prefers the next one, so all have the same work. Distant nodes come last.
     fn rank(&self, target: Target) -> u64 {
-        let node = self.node_of(target);
-        node.map_or(u64::MAX, |node| node.wrapping_sub(self.peers.own()))
+        self.node_of(target).map_or(u64::MAX, |node| {
+            let after_own = node.wrapping_sub(self.peers.own()) & (u64::MAX >> 1);
+            after_own | u64::from(self.peers.is_distant(node)) << 63
+        })
+    }
+
+    fn round_trip(&self, target: Target) -> Duration {
+        let node = self.node_of(target).ok();
+        node.and_then(|node| self.peers.round_trip(node))
+            .unwrap_or_default()
     }
 
     fn node(&self, target: Target) -> Option<u64> {

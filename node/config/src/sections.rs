@@ -174,6 +174,9 @@ section! {
         /// `job="quorate"`. The web UI draws them. Set 0 to turn this off if you scrape `/metrics` already. With 0,
         /// the node also doesn't store which metrics are read, so `quorate advise` lists no unused metrics.
         pub own_metrics_interval: Duration = Duration::from_secs(15),
+        /// Whether a node that can't connect to a peer reaches it through a third node, and relays for others. Turn it
+        /// off if your network keeps two nodes apart on purpose. Give all nodes the same value.
+        pub peer_relay: bool = true,
         /// The free disk space below which this node refuses writes. It still answers queries.
         pub disk_reserve_bytes: ByteSize = ByteSize::mib(1_024),
         /// How long all nodes must have run a new version before they write its formats. Until then you can
@@ -211,9 +214,9 @@ section! {
 section! {
     /// The consensus protocol.
     pub struct RaftConfig {
-        /// How often a node sends heartbeats after one was not answered, and how long it waits for the answer.
-        /// While all are answered, it sends one to each peer at up to four times this interval: by default,
-        /// every 250ms.
+        /// How often a node sends heartbeats after one was not answered within this time. While all are, it sends
+        /// one to each peer at up to four times this interval: by default, every 250ms. A response counts if it
+        /// comes within `raft.election_timeout_max`.
         pub heartbeat_interval: Duration = Duration::from_millis(75),
         /// The lower bound of the random time after which a follower that hears nothing from its leader
         /// starts an election.

@@ -81,9 +81,13 @@ fn need(path: &str) -> Option<Need> {
             Need::Login
         }
         // The transport's guard lets only nodes reach these services.
-        ("quorate.internal.v1.Raft" | "quorate.internal.v1.Peer" | "quorate.internal.v1.Certificates", _) => {
-            Need::Nothing
-        }
+        (
+            "quorate.internal.v1.Raft"
+            | "quorate.internal.v1.Peer"
+            | "quorate.internal.v1.Relay"
+            | "quorate.internal.v1.Certificates",
+            _,
+        ) => Need::Nothing,
         // They check the tokens and certificates of their callers themselves.
         ("quorate.internal.v1.Join" | "quorate.internal.v1.Locator", _) => Need::Nothing,
         _ => return None,

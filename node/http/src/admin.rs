@@ -29,7 +29,9 @@ pub(super) async fn ready(State(app): State<App>, uri: http::Uri) -> Response {
     let mut pending = app.backend.pending();
     // All nodes lose the quorum together, and a load balancer without nodes would hide the web UI when it is needed most.
     if uri.query() == Some("exclude=quorum") {
-        pending.retain(|reason| reason != crate::backend::NO_QUORUM);
+        pending.retain(|reason| {
+            reason != crate::backend::NO_QUORUM && !reason.starts_with(crate::backend::SHARDS_WITHOUT_QUORUM)
+        });
     }
     match pending.is_empty() {
         true => "quorate is ready.\n".into_response(),

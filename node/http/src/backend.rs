@@ -16,6 +16,8 @@ use tokio::sync::Notify;
 const RETRY_AFTER_MS: u64 = 1_000;
 /// Why a node isn't ready that was ready before its cluster lost the quorum.
 pub const NO_QUORUM: &str = "no shard has a leader that is followed by a majority";
+/// The same if only some shards have lost it. Their ids follow.
+pub const SHARDS_WITHOUT_QUORUM: &str = "these shards have no leader that is followed by a majority";
 
 /// The core once it has started, and the requests that are running in it.
 #[derive(Default)]

@@ -44,5 +44,5 @@ mod write;
 mod tests;
 
 pub use app::{App, HttpLimits};
-pub use backend::{Backend, NO_QUORUM, Running};
+pub use backend::{Backend, NO_QUORUM, Running, SHARDS_WITHOUT_QUORUM};
 pub use server::serve;

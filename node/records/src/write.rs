@@ -146,8 +146,11 @@ impl Writer {
             let change = change.clone();
             async move {
                 match leader {
-                    Leader::Here(replica) => self.commit(&replica, change).await,
-                    Leader::Remote(node) => self.forward((group, node), change, deadline).await,
+                    Leader::Here(replica) => Ok(self.commit(&replica, change).await?),
+                    Leader::Remote(node) => {
+                        let (client, request) = (self.node.client(group), Request::Change(change));
+                        client.call_node(node, &request, deadline.into()).await.map(drop)
+                    }
                 }
             }
         };
@@ -162,29 +165,6 @@ impl Writer {
         let ended = tokio::time::timeout_at(deadline.into(), committed).await;
         let ended = ended.map_err(late).flatten();
         ended.map_err(|error| self.node.explained(group, error))
-    }
-
-    async fn forward(
-        &self,
-        (group, node): (GroupId, u64),
-        change: GroupChange,
-        deadline: Instant,
-    ) -> Result<(), ApiError> {
-        let (leaders, client) = (&self.node.parts.leaders, self.node.client(group));
-        let request = Request::Change(change);
-        let silent = || ApiError::new(ErrorCode::NoLeader, format!("node {node} doesn't answer; retry"));
-        let answered = tokio::select! {
-            answered = client.call_node(node, &request, deadline.into()) => answered,
-            () = leaders.moved_from(group, node) => Err(silent().into()),
-            () = leaders.given_up(group) => Err(silent().into()),
-        };
-        leaders.hint(
-            group,
-            answered
-                .as_ref()
-                .map_or_else(|refused| refused.leader, |_| Some(node)),
-        );
-        answered.map(drop).map_err(|refused| refused.error)
     }
 
     /// Commits a change at a replica that leads.

@@ -50,6 +50,8 @@ pub struct Cells {
     pub gate: Arc<Gate>,
     /// Who may call the public services.
     pub access: Arc<AccessControl>,
+    /// Whether this node relays for its peers.
+    pub relays: bool,
     /// How the node's HTTP port is reached.
     pub(crate) http_scheme: &'static str,
 }

@@ -83,6 +83,7 @@ impl Former {
         let metrics = quorate_metrics::Metrics::new(&config);
         let port = quorate_access::GrpcPort::new(listener, tls, &config, &metrics);
         let cells = crate::grpc::Cells {
+            relays: true,
             http_scheme: "http",
             peers: peers.clone(),
             binding: binding.clone(),

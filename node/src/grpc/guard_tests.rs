@@ -99,7 +99,10 @@ fn tls(folder: &Path, node_id: u64) -> Arc<Tls> {
 /// A connection to node 1 with the certificate in `folder`, as a node of these settings would make it.
 fn channel(folder: &Path, own: u64, address: &str) -> Channel {
     let connect = super::connect(tls(folder, own));
-    connect(&Endpoint::from_static("http://node"), 1, address)
+    connect(
+        &Endpoint::from_static("http://node"),
+        quorate_cluster::Dial::direct(1, address),
+    )
 }
 
 #[tokio::test]

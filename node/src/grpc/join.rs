@@ -10,7 +10,7 @@ use quorate_proto::internal::join_server::Join;
 use quorate_proto::internal::locator_server::Locator;
 use quorate_proto::internal::{
     AdmitRequest, AdmitResponse, FindMemberRequest, FindMemberResponse, GetAuthoritiesRequest,
-    GetAuthoritiesResponse, RenewRequest, RenewResponse,
+    GetAuthoritiesResponse, PingRequest, PingResponse, RenewRequest, RenewResponse,
 };
 use quorate_proto::v1::invitations_server::Invitations;
 use quorate_proto::v1::{InviteRequest, InviteResponse};
@@ -81,6 +81,13 @@ impl Certificates for JoinService {
 
 #[tonic::async_trait]
 impl Locator for JoinService {
+    async fn ping(&self, request: Request<PingRequest>) -> Result<Response<PingResponse>, Status> {
+        Ok(Response::new(PingResponse {
+            node_id: self.cells.peers.own(),
+            padding: request.into_inner().padding,
+        }))
+    }
+
     async fn find_member(
         &self,
         request: Request<FindMemberRequest>,

@@ -16,8 +16,9 @@ use quorate_proto::internal::certificates_server::CertificatesServer;
 use quorate_proto::internal::join_server::JoinServer;
 use quorate_proto::internal::locator_server::LocatorServer;
 use quorate_proto::internal::peer_server::PeerServer;
+use quorate_proto::internal::relay_server::RelayServer;
 use quorate_proto::v1::invitations_server::InvitationsServer;
-use quorate_transport::RaftService;
+use quorate_transport::{RaftService, RelayService};
 use tokio_util::sync::CancellationToken;
 use tonic::codec::CompressionEncoding::Gzip;
 use tonic::service::Routes;
@@ -54,6 +55,10 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(reflection_v1.accept_compressed(Gzip))
         .add_service(reflection_v1alpha.accept_compressed(Gzip))
         .add_service(peer)
+        .add_service(RelayServer::new(RelayService::new(
+            cells.peers.clone(),
+            cells.relays,
+        )))
         .add_service(JoinServer::new(joining.clone()).max_decoding_message_size(join::MAX_REQUEST_BYTES))
         .add_service(LocatorServer::new(joining.clone()).max_decoding_message_size(join::MAX_REQUEST_BYTES))
         .add_service(CertificatesServer::new(joining.clone()))

@@ -72,6 +72,7 @@ pub(super) async fn join(
         },
         gate: Arc::new(Gate::new(clock.clone())),
         access,
+        relays: config.peer_relay,
         http_scheme: tls.http_scheme(),
     };
     // Stops with all other tasks: a node that is still starting has no one else to stop it.
@@ -130,6 +131,7 @@ fn start_tasks(
     tasks.essential("local setup", local_setup::follow_setup(config.clone(), peers()));
     let renewing = renewal::renew_certificate(tls.clone(), peers(), metrics.clone());
     tasks.essential("certificate renewal", renewing);
+    tasks.essential("link monitor", cluster::monitor_links(peers(), config.peer_relay));
     tasks.essential("locator", cells.locator().run());
     if !config.join.0.is_empty() {
         let dialer = match tls.cluster() {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_cluster::groups::ReadIndexes;
+use quorate_cluster::groups::{Availability, ReadIndexes};
 use quorate_config::Config;
 use quorate_metrics::Metrics;
 use quorate_read::{Freshness, Queries, Reader};
@@ -14,6 +14,7 @@ use crate::settings;
 
 /// What stores, deletes and queries samples.
 pub(super) struct Paths {
+    pub availability: Arc<Availability>,
     pub batchers: Arc<Batchers>,
     pub commands: Arc<ShardCommands>,
     pub write: Arc<WriteFrontend>,
@@ -44,6 +45,13 @@ impl Paths {
             "freshness",
             freshness.run(shards, indexes, tasks.stopping().clone()),
         );
+        let availability = Arc::new(Availability::new(
+            view.clone(),
+            groups.peers.clone(),
+            groups.replicas.clone(),
+            groups.leaders.clone(),
+        ));
+        tasks.essential("availability", availability.clone().run(reader.indexes().clone()));
         let queries = Queries::new(reader.clone(), settings::query_limits(config, memory.bytes()));
         metrics.register(|registry| queries.register(registry));
         Paths {
@@ -53,6 +61,7 @@ impl Paths {
                 view.clone(),
                 commands.clone(),
             )),
+            availability,
             batchers,
             commands,
             reader,

@@ -9,8 +9,8 @@ use quorate_admin::{Administration, Credentials, Invitations, Membership, Report
 use quorate_api::Readiness;
 use quorate_backend::Apis;
 use quorate_cluster as cluster;
-use quorate_cluster::groups::{GroupServer, Replicas};
-use quorate_cluster::{CurrentView, Gate, Leaders, MetaReplica};
+use quorate_cluster::groups::{Availability, GroupServer, Unavailable};
+use quorate_cluster::{Gate, list_groups};
 use quorate_config::Config;
 use quorate_grpc::PublicGate;
 
@@ -50,17 +50,14 @@ impl Node {
             peers,
             view,
             shards,
-            leaders,
             memory,
-            meta,
             gate,
             ..
         } = &groups;
         let pending: Arc<dyn Fn() -> Vec<String> + Send + Sync> = {
             let (readiness, gate) = (readiness.clone(), gate.clone());
-            let (view, leaders, meta) = (view.clone(), leaders.clone(), meta.clone());
-            let replicas = groups.replicas.clone();
-            Arc::new(move || pending(&readiness, &gate, &view, &leaders, &replicas, &meta))
+            let availability = paths.availability.clone();
+            Arc::new(move || pending(&readiness, &gate, &availability))
         };
         let reports = Arc::new(Reports {
             peers: peers.clone(),
@@ -227,30 +224,26 @@ impl Core for Node {
     }
 }
 
-/// What keeps this node from being ready. A single leaderless shard does not: it would empty every load balancer at
-/// once.
-fn pending(
-    readiness: &Readiness,
-    gate: &Gate,
-    view: &CurrentView,
-    leaders: &Leaders,
-    held: &Replicas,
-    meta: &MetaReplica,
-) -> Vec<String> {
+/// What keeps this node from being ready.
+fn pending(readiness: &Readiness, gate: &Gate, availability: &Availability) -> Vec<String> {
     let mut pending = readiness.pending();
     if gate.log_stalled() {
         pending.push("the disk does not answer".into());
     }
     pending.extend(gate.second_cluster());
-    let shards = view
-        .get()
-        .map(|v| v.shards().collect::<Vec<_>>())
-        .unwrap_or_default();
-    // A node without shards hears of their leaders only when it is used.
-    let only_forwards =
-        || shards.iter().all(|s| held.get(*s).is_none()) && meta.group.quorum_lost().is_none();
-    if !shards.is_empty() && !only_forwards() && !shards.iter().any(|s| leaders.works(*s)) {
-        pending.push(quorate_http::NO_QUORUM.into());
-    }
+    pending.extend(availability.unavailable().as_ref().map(describe));
     pending
+}
+
+fn describe(unavailable: &Unavailable) -> String {
+    let shards = list_groups(&unavailable.shards);
+    if unavailable.is_cut_off {
+        format!(
+            "this node is cut off from the leaders of these shards: {shards}; `quorate cluster status` names the link"
+        )
+    } else if unavailable.is_all {
+        quorate_http::NO_QUORUM.into()
+    } else {
+        format!("{}: {shards}", quorate_http::SHARDS_WITHOUT_QUORUM)
+    }
 }

@@ -5,6 +5,7 @@ mod connections;
 mod dial;
 mod guard;
 mod raft;
+mod relay;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +23,7 @@ use tonic::transport::{Error, Server};
 
 pub use dial::{connect, connect_to_join};
 pub use raft::RaftService;
+pub use relay::RelayService;
 
 /// How long a stopping server waits for open connections.
 const DRAIN: Duration = Duration::from_millis(200);

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, matcher_from_proto, matcher_to_proto};
+use quorate_cluster::groups::CallError;
 use quorate_cluster::meta::{Command as MetaCommand, Reply};
 use quorate_cluster::{Gate, Leader, Leaders, Peers, Purpose, propose_error};
 use quorate_proto::ErrorCode;
@@ -118,14 +119,14 @@ impl ShardCommands {
     async fn run(&self, shard: u32, body: &Body, deadline: Instant) -> Result<bool, ApiError> {
         let try_at = |leader| async move {
             match leader {
-                Leader::Here(_) => self.execute(shard, body.clone(), deadline).await,
+                Leader::Here(_) => Ok(self.execute(shard, body.clone(), deadline).await?),
                 Leader::Remote(node) => self.ask(node, shard, body, deadline).await,
             }
         };
         self.leaders.at_leader(shard, deadline, u32::MAX, try_at).await
     }
 
-    async fn ask(&self, node: u64, shard: u32, body: &Body, deadline: Instant) -> Result<bool, ApiError> {
+    async fn ask(&self, node: u64, shard: u32, body: &Body, deadline: Instant) -> Result<bool, CallError> {
         let left = deadline.saturating_duration_since(Instant::now());
         let failed = |e: tonic::Status| match e.code() {
             tonic::Code::DeadlineExceeded => late(shard),
@@ -150,16 +151,9 @@ impl ShardCommands {
         if reply.code.is_empty() {
             return Ok(reply.granted);
         }
-        let code = ErrorCode::from_name(&reply.code).unwrap_or(ErrorCode::Internal);
-        // `None` clears a leader hint that turned out wrong.
-        if code == ErrorCode::NotLeader {
-            self.leaders.hint(shard, reply.leader_node);
-        }
-        Err(ApiError {
-            code,
-            message: reply.message,
-            retry_after_ms: reply.retry_after_ms,
-        })
+        let mut failure = CallError::from_peer(&reply.code, reply.message, reply.leader_node);
+        failure.error.retry_after_ms = reply.retry_after_ms;
+        Err(failure)
     }
 
     /// Carries out a command of a peer, if this node leads the shard.

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use quorate_api::ApiError;
+use quorate_cluster::groups::CallError;
 use quorate_cluster::{Exchanges, MAX_MESSAGE_BYTES, Peers, Purpose};
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::peer_client::PeerClient;
@@ -18,15 +19,6 @@ use super::{Committed, Origin};
 
 /// Messages queued for one peer's stream.
 const STREAM_QUEUE: usize = 256;
-
-/// Why another node did not commit a part, with its leader hint.
-#[derive(Debug)]
-pub struct Refused {
-    /// Why.
-    pub error: ApiError,
-    /// The leader it knows of.
-    pub leader: Option<u64>,
-}
 
 /// Streams to all peers, opened at first use and again after a failure.
 pub struct Forwarder(Exchanges<ForwardRequest, ForwardResponse>);
@@ -46,7 +38,7 @@ impl Forwarder {
         part: Bytes,
         origin: Origin,
         deadline: Instant,
-    ) -> Result<Committed, Refused> {
+    ) -> Result<Committed, CallError> {
         let remaining = deadline.saturating_duration_since(Instant::now());
         let exchange = self.exchange(node, shard, ring_epoch, part, origin, remaining);
         match tokio::time::timeout(remaining, exchange).await {
@@ -66,7 +58,7 @@ impl Forwarder {
         part: Bytes,
         origin: Origin,
         remaining: Duration,
-    ) -> Result<Committed, Refused> {
+    ) -> Result<Committed, CallError> {
         let open = |peers: &Peers, channel: Channel, parts: ReceiverStream<ForwardRequest>| {
             let request = peers.request(parts, None);
             let mut client = PeerClient::new(channel).max_decoding_message_size(MAX_MESSAGE_BYTES);
@@ -94,17 +86,11 @@ impl Forwarder {
     }
 }
 
-fn decode(reply: ForwardResponse) -> Result<Committed, Refused> {
+fn decode(reply: ForwardResponse) -> Result<Committed, CallError> {
     if !reply.code.is_empty() {
-        let code = ErrorCode::from_name(&reply.code).unwrap_or(ErrorCode::Internal);
-        return Err(Refused {
-            error: ApiError {
-                code,
-                message: reply.message,
-                retry_after_ms: reply.retry_after_ms,
-            },
-            leader: reply.leader_node,
-        });
+        let mut failure = CallError::from_peer(&reply.code, reply.message, reply.leader_node);
+        failure.error.retry_after_ms = reply.retry_after_ms;
+        return Err(failure);
     }
     match PartOutcome::decode(&reply.outcome) {
         Ok((outcome, _)) => Ok(Committed {
@@ -119,9 +105,6 @@ fn decode(reply: ForwardResponse) -> Result<Committed, Refused> {
     }
 }
 
-fn unavailable(code: ErrorCode, message: String) -> Refused {
-    Refused {
-        error: ApiError::new(code, message),
-        leader: None,
-    }
+fn unavailable(code: ErrorCode, message: String) -> CallError {
+    ApiError::new(code, message).into()
 }

@@ -366,9 +366,14 @@ impl WritePath {
                 match leader {
                     Leader::Here(replica) => {
                         let wait = deadline.saturating_duration_since(Instant::now());
-                        commit_here(&self.batchers, &replica, part, origin, wait).await
+                        Ok(commit_here(&self.batchers, &replica, part, origin, wait).await?)
                     }
-                    Leader::Remote(node) => self.forward(view, node, shard, part, origin, deadline).await,
+                    Leader::Remote(node) => {
+                        let epoch = view.ring.epoch();
+                        self.forwarder
+                            .send(node, shard, epoch, part, origin, deadline)
+                            .await
+                    }
                 }
             }
         };
@@ -383,36 +388,9 @@ impl WritePath {
             let what = format!("this node does not lead shard {shard} in term {term} any more");
             return Err(ApiError::new(ErrorCode::NotLeader, what));
         };
-        try_at(Leader::Here(replica)).await
-    }
-
-    /// Sends a part to the leader on another node. Gives up early when leadership moves meanwhile, or the
-    /// quorum is gone: what the old leader did with the part is unknown then, and sending it again is
-    /// harmless.
-    async fn forward(
-        &self,
-        view: &View,
-        node: u64,
-        shard: u32,
-        part: Bytes,
-        origin: Origin,
-        deadline: Instant,
-    ) -> Result<Committed, ApiError> {
-        let epoch = view.ring.epoch();
-        tokio::select! {
-            sent = self.forwarder.send(node, shard, epoch, part, origin, deadline) => sent.map_err(|refused| {
-                self.leaders.hint(shard, refused.leader);
-                refused.error
-            }),
-            () = self.leaders.moved_from(shard, node) => {
-                let what = format!("shard {shard} is not led by node {node} any more");
-                Err(ApiError::new(ErrorCode::NotLeader, what))
-            }
-            () = self.leaders.given_up(shard) => {
-                let what = format!("node {node} did not commit its part of shard {shard} in time");
-                Err(ApiError::new(ErrorCode::NoLeader, what))
-            }
-        }
+        try_at(Leader::Here(replica))
+            .await
+            .map_err(|failure| failure.error)
     }
 }
 

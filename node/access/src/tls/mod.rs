@@ -24,7 +24,7 @@ use quorate_config::Config;
 use quorate_fault::mutant;
 use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ServerConfig};
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncWriteExt as _, DuplexStream};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -33,11 +33,11 @@ pub use holder::Holder;
 pub use issue::{Authority, Issued};
 pub use joining::{JoinDialer, NodeCertificate, NodeKey};
 pub use renewal::Renewable;
-pub use socket::{Remote, Socket};
+pub use socket::{Remote, Socket, connect_to_peer};
 
 use crate::{Refusals, WebConfig};
 use folder::{Files, Loaded};
-use socket::connect_to_peer;
+use socket::Wire;
 
 /// The first byte of a connection that is encrypted.
 const HANDSHAKE: u8 = 0x16;
@@ -210,9 +210,30 @@ impl Tls {
 
     /// Connects to another node. Whoever answers has to have that node's certificate.
     pub async fn dial(&self, node: u64, address: &str) -> io::Result<Socket> {
-        let stream = connect_to_peer(address).await?;
+        let connect = || async { connect_to_peer(address).await.map(Wire::Tcp) };
+        self.secure(node, address, connect).await
+    }
+
+    /// As [`Tls::dial`], over a tunnel that `open` makes to that address.
+    pub async fn dial_through<F: Future<Output = io::Result<DuplexStream>>>(
+        &self,
+        node: u64,
+        address: &str,
+        open: impl Fn() -> F,
+    ) -> io::Result<Socket> {
+        self.secure(node, address, || async { open().await.map(Wire::Tunnel) })
+            .await
+    }
+
+    async fn secure<F: Future<Output = io::Result<Wire>>>(
+        &self,
+        node: u64,
+        address: &str,
+        connect: impl Fn() -> F,
+    ) -> io::Result<Socket> {
+        let stream = connect().await?;
         let Some(own) = &self.certificates else {
-            return Ok(stream.into());
+            return Ok(Socket::plain(stream));
         };
         let name = Holder::Node {
             cluster: own.cluster.clone(),
@@ -226,7 +247,7 @@ impl Tls {
         {
             Ok(stream) => Ok(Socket::encrypted(stream.into(), own, &current)),
             // Plain connections are allowed until the last node has its certificate.
-            Err(_) if self.plain => Ok(connect_to_peer(address).await?.into()),
+            Err(_) if self.plain => Ok(Socket::plain(connect().await?)),
             Err(error) => Err(io::Error::new(
                 error.kind(),
                 format!("node {node} at {address}: {error}"),

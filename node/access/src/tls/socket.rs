@@ -11,7 +11,7 @@ use quorate_api::Scope;
 use quorate_runtime::{Clock as _, SystemClock};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use socket2::{SockRef, TcpKeepalive};
-use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, BufReader, ReadBuf};
+use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, BufReader, DuplexStream, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 use tokio_util::sync::WaitForCancellationFutureOwned;
@@ -28,7 +28,75 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// The kernel closes a connection to a peer that has acknowledged neither data nor probes for this long.
 const DEAD_AFTER: Duration = Duration::from_secs(4);
 
-pub(super) type Encrypted = TlsStream<BufReader<TcpStream>>;
+pub(super) type Encrypted = TlsStream<BufReader<Wire>>;
+
+/// What carries the bytes of a connection.
+pub(super) enum Wire {
+    Tcp(TcpStream),
+    /// A tunnel through another node.
+    Tunnel(DuplexStream),
+}
+
+impl From<TcpStream> for Wire {
+    fn from(stream: TcpStream) -> Wire {
+        Wire::Tcp(stream)
+    }
+}
+
+impl Wire {
+    fn address(&self) -> Option<IpAddr> {
+        match self {
+            Wire::Tcp(stream) => address(stream),
+            Wire::Tunnel(_) => None,
+        }
+    }
+}
+
+/// Calls a method of whichever wire it is.
+macro_rules! on_wire {
+    ($wire:expr, $method:ident $(, $argument:expr)*) => {
+        match $wire.get_mut() {
+            Wire::Tcp(stream) => Pin::new(stream).$method($($argument),*),
+            Wire::Tunnel(stream) => Pin::new(stream).$method($($argument),*),
+        }
+    };
+}
+
+impl AsyncRead for Wire {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        on_wire!(self, poll_read, context, buffer)
+    }
+}
+
+impl AsyncWrite for Wire {
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        on_wire!(self, poll_write, context, bytes)
+    }
+
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        on_wire!(self, poll_write_vectored, context, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        on_wire!(self, poll_flush, context)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        on_wire!(self, poll_shutdown, context)
+    }
+}
 
 pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
     let stream = TcpStream::connect(address).await?;
@@ -37,7 +105,7 @@ pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
 }
 
 /// Makes a connection that fails soon after its peer or link has died, without waking this process while it is idle.
-pub(super) async fn connect_to_peer(address: &str) -> io::Result<TcpStream> {
+pub async fn connect_to_peer(address: &str) -> io::Result<TcpStream> {
     let stream = connect(address).await?;
     let probes = TcpKeepalive::new()
         .with_time(PROBE_AFTER)
@@ -47,8 +115,8 @@ pub(super) async fn connect_to_peer(address: &str) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-pub(super) fn buffered(stream: TcpStream) -> BufReader<TcpStream> {
-    BufReader::with_capacity(READ_BUFFER_BYTES, stream)
+pub(super) fn buffered(wire: impl Into<Wire>) -> BufReader<Wire> {
+    BufReader::with_capacity(READ_BUFFER_BYTES, wire.into())
 }
 
 /// A connection of a port, or to another node.
@@ -99,7 +167,7 @@ pub struct Remote {
 }
 
 enum Stream {
-    Plain(TcpStream),
+    Plain(Wire),
     Encrypted(Box<Encrypted>),
 }
 
@@ -112,23 +180,27 @@ impl Socket {
 
 impl From<TcpStream> for Socket {
     fn from(stream: TcpStream) -> Socket {
-        Socket {
-            remote: Arc::new(Remote {
-                address: address(&stream),
-                ..Remote::default()
-            }),
-            stream: Stream::Plain(stream),
-            shown: None,
-        }
+        Socket::plain(stream.into())
     }
 }
 
 impl Socket {
+    pub(super) fn plain(wire: Wire) -> Socket {
+        Socket {
+            remote: Arc::new(Remote {
+                address: wire.address(),
+                ..Remote::default()
+            }),
+            stream: Stream::Plain(wire),
+            shown: None,
+        }
+    }
+
     /// A connection whose certificates are no login: one by the web configuration file, or of a node that joins.
     pub(super) fn without_login(stream: Encrypted) -> Socket {
         Socket {
             remote: Arc::new(Remote {
-                address: address(stream.get_ref().0.get_ref()),
+                address: stream.get_ref().0.get_ref().address(),
                 ..Remote::default()
             }),
             stream: Stream::Encrypted(Box::new(stream)),
@@ -140,7 +212,7 @@ impl Socket {
     pub(super) fn encrypted(stream: Encrypted, own: &Arc<Certificates>, judged_by: &Loaded) -> Socket {
         let (connection, session) = stream.get_ref();
         let mut remote = Remote {
-            address: address(connection.get_ref()),
+            address: connection.get_ref().address(),
             ..Remote::default()
         };
         let chain = session.peer_certificates().and_then(|chain| chain.split_first());

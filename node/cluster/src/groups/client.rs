@@ -14,32 +14,13 @@ use quorate_raft_log::GroupId;
 use tokio::time::Instant;
 
 use super::replicas::Replicas;
+use crate::leader_call::{CallError, Directory, call_leader};
 use crate::meta::{GroupInfo, ReplicaRole};
 use crate::peers::{Peers, Purpose};
 use crate::view::CurrentView;
 
 /// The metadata key that names the group of a call. Earlier releases neither send nor read it: they call only the rules group.
 pub(super) const GROUP_HEADER: &str = "quorate-group";
-/// The pause before a request is sent again.
-const RETRY: Duration = Duration::from_millis(100);
-/// The most nodes that one attempt asks, those that were named as leader included.
-const MAX_NODES_ASKED: usize = 8;
-
-/// Why a node has no response, and which node may have one.
-#[derive(Debug, Clone, PartialEq, thiserror::Error)]
-#[error("{error}")]
-pub struct CallError {
-    /// With [`ErrorCode::NotLeader`], the request goes on to other nodes.
-    pub error: ApiError,
-    /// The leader's node, if it is known and is not the node that answers.
-    pub leader: Option<u64>,
-}
-
-impl From<ApiError> for CallError {
-    fn from(error: ApiError) -> CallError {
-        CallError { error, leader: None }
-    }
-}
 
 /// A request to a group, with its encoding between nodes.
 pub trait GroupRequest: Sync {
@@ -60,7 +41,7 @@ pub trait GroupNetwork: Send + Sync {
     /// This node.
     fn own(&self) -> u64;
 
-    /// The other nodes that hold replicas, in any role. The voters are first.
+    /// The other nodes that hold replicas, in any role. Those that respond are first, and of them the voters.
     fn holders(&self) -> Vec<u64>;
 
     /// Whether a node's machine says that its process is gone. A node that is silent may still run.
@@ -114,58 +95,23 @@ impl GroupClient {
         deadline: Instant,
         here: impl Fn() -> F,
     ) -> Result<R::Response, ApiError> {
-        loop {
-            let mut answered = here().await;
-            if let Err(CallError { error, leader }) = &answered
-                && error.code == ErrorCode::NotLeader
-            {
-                answered = match leader {
-                    Some(node) => self.call_node(*node, request, deadline).await,
-                    None => self.call_holders(request, deadline).await,
-                };
+        let here = &here;
+        let ask = |node| async move {
+            if node != self.network.own() {
+                return self.call_node(node, request, deadline).await;
             }
-            let error = match answered {
-                Ok(response) => return Ok(response),
-                Err(failure) => failure.error,
-            };
-            let is_transient = matches!(
-                error.code,
-                ErrorCode::NoLeader | ErrorCode::NotLeader | ErrorCode::Starting | ErrorCode::ShuttingDown
-            );
-            if !is_transient || Instant::now() + RETRY >= deadline {
-                return Err(error);
-            }
-            tokio::time::sleep(RETRY).await;
-        }
-    }
-
-    /// Asks the nodes that hold replicas one after another, and those that they name as leader.
-    async fn call_holders<R: GroupRequest>(
-        &self,
-        request: &R,
-        deadline: Instant,
-    ) -> Result<R::Response, CallError> {
-        let starting = format!("no node holds {} yet; retry", self.name);
-        let mut last = ApiError::new(ErrorCode::Starting, starting);
-        let mut nodes = self.network.holders();
-        let mut next = 0;
-        while let Some(&node) = nodes.get(next) {
-            next += 1;
-            match self.call_node(node, request, deadline).await {
-                Ok(response) => return Ok(response),
-                Err(CallError { error, leader }) => {
-                    if !error.code.retryable() {
-                        return Err(error.into());
-                    }
-                    let is_new =
-                        |leader: &u64| !nodes[next..].contains(leader) && nodes.len() < MAX_NODES_ASKED;
-                    let leader = leader.filter(is_new);
-                    nodes.extend(leader);
-                    last = error;
+            here().await.map_err(|failure| {
+                if failure.error.code != ErrorCode::NotLeader || !self.network.holders().is_empty() {
+                    return failure;
                 }
-            }
-        }
-        Err(last.into())
+                ApiError::new(
+                    ErrorCode::Starting,
+                    format!("no node holds {} yet; retry", self.name),
+                )
+                .into()
+            })
+        };
+        call_leader(self, deadline, ask).await
     }
 
     /// Sends a request to one node, once.
@@ -183,11 +129,19 @@ impl GroupClient {
             let unreadable = |error| internal(format!("the response of node {node} can't be read: {error}"));
             return Ok(request.decode_response(response.answer).map_err(unreadable)?);
         }
-        let code = ErrorCode::from_name(&response.code).unwrap_or(ErrorCode::Internal);
-        Err(CallError {
-            error: ApiError::new(code, response.message),
-            leader: response.leader_node,
-        })
+        Err(CallError::from_peer(
+            &response.code,
+            response.message,
+            response.leader_node,
+        ))
+    }
+}
+
+impl Directory for GroupClient {
+    fn candidates(&self, _: u32) -> Result<Vec<u64>, ApiError> {
+        Ok(std::iter::once(self.network.own())
+            .chain(self.network.holders())
+            .collect())
     }
 }
 
@@ -209,7 +163,9 @@ impl GroupNetwork for Grpc {
         let replicas = replicas
             .filter(|(_, role)| *role != ReplicaRole::Leaving || !mutant!("leaving_sender_not_asked"));
         let nodes = replicas.map(|(replica, _)| replica.node);
-        nodes.filter(|node| *node != self.peers.own()).collect()
+        let mut nodes: Vec<u64> = nodes.filter(|node| *node != self.peers.own()).collect();
+        nodes.sort_by_key(|node| self.peers.is_silent(*node) || !self.peers.is_usable(*node));
+        nodes
     }
 
     fn is_gone(&self, node: u64) -> BoxFuture<'_, bool> {

@@ -10,10 +10,10 @@ use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_ring::balance::{BackoffOptions, Balancer, Pick, Strategy};
 
-use super::client::CallError;
 use super::replica::Replica;
 use super::replicas::Replicas;
 use crate::health::Gate;
+use crate::leader_call::{CallError, Directory, call_leader};
 use crate::meta::NodeState;
 use crate::peers::Peers;
 use crate::view::CurrentView;
@@ -24,12 +24,6 @@ const LOCAL_TRIES: u32 = 10;
 
 /// How long a node that was guessed may take for a request, when the local replica has lost its quorum.
 const GUESS_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// First and longest wait between two tries at a leader.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(100));
-
-/// How long a node that may take no writes has for handing leadership over.
-const HANDED_OVER_WITHIN: Duration = Duration::from_secs(3);
 
 /// Where a group is led, as far as this node knows.
 pub enum Leader {
@@ -73,46 +67,53 @@ impl Leaders {
     }
 
     /// Calls `try_at` with the leader of a group. Follows changes of leadership until the deadline, and then returns the last
-    /// error. If the local replica has lost its quorum, it gives up once `lost_tries` tries were repeated.
-    pub async fn at_leader<T, F: Future<Output = Result<T, ApiError>>>(
+    /// error. If the local replica has lost its quorum, it gives up once `lost_tries` tries were repeated. A try at another
+    /// node may be dropped and repeated, so it has to be idempotent.
+    pub async fn at_leader<T, F: Future<Output = Result<T, CallError>>>(
         &self,
         group: GroupId,
         deadline: Instant,
         lost_tries: u32,
         try_at: impl Fn(Leader) -> F,
     ) -> Result<T, ApiError> {
-        let (started, deadline) = (tokio::time::Instant::now(), tokio::time::Instant::from(deadline));
-        let mut backoff = BACKOFF.0;
-        let mut attempt = 0;
-        loop {
-            let (tried, guess) = match self.find(group, attempt) {
-                Some((leader, guess)) => (try_at(leader).await, guess),
-                None => {
-                    let what = format!("{} has no leader at the moment", self.replicas.describe(group));
-                    (Err(ApiError::new(ErrorCode::NoLeader, what)), None)
-                }
-            };
-            if let Some(pick) = guess {
-                let answered = |e: &ApiError| e.code == ErrorCode::NotLeader;
-                self.guessed(&pick, tried.as_ref().err().is_none_or(answered));
+        let search = Search {
+            leaders: self,
+            group,
+            lost_tries,
+            guess: Mutex::default(),
+        };
+        let (search, try_at) = (&search, &try_at);
+        call_leader(search, deadline.into(), |node| async move {
+            if node == self.peers.own() {
+                return try_at(Leader::Here(self.require_leader(group)?)).await;
             }
-            let error = match tried {
-                Ok(done) => return Ok(done),
-                Err(error) => error,
-            };
-            let over = tokio::time::Instant::now() + backoff >= deadline;
-            if over || !worth_another_try(error.code, started.elapsed()) {
-                return Err(error);
+            let tried = self.while_led_by(group, node, try_at(Leader::Remote(node))).await;
+            search.note(node, tried.as_ref().err());
+            tried
+        })
+        .await
+    }
+
+    /// Waits for a request to `node`, but not once leadership has moved or the quorum is gone. What that node did with
+    /// it is unknown then.
+    async fn while_led_by<T>(
+        &self,
+        group: GroupId,
+        node: u64,
+        request: impl Future<Output = Result<T, CallError>>,
+    ) -> Result<T, CallError> {
+        let name = || self.replicas.describe(group);
+        let error = tokio::select! {
+            biased;
+            response = request => return response,
+            () = self.moved_from(group, node) => {
+                ApiError::new(ErrorCode::NoLeader, format!("{} is not led by node {node} any more", name()))
             }
-            if attempt >= lost_tries
-                && let Some(lost) = self.lost(group)
-            {
-                return Err(self.no_quorum(group, lost));
+            () = self.given_up(group) => {
+                ApiError::new(ErrorCode::NoLeader, format!("node {node} did not respond for {} in time", name()))
             }
-            tokio::time::sleep(backoff).await;
-            backoff = (backoff * 2).min(BACKOFF.1);
-            attempt += 1;
-        }
+        };
+        Err(error.into())
     }
 
     /// The local replica, if it leads the group.
@@ -133,22 +134,22 @@ impl Leaders {
     }
 
     /// Where to try something for the `attempt`th time, and the pick if it was guessed. `None` if it is better to wait.
-    fn find(&self, group: GroupId, attempt: u32) -> Option<(Leader, Option<Pick<u64>>)> {
+    fn find(&self, group: GroupId, attempt: u32) -> Option<(u64, Option<Pick<u64>>)> {
         if let Some(replica) = self.in_touch(group) {
             if replica.leads() {
-                return Some((Leader::Here(replica), None));
+                return Some((self.peers.own(), None));
             }
             match self.local_knowledge(group) {
-                Some(node) if node != self.peers.own() => return Some((Leader::Remote(node), None)),
+                Some(node) if node != self.peers.own() => return Some((node, None)),
                 _ if attempt < LOCAL_TRIES => return None,
                 _ => {}
             }
         }
         if let Some(node) = self.hinted(group) {
-            return Some((Leader::Remote(node), None));
+            return Some((node, None));
         }
         let pick = self.guess(group)?;
-        Some((Leader::Remote(pick.target), Some(pick)))
+        Some((pick.target, Some(pick)))
     }
 
     fn guess(&self, group: GroupId) -> Option<Pick<u64>> {
@@ -158,9 +159,12 @@ impl Leaders {
         let holds = |node: &u64| *node != own && info.serving().any(|held| held.node == *node);
         let mut balancer = self.balancer.lock();
         balancer.set_targets(view.nodes.values().map(|n| (n.id, n.weight)));
-        // A draining or silent node is asked only while no other works.
+        // A draining or unreachable node is asked only while no other works.
         let is_active = |node: &u64| {
-            holds(node) && view.members.state(*node) == NodeState::Active && !self.peers.is_silent(*node)
+            holds(node)
+                && view.members.state(*node) == NodeState::Active
+                && !self.peers.is_silent(*node)
+                && self.peers.is_usable(*node)
         };
         let has_active = balancer
             .targets()
@@ -197,6 +201,11 @@ impl Leaders {
         self.replicas.get(group)?.group().quorum_lost()
     }
 
+    pub(super) fn no_leader(&self, group: GroupId) -> ApiError {
+        let what = format!("{} has no leader at the moment", self.replicas.describe(group));
+        ApiError::new(ErrorCode::NoLeader, what)
+    }
+
     /// The error of a group that is [lost](Leaders::lost).
     pub fn no_quorum(&self, group: GroupId, lost: Duration) -> ApiError {
         let name = self.replicas.describe(group);
@@ -206,7 +215,7 @@ impl Leaders {
 
     /// Waits until a request that was sent to another node is not worth waiting for: the local replica has lost its
     /// quorum meanwhile, or it had before and the other node was a guess.
-    pub async fn given_up(&self, group: GroupId) {
+    async fn given_up(&self, group: GroupId) {
         match self.replicas.get(group) {
             Some(replica) if replica.group().quorum_lost().is_none() => {
                 replica.group().until_quorum_lost().await;
@@ -216,15 +225,8 @@ impl Leaders {
         }
     }
 
-    /// Whether a group has a leader that, as far as this node can tell, does its work.
-    pub fn works(&self, group: GroupId) -> bool {
-        // A replica that is in touch with its group heard of its leader just now.
-        let known = || self.hinted(group).is_some_and(|node| self.peers.reachable(node));
-        self.local_knowledge(group).is_some() || known()
-    }
-
     /// Notes which node leads according to a peer. `None` forgets what was known.
-    pub fn hint(&self, group: GroupId, node: Option<u64>) {
+    pub(super) fn hint(&self, group: GroupId, node: Option<u64>) {
         match node {
             Some(node) => self.hints.write().insert(group, node),
             None => self.hints.write().remove(&group),
@@ -233,15 +235,12 @@ impl Leaders {
 
     /// Waits until the local replica, if it is in touch, knows of another leader of `group` than `node`. A leader that is cut
     /// off answers nothing; its followers elect another long before a request's time is up. Without such a replica, it
-    /// waits until `node` is silent, and forgets that it leads.
-    pub async fn moved_from(&self, group: GroupId, node: u64) {
+    /// waits until `node` is silent.
+    async fn moved_from(&self, group: GroupId, node: u64) {
         let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.held_by(node));
         match (self.in_touch(group), led_there) {
             (Some(replica), Some((leader, _))) => replica.led_by_another(leader).await,
-            _ => {
-                self.peers.until_silent(node).await;
-                self.hint(group, None);
-            }
+            _ => self.peers.until_silent(node).await,
         }
     }
 
@@ -259,7 +258,8 @@ impl Leaders {
         (node != self.peers.own() && !self.peers.is_silent(node)).then_some(node)
     }
 
-    fn local_knowledge(&self, group: GroupId) -> Option<u64> {
+    /// The leading node according to the local replica, if that is in touch with its group.
+    pub(super) fn local_knowledge(&self, group: GroupId) -> Option<u64> {
         let replica = self.in_touch(group)?;
         let leader = replica.leader()?;
         if leader == replica.replica() {
@@ -273,14 +273,45 @@ impl Leaders {
     }
 }
 
-/// Leadership moves within a second or so, also away from nodes that may not lead; retries would only make
-/// overload worse.
-fn worth_another_try(code: ErrorCode, so_far: Duration) -> bool {
-    use ErrorCode::{ClockSkew, DiskReserve, DiskStalled, NoLeader, NotLeader, ShuttingDown, Starting};
-    match code {
-        NoLeader | NotLeader | Starting => true,
-        ShuttingDown | DiskReserve | DiskStalled | ClockSkew => so_far < HANDED_OVER_WITHIN,
-        _ => false,
+/// One request's search for a leader.
+struct Search<'a> {
+    leaders: &'a Leaders,
+    group: GroupId,
+    lost_tries: u32,
+    /// The node that is being asked, if it was guessed.
+    guess: Mutex<Option<Pick<u64>>>,
+}
+
+impl Search<'_> {
+    /// Learns from the response of another node.
+    fn note(&self, node: u64, failure: Option<&CallError>) {
+        let guess = self.guess.lock().take();
+        if let Some(pick) = &guess {
+            let has_responded = failure.is_none_or(|failure| failure.error.code == ErrorCode::NotLeader);
+            self.leaders.guessed(pick, has_responded);
+        }
+        match failure {
+            Some(failure) => self.leaders.hint(self.group, failure.leader),
+            None if guess.is_some() => self.leaders.hint(self.group, Some(node)),
+            None => {}
+        }
+    }
+}
+
+impl Directory for Search<'_> {
+    fn candidates(&self, round: u32) -> Result<Vec<u64>, ApiError> {
+        let found = self.leaders.find(self.group, round);
+        let (node, guess) = found.ok_or_else(|| self.leaders.no_leader(self.group))?;
+        *self.guess.lock() = guess;
+        Ok(vec![node])
+    }
+
+    fn hopeless(&self, round: u32) -> Option<ApiError> {
+        let lost = self
+            .leaders
+            .lost(self.group)
+            .filter(|_| round >= self.lost_tries)?;
+        Some(self.leaders.no_quorum(self.group, lost))
     }
 }
 
@@ -363,9 +394,8 @@ mod tests {
     fn a_hint_holds_until_it_is_taken_back() {
         let leaders = leaders(Policy::RoundRobin);
         leaders.hint(1, Some(2));
-        assert!(matches!(leaders.find(1, 0), Some((Leader::Remote(2), None))));
+        assert!(matches!(leaders.find(1, 0), Some((2, None))));
         assert_eq!(leaders.node(1), Some(2));
-        assert!(!leaders.works(1), "node 2 never answered");
         leaders.hint(1, None);
         assert!(guess(&leaders, 0).is_some());
         assert_eq!(leaders.node(1), None);
@@ -399,20 +429,6 @@ mod tests {
         (tokio::time::Instant::now() + wait).into_std()
     }
 
-    /// Has each try fail with `code` until the deadline: when the tries were, and the error in the end.
-    async fn failing(code: ErrorCode, within: Duration) -> (Vec<u128>, ApiError) {
-        let leaders = leaders(Policy::RoundRobin);
-        leaders.hint(1, Some(2));
-        let (started, tries) = (tokio::time::Instant::now(), Mutex::new(Vec::new()));
-        let fail = |_| {
-            let mut tries = tries.lock();
-            tries.push(started.elapsed().as_millis());
-            ready(Err::<(), _>(ApiError::new(code, format!("try {}", tries.len()))))
-        };
-        let failed = leaders.at_leader(1, after(within), 0, fail).await;
-        (tries.into_inner(), failed.unwrap_err())
-    }
-
     #[tokio::test]
     async fn tries_follow_the_leader() {
         let leaders = leaders(Policy::RoundRobin);
@@ -421,29 +437,13 @@ mod tests {
         let done = leaders.at_leader(1, after(MINUTE), 0, |leader| {
             let node = node(leader);
             tried.lock().push(node);
-            leaders.hint(1, Some(3));
             ready(match node {
                 3 => Ok(()),
-                _ => Err(ApiError::new(ErrorCode::NotLeader, "node 3 leads")),
+                _ => Err(CallError::from_peer("not_leader", "node 3 leads".into(), Some(3))),
             })
         });
         assert_eq!(done.await, Ok(()));
-        assert_eq!(*tried.lock(), [2, 3]);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn tries_back_off_until_the_deadline_and_the_last_error_stands() {
-        let (tries, error) = failing(ErrorCode::NoLeader, Duration::from_millis(500)).await;
-        assert_eq!(tries, [0, 10, 30, 70, 150, 250, 350, 450]);
-        assert_eq!(error, ApiError::new(ErrorCode::NoLeader, "try 8"));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn only_what_passes_is_tried_again() {
-        let (tries, error) = failing(ErrorCode::Overloaded, MINUTE).await;
-        assert_eq!((tries.len(), error.code), (1, ErrorCode::Overloaded));
-        let (tries, error) = failing(ErrorCode::DiskStalled, MINUTE).await;
-        assert_eq!((tries.last(), error.code), (Some(&3_050), ErrorCode::DiskStalled));
+        assert_eq!((&tried.lock()[..], leaders.node(1)), (&[2, 3][..], Some(3)));
     }
 
     #[tokio::test(start_paused = true)]
@@ -455,13 +455,13 @@ mod tests {
             tried.push(node(leader));
             ready(match tried.len() {
                 3 => Ok(()),
-                _ => Err(ApiError::new(ErrorCode::NoLeader, "it is down")),
+                _ => Err(ApiError::new(ErrorCode::NoLeader, "it is down").into()),
             })
         });
         assert_eq!(done.await, Ok(()));
         tried.lock().sort_unstable();
         assert_eq!(*tried.lock(), [1, 2, 3]);
-        let unplaced = leaders.at_leader(7, after(BACKOFF.0), 0, |_| ready(Ok(())));
+        let unplaced = leaders.at_leader(7, after(Duration::ZERO), 0, |_| ready(Ok(())));
         assert_eq!(unplaced.await.unwrap_err().code, ErrorCode::NoLeader);
     }
 }

@@ -10,9 +10,11 @@
 //! | find and repair damage | the [`scrub`](crate::scrub) |
 //! | find the leader | [`Leaders`] |
 //! | send a request to the leader | [`GroupClient`], [`GroupServer`] |
+//! | know whether all shards can be reached | [`Availability`] |
 //! | put many proposals into one entry | [`Batchers`] |
 //! | read linearizably | [`Replica::catch_up`], or [`ReadIndexes`] for many groups at once |
 
+pub(crate) mod availability;
 pub(crate) mod batcher;
 pub(crate) mod client;
 pub(crate) mod flushes;
@@ -26,8 +28,10 @@ pub(crate) mod replica;
 pub(crate) mod replicas;
 pub(crate) mod server;
 
+pub use crate::leader_call::CallError;
+pub use availability::{Availability, Unavailable};
 pub use batcher::{BatchLimits, Batchers, Proposer};
-pub use client::{CallError, GroupClient, GroupNetwork, GroupRequest};
+pub use client::{GroupClient, GroupNetwork, GroupRequest};
 pub use flushes::{FLUSH_INTERVAL, run_flushes};
 pub use founding::found_groups;
 pub use host::{GroupHost, OpenReplicaError};

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
+use parking_lot::Mutex;
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::peer_client::PeerClient;
@@ -20,11 +21,13 @@ use tonic::{Status, Streaming};
 use super::leaders::Leaders;
 use super::replicas::Replicas;
 use crate::exchange::Exchanges;
+use crate::leader_call::retry;
 use crate::peers::{Peers, Purpose, answer_within};
 
-const RETRY: Duration = Duration::from_millis(20);
+/// How long a replica that is behind asks its leader for the entries that it holds back.
+const HURRY_FOR: Duration = Duration::from_millis(20);
 /// Rounds for a group that has lost its quorum, as far as this node knows: the others may be better off.
-const LOST_ROUNDS: u32 = 2;
+const LOST_ROUNDS: u32 = 3;
 /// How long to look for a leader if no local replica says that there is none.
 const LEADER_WITHIN: Duration = Duration::from_secs(3);
 /// Longest a single call to a leader may take before it is asked again, as leadership may have moved.
@@ -62,37 +65,35 @@ impl ReadIndexes {
     /// The read index of every group in `wanted`, through changes of leadership, until the deadline or
     /// until a group turns out to have no majority.
     pub async fn get(&self, wanted: &[u32], deadline: Instant) -> Result<BTreeMap<u32, u64>, ApiError> {
-        let started = Instant::now();
-        let mut found = BTreeMap::new();
-        let mut rounds = 0;
-        loop {
-            let missing: Vec<u32> = wanted
+        let (started, found) = (Instant::now(), &Mutex::new(BTreeMap::new()));
+        let missing = || {
+            let found = found.lock();
+            wanted
                 .iter()
                 .copied()
-                .filter(|s| !found.contains_key(s))
-                .collect();
-            let (some, failure) = self.try_once(&missing, CALL_TIMEOUT).await;
-            found.extend(some);
-            let Some(failure) = failure else {
-                self.hurry(&found);
-                return Ok(found);
-            };
-            if Instant::now() + RETRY >= deadline || failure.code == ErrorCode::NoQuorum {
-                return Err(failure);
+                .filter(|group| !found.contains_key(group))
+                .collect::<Vec<u32>>()
+        };
+        let round = |_| async move {
+            let (some, failure) = self.try_once(&missing(), CALL_TIMEOUT).await;
+            found.lock().extend(some);
+            failure.map_or(Ok(()), Err)
+        };
+        let hopeless = |round: u32, failure: &ApiError| {
+            let missing = missing();
+            let lost = missing
+                .iter()
+                .find_map(|group| Some((*group, self.leaders.lost(*group)?)));
+            if let Some((group, lost)) = lost.filter(|_| round + 1 >= LOST_ROUNDS) {
+                return Some(self.leaders.no_quorum(group, lost));
             }
-            rounds += 1;
-            let unanswered = || missing.iter().copied().filter(|group| !found.contains_key(group));
-            let lost = unanswered().find_map(|group| Some((group, self.leaders.lost(group)?)));
-            if let Some((group, lost)) = lost
-                && rounds >= LOST_ROUNDS
-            {
-                return Err(self.leaders.no_quorum(group, lost));
-            }
-            if started.elapsed() >= LEADER_WITHIN && unanswered().any(|s| self.replicas.get(s).is_none()) {
-                return Err(failure);
-            }
-            tokio::time::sleep(RETRY).await;
-        }
+            let is_blind = missing.iter().any(|group| self.replicas.get(*group).is_none());
+            (is_blind && started.elapsed() >= LEADER_WITHIN).then(|| failure.clone())
+        };
+        retry(deadline.into(), round, hopeless).await?;
+        let found = std::mem::take(&mut *found.lock());
+        self.hurry(&found);
+        Ok(found)
     }
 
     /// A query waits for its groups one after another. So all replicas here that are behind ask for their entries now.
@@ -101,7 +102,7 @@ impl ReadIndexes {
             if let Some(replica) = self.replicas.get(group)
                 && replica.group().applied().is_none_or(|at| at.index < index)
             {
-                tokio::spawn(async move { replica.group().wait_applied(index, RETRY).await });
+                tokio::spawn(async move { replica.group().wait_applied(index, HURRY_FOR).await });
             }
         }
     }
@@ -118,8 +119,7 @@ impl ReadIndexes {
             match self.leaders.node_or_guess(group) {
                 Some(node) => by_node.entry(node).or_default().push(group),
                 None => {
-                    let what = format!("{} has no leader at the moment", self.replicas.describe(group));
-                    failure.get_or_insert(ApiError::new(ErrorCode::NoLeader, what));
+                    failure.get_or_insert_with(|| self.leaders.no_leader(group));
                 }
             }
         }
@@ -129,7 +129,7 @@ impl ReadIndexes {
         let witness = calls.keys().next().copied();
         let witness = witness.filter(|_| !led_here.is_empty()).or_else(|| {
             let mut others = self.peers.others().into_iter();
-            others.find(|node| !led_here.is_empty() && self.peers.reachable(*node))
+            others.find(|node| !led_here.is_empty() && self.peers.reachable(*node) && self.is_near(*node))
         });
         if let Some(witness) = witness {
             calls.entry(witness).or_default();
@@ -181,10 +181,21 @@ impl ReadIndexes {
             }
             // `None` removes a hint that turned out to be wrong.
             self.leaders.hint(group.group, group.leader_node);
-            let code = ErrorCode::from_name(&group.code).unwrap_or(ErrorCode::Internal);
+            let code = match ErrorCode::from_name(&group.code).unwrap_or(ErrorCode::Internal) {
+                // The others may have replaced that leader without its knowledge.
+                ErrorCode::NoQuorum => ErrorCode::NoLeader,
+                code => code,
+            };
             failure.get_or_insert(ApiError::new(code, group.message));
         }
         (found, failure)
+    }
+
+    /// Whether a witness could respond in time.
+    fn is_near(&self, node: u64) -> bool {
+        self.peers
+            .round_trip(node)
+            .is_none_or(|round_trip| round_trip < WITNESS_WITHIN)
     }
 
     /// Asks another node for the read indexes of `groups`, and whom it follows in those `followed`. An error comes with
@@ -211,14 +222,16 @@ impl ReadIndexes {
             let call = |mut peer: PeerClient<Channel>, request| async move { peer.read_index(request).await };
             self.peers.call(node, Purpose::Read, request, timeout, call).await
         };
-        answer_within(timeout, asked).await.map_err(|status| {
-            let code = match status.code() {
-                tonic::Code::DeadlineExceeded => ErrorCode::NoLeader,
-                _ => quorate_proto::code_of(&status),
-            };
+        let response = answer_within(timeout, asked).await.map_err(|status| {
             let what = format!("read index from node {node}: {}", status.message());
-            (groups, ApiError::new(code, what))
-        })
+            (groups, ApiError::new(ErrorCode::NoLeader, what))
+        })?;
+        for found in response.groups.iter().filter(|found| found.code.is_empty()) {
+            if self.leaders.node(found.group) != Some(node) {
+                self.leaders.hint(found.group, Some(node));
+            }
+        }
+        Ok(response)
     }
 
     /// An answer has the number of its question, so one that comes late is taken for no other (RDS-1).

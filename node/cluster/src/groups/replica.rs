@@ -111,22 +111,39 @@ impl Replica {
 
     /// Hands the leadership to the voter `to`.
     pub(crate) async fn transfer_leader(&self, to: ReplicaId) -> Result<(), TransferError> {
+        self.hand_over(to, self.group.transfer_leader(to, TRANSFER_TIMEOUT))
+            .await
+    }
+
+    /// Hands the leadership to the voter `to`, without the entries that aren't committed.
+    pub(crate) async fn step_down(&self, to: ReplicaId) -> Result<(), TransferError> {
+        self.hand_over(to, self.group.step_down(to, TRANSFER_TIMEOUT / 2))
+            .await
+    }
+
+    async fn hand_over(
+        &self,
+        to: ReplicaId,
+        transfer: impl Future<Output = Result<(), TransferError>>,
+    ) -> Result<(), TransferError> {
         // A group whose disk hangs may not even accept the request.
         let timeout = 2 * TRANSFER_TIMEOUT;
-        let transfer = tokio::time::timeout(timeout, self.group.transfer_leader(to, TRANSFER_TIMEOUT));
-        transfer.await.map_err(|_| TransferError::NotTaken {
-            to,
-            timeout,
-            leader: self.leader(),
-        })??;
+        tokio::time::timeout(timeout, transfer)
+            .await
+            .map_err(|_| TransferError::NotTaken {
+                to,
+                timeout,
+                leader: self.leader(),
+            })??;
         tracing::info!(group = self.id(), to, "handed leadership over");
         Ok(())
     }
 
-    /// Waits until another replica than `than` leads, as far as this one knows. Never returns if the group is closed first.
+    /// Waits until this replica learns of a new leader other than `than`. Never returns if the group is closed first.
     pub(super) async fn led_by_another(&self, than: ReplicaId) {
-        let mut status = self.status.clone();
-        let moved = |s: &GroupStatus| s.leader.is_some_and(|leader| leader != than);
+        let (mut status, known) = (self.status.clone(), self.leader());
+        // A redirect may have been quicker than this replica.
+        let moved = |s: &GroupStatus| s.leader != known && s.leader.is_some_and(|leader| leader != than);
         if status.wait_for(moved).await.is_err() {
             std::future::pending().await
         }

@@ -11,7 +11,8 @@ use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use quorate_raft_log::GroupId;
 use tonic::Request;
 
-use super::client::{CallError, GROUP_HEADER};
+use super::client::GROUP_HEADER;
+use crate::leader_call::CallError;
 use crate::meta::RULES_GROUP;
 
 /// Answers other nodes' requests to the groups of one kind.

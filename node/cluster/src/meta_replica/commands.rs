@@ -1,77 +1,110 @@
-//! Commands for the meta group from a node that need not lead it, nor even hold a replica.
+//! Commands for the meta group from any node, which need not even hold a replica.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
+use bytes::Bytes;
+use quorate_api::ApiError;
 use quorate_proto::internal::MetaRequest;
-use quorate_proto::{ErrorCode, status};
-use tonic::Status;
+use quorate_proto::{ErrorCode, code_of};
+use quorate_raft_log::Role;
+use quorate_replica::Group;
+use tokio::time::Instant;
 
+use crate::errors::propose_error;
+use crate::leader_call::{CallError, Directory, call_leader};
 use crate::meta::{Command, Reply, decode_reply, encode_command};
 use crate::peers::{Peers, Purpose};
 
-/// How many answers that name a leader are followed. They may lead in a circle during an election.
-const MAX_HINTS: u32 = 4;
+/// The longest wait at each node that is asked, and the time after which no further round begins.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The peers in the order in which they are asked: the last leader, then voters, and those that answer before the others.
-fn candidates(peers: &Peers) -> VecDeque<u64> {
-    let (voters, leader) = (peers.meta_voters(), peers.meta_leader());
-    let mut nodes = peers.others();
-    nodes.sort_by_cached_key(|&node| {
-        (
-            !peers.reachable(node),
-            Some(node) != leader,
-            !voters.contains(&node),
-        )
-    });
-    nodes.into()
+/// Finds the meta group's leader by the peer table, because the placement is part of what that group holds.
+struct MetaDirectory<'a> {
+    peers: &'a Peers,
+    /// This node's replica, if it has one yet.
+    group: Option<&'a Group>,
 }
 
-/// Proposes `command` at the peer that leads the meta group, or at one that knows the leader. It may be repeated as
-/// with [`MetaReplica::command`](super::MetaReplica::command).
-pub(crate) async fn propose_remote(
-    peers: &Peers,
-    command: &Command,
-    timeout: Duration,
-) -> Result<Reply, Status> {
-    let bytes = encode_command(command).map_err(|e| status(ErrorCode::Internal, e))?;
-    let mut failure = status(ErrorCode::NoLeader, "no peer answered for the meta group");
-    let (mut targets, mut hints) = (candidates(peers), 0);
-    // Each peer once, plus those that answers named as leader.
-    while let Some(node) = targets.pop_front() {
-        let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
-        let request = MetaRequest {
-            command: bytes.clone(),
-            timeout_ms,
-        };
-        let answer = peers.call(
-            node,
-            Purpose::Read,
-            request,
-            timeout,
-            |mut peer, request| async move { peer.meta(request).await },
-        );
-        match answer.await {
-            Ok(reply) if reply.code.is_empty() => {
-                peers.note_meta_leader(node);
-                return decode_reply(&reply.reply).map_err(|e| status(ErrorCode::Internal, e));
-            }
-            Ok(refused) => {
-                let code = ErrorCode::from_name(&refused.code).unwrap_or(ErrorCode::Internal);
-                failure = status(code, refused.message);
-                if let Some(leader) = refused.leader_node
-                    && hints < MAX_HINTS
-                    && leader != peers.own()
-                {
-                    hints += 1;
-                    targets.retain(|node| *node != leader);
-                    targets.push_front(leader);
-                }
-            }
-            Err(e) => failure = e,
+impl Directory for MetaDirectory<'_> {
+    /// This node if it leads, then the last leader, then voters, and those that respond before the others.
+    fn candidates(&self, _: u32) -> Result<Vec<u64>, ApiError> {
+        let peers = self.peers;
+        if self
+            .group
+            .is_some_and(|group| group.status().role == Role::Leader && group.quorum_lost().is_none())
+        {
+            return Ok(vec![peers.own()]);
         }
+        let (voters, leader) = (peers.meta_voters(), peers.meta_leader());
+        let mut nodes = peers.others();
+        nodes.sort_by_cached_key(|&node| {
+            (
+                !peers.reachable(node),
+                Some(node) != leader,
+                !voters.contains(&node),
+            )
+        });
+        Ok(nodes)
     }
-    Err(failure)
+
+    fn hopeless(&self, _: u32) -> Option<ApiError> {
+        let lost = self.group?.quorum_lost()?;
+        let what = format!("no majority of its replicas was heard of for {lost:.1?}");
+        Some(ApiError::new(ErrorCode::NoQuorum, what))
+    }
+
+    /// A peer may refuse this node for a reason of its own, such as its version.
+    fn passes_on(&self, _: ErrorCode) -> bool {
+        true
+    }
+}
+
+/// Has the leader of the meta group carry out `command`. `group` is this node's replica, if it has one. Commands are
+/// idempotent, so the caller may repeat them after any error.
+pub(crate) async fn propose(
+    peers: &Peers,
+    group: Option<&Group>,
+    command: &Command,
+) -> Result<Reply, ApiError> {
+    let internal = |what: String| ApiError::new(ErrorCode::Internal, what);
+    let bytes = &encode_command(command).map_err(internal)?;
+    let ask = |node| async move {
+        let Some(group) = group.filter(|_| node == peers.own()) else {
+            return propose_at(peers, node, bytes.clone()).await;
+        };
+        let proposed = group.propose_within(bytes.clone(), COMMAND_TIMEOUT).await;
+        Ok(proposed.map_err(|error| propose_error(&error))?.reply)
+    };
+    let reply = call_leader(
+        &MetaDirectory { peers, group },
+        Instant::now() + COMMAND_TIMEOUT,
+        ask,
+    )
+    .await;
+    decode_reply(&reply?).map_err(internal)
+}
+
+async fn propose_at(peers: &Peers, node: u64, command: Bytes) -> Result<Bytes, CallError> {
+    let request = MetaRequest {
+        command,
+        timeout_ms: u32::try_from(COMMAND_TIMEOUT.as_millis()).unwrap_or(u32::MAX),
+    };
+    let response = peers.call(
+        node,
+        Purpose::Read,
+        request,
+        COMMAND_TIMEOUT,
+        |mut peer, request| async move { peer.meta(request).await },
+    );
+    let response = response
+        .await
+        .map_err(|status| ApiError::new(code_of(&status), status.message()))?;
+    if !response.code.is_empty() {
+        let leader = response.leader_node.filter(|leader| *leader != peers.own());
+        return Err(CallError::from_peer(&response.code, response.message, leader));
+    }
+    peers.note_meta_leader(node);
+    Ok(response.reply)
 }
 
 #[cfg(test)]
@@ -89,6 +122,7 @@ mod tests {
             weight: 1.0,
         };
         let peers = Peers::new(1, (1..=4).map(node));
+        let candidates = |peers| MetaDirectory { peers, group: None }.candidates(0).unwrap();
         peers.note_meta_leader(4);
         peers.answered(3);
         assert_eq!(candidates(&peers), [3, 4, 2]);

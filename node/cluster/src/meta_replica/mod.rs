@@ -1,9 +1,9 @@
 //! This node's part in the meta group.
 
+mod commands;
 mod kind;
-mod remote;
 mod replica;
 
+pub(crate) use commands::propose;
 pub use kind::MetaKind;
-pub(crate) use remote::propose_remote;
 pub use replica::{MetaReplica, flush_meta};

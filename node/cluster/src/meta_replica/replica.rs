@@ -1,21 +1,14 @@
 //! This node's replica of the meta group, and commands for that group.
 
-use std::time::Duration;
-
 use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
-use quorate_proto::{ErrorCode, code_of};
-use quorate_raft_log::{ReplicaId, Role};
+use quorate_raft_log::ReplicaId;
 use quorate_replica::{Group, purge_after_flush};
 
-use super::remote::propose_remote;
-use crate::errors::propose_error;
+use super::commands::propose;
 use crate::groups::kind::ReplicaState;
-use crate::meta::{Command, MetaMachine, Reply, decode_reply, encode_command};
+use crate::meta::{Command, MetaMachine, Reply};
 use crate::peers::Peers;
-
-/// Longest wait for one command, at each node that is asked.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// This node's replica of the meta group.
 #[derive(Clone)]
@@ -37,15 +30,8 @@ impl MetaReplica {
         command: &'a Command,
     ) -> BoxFuture<'a, Result<Reply, ApiError>> {
         Box::pin(async move {
-            if self.group.status().role != Role::Leader {
-                let proposed = propose_remote(peers, command, COMMAND_TIMEOUT).await;
-                return proposed
-                    .map_err(|e| ApiError::new(code_of(&e), format!("meta group: {}", e.message())));
-            }
-            let internal = |what: String| ApiError::new(ErrorCode::Internal, what);
-            let bytes = encode_command(command).map_err(internal)?;
-            let proposed = self.group.propose_within(bytes, COMMAND_TIMEOUT).await;
-            decode_reply(&proposed.map_err(|e| propose_error(&e))?.reply).map_err(internal)
+            let reply = propose(peers, Some(&self.group), command).await;
+            reply.map_err(|error| ApiError::new(error.code, format!("meta group: {}", error.message)))
         })
     }
 }

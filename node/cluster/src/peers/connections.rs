@@ -1,14 +1,18 @@
 //! One lazy connection for each peer and purpose, and the calls over them.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::{ErrorCode, status};
 use quorate_runtime::next_round;
+use tokio_util::sync::CancellationToken;
+use tonic::metadata::MetadataMap;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response, Status};
 
-use super::Peers;
+use super::{Peer, Peers, Suspects};
 use crate::level;
 
 /// HTTP/2 windows and frames: larger than the defaults, which cost a third more CPU per byte.
@@ -20,7 +24,8 @@ pub const MAX_FRAME_BYTES: u32 = 256 << 10;
 /// Largest message between nodes: a capped log read plus one entry, with room to spare.
 pub const MAX_MESSAGE_BYTES: usize = 80 << 20;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time for a connection and its handshakes: four of the longest round trips through a relay, or two and a lost packet.
+pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The interval of HTTP/2 pings and the time for their answer, on connections that are never idle while they are used.
 /// They end the calls to a frozen process, or through a proxy that has lost its other side.
 const QUICK_PINGS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(2));
@@ -44,10 +49,58 @@ pub enum Purpose {
     Forward,
     /// Read indexes, remote reads, cluster formation.
     Read,
+    /// One check of whether a new connection works.
+    Probe,
 }
 
-/// Makes a connection, which is dialled at its first use, to a node at an address.
-pub type Connect = Box<dyn Fn(&Endpoint, u64, &str) -> Channel + Send + Sync>;
+/// The way to a node that can't be reached directly.
+#[derive(Debug, Clone)]
+pub struct RelayRoute {
+    /// The node that relays.
+    pub node: u64,
+    /// A connection to it that carries only this tunnel, so that a stalled tunnel holds up nothing else.
+    pub channel: Channel,
+    /// Says which node calls.
+    pub metadata: MetadataMap,
+}
+
+/// Where a connection leads, and what ends it.
+#[derive(Debug, Clone)]
+pub struct Dial {
+    /// The node.
+    pub node: u64,
+    /// Its gRPC address.
+    pub address: Arc<str>,
+    /// `None` for a direct connection.
+    pub relay: Option<RelayRoute>,
+    /// The connection fails once this is cancelled.
+    pub closed: CancellationToken,
+    /// Takes the node if the connection can't be made. `None` if that says nothing of its link.
+    pub suspects: Option<Arc<Suspects>>,
+}
+
+impl Dial {
+    /// A direct connection that stands for no route.
+    pub fn direct(node: u64, address: &str) -> Dial {
+        Dial {
+            node,
+            address: address.into(),
+            relay: None,
+            closed: CancellationToken::new(),
+            suspects: None,
+        }
+    }
+}
+
+fn unknown(node: u64) -> Status {
+    status(
+        ErrorCode::NotFound,
+        format!("node {node} is not in the peer table"),
+    )
+}
+
+/// Makes a connection, which is dialled at its first use.
+pub type Connect = Box<dyn Fn(&Endpoint, Dial) -> Channel + Send + Sync>;
 
 impl Peers {
     /// Sets how connections to other nodes are made. Only the first call counts, before anything is dialled.
@@ -80,30 +133,72 @@ impl Peers {
             return Ok(channel.clone());
         }
         let mut table = self.table.write();
-        let peer = table.get_mut(&node).ok_or_else(|| {
-            status(
-                ErrorCode::NotFound,
-                format!("node {node} is not in the peer table"),
-            )
-        })?;
+        let relay = self.connectivity().relay(node);
+        let dial = self.route(&table, node, relay, purpose)?;
+        let peer = table.get_mut(&node).ok_or_else(|| unknown(node))?;
         if let Some(channel) = peer.channels.get(&purpose) {
             return Ok(channel.clone());
         }
-        let channel = self.connect_to(node, &peer.info.grpc, purpose)?;
+        let dial = Dial {
+            closed: peer.route_closed.clone(),
+            suspects: Some(self.suspects.clone()),
+            ..dial
+        };
+        let channel = self.open(dial, purpose)?;
         peer.channels.insert(purpose, channel.clone());
         Ok(channel)
     }
 
     /// A new connection to `node` at `address`, which the table doesn't keep.
     pub(crate) fn connect_to(&self, node: u64, address: &str, purpose: Purpose) -> Result<Channel, Status> {
+        self.open(Dial::direct(node, address), purpose)
+    }
+
+    /// A new connection to `node`, directly or through a `relay`, which the table doesn't keep.
+    pub(crate) fn connect_anew(
+        &self,
+        node: u64,
+        relay: Option<u64>,
+        purpose: Purpose,
+    ) -> Result<Channel, Status> {
+        let dial = self.route(&self.table.read(), node, relay, purpose)?;
+        self.open(dial, purpose)
+    }
+
+    fn route(
+        &self,
+        table: &BTreeMap<u64, Peer>,
+        node: u64,
+        relay: Option<u64>,
+        purpose: Purpose,
+    ) -> Result<Dial, Status> {
+        let direct = |node| {
+            let peer = table.get(&node).ok_or_else(|| unknown(node));
+            peer.map(|peer| Dial::direct(node, &peer.info.grpc))
+        };
+        let through = |relay| {
+            Ok::<_, Status>(RelayRoute {
+                node: relay,
+                channel: self.open(direct(relay)?, purpose)?,
+                metadata: self.request((), None).into_parts().0,
+            })
+        };
+        Ok(Dial {
+            relay: relay.map(through).transpose()?,
+            ..direct(node)?
+        })
+    }
+
+    fn open(&self, dial: Dial, purpose: Purpose) -> Result<Channel, Status> {
         let (ping_interval, ping_timeout) = match purpose {
-            Purpose::Read | Purpose::Control | Purpose::Snapshot => QUICK_PINGS,
+            Purpose::Read | Purpose::Control | Purpose::Snapshot | Purpose::Probe => QUICK_PINGS,
             // Raft's messages have short timeouts, and forwarded requests end when their peer is silent.
             Purpose::Log | Purpose::Forward => SLOW_PINGS,
         };
+        let Dial { node, address, .. } = &dial;
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|e| status(ErrorCode::Internal, format!("address of node {node}: {e}")))?
-            .connect_timeout(CONNECT_TIMEOUT)
+            .connect_timeout(2 * CONNECT_TIMEOUT)
             .tcp_nodelay(true)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
@@ -111,7 +206,7 @@ impl Peers {
             .keep_alive_timeout(ping_timeout)
             .keep_alive_while_idle(purpose != Purpose::Snapshot);
         Ok(match self.connect.get() {
-            Some(connect) => connect(&endpoint, node, address),
+            Some(connect) => connect(&endpoint, dial),
             None => endpoint.connect_lazy(),
         })
     }
@@ -125,6 +220,9 @@ impl Peers {
         timeout: Duration,
         method: impl FnOnce(PeerClient<Channel>, Request<Q>) -> F,
     ) -> Result<A, Status> {
+        if !self.is_usable(node) && self.is_silent(node) {
+            return Err(Status::unavailable(format!("node {node} is unreachable")));
+        }
         let peer = PeerClient::new(self.channel(node, purpose)?).max_decoding_message_size(MAX_MESSAGE_BYTES);
         let asked = answer_within(timeout, method(peer, self.request(question, Some(timeout))));
         let answer = tokio::select! {

@@ -4,8 +4,11 @@
 mod addresses;
 mod connections;
 mod credentials;
+mod led;
+mod links;
 mod members;
 mod setup;
+mod suspects;
 #[cfg(test)]
 mod tests;
 
@@ -15,16 +18,21 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
+use quorate_raft_log::GroupId;
 use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
 
 use self::addresses::{Addresses, Claim};
 pub use self::connections::{
-    CONNECTION_WINDOW_BYTES, Connect, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Purpose, STREAM_WINDOW_BYTES,
-    answer_within,
+    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, Connect, Dial, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Purpose,
+    RelayRoute, STREAM_WINDOW_BYTES, answer_within,
 };
+pub(crate) use self::links::now;
 pub use self::setup::LocalSetup;
+pub use self::suspects::Suspects;
+use super::connectivity::Connectivity;
 use super::level;
 use super::meta::NodeInfo;
 use super::roster::Roster;
@@ -46,9 +54,13 @@ struct Peer {
     /// When it was last found to fit together with this node.
     admitted: Option<Instant>,
     channels: HashMap<Purpose, Channel>,
+    /// Closes the `channels` when the peer gets another route.
+    route_closed: CancellationToken,
     answered: Option<Instant>,
     release: Option<Release>,
     setup: LocalSetup,
+    /// The groups that it leads with a quorum, and when it said so.
+    led: Option<(Vec<GroupId>, Instant)>,
 }
 
 /// What a node reports that it runs.
@@ -76,9 +88,11 @@ impl Peer {
             leaving: false,
             admitted: None,
             channels: HashMap::new(),
+            route_closed: CancellationToken::new(),
             answered: None,
             release: None,
             setup: LocalSetup::new(),
+            led: None,
         }
     }
 
@@ -129,6 +143,9 @@ pub struct Peers {
     unfit: AtomicBool,
     level: AtomicU32,
     table: RwLock<BTreeMap<u64, Peer>>,
+    /// It may be locked while `table` is, and not the other way round.
+    connectivity: RwLock<Connectivity>,
+    suspects: Arc<Suspects>,
     /// The newest roster. It is replaced only while `table` is locked.
     roster: watch::Sender<Option<Arc<Roster>>>,
     /// The index of the meta log up to which the roster is known to hold.
@@ -170,6 +187,8 @@ impl Peers {
             unfit: AtomicBool::new(false),
             level: AtomicU32::new(level::FIRST),
             table: RwLock::new(table),
+            connectivity: RwLock::new(Connectivity::new(own)),
+            suspects: Arc::default(),
             roster: watch::Sender::new(None),
             roster_index: AtomicU64::new(0),
             was_told_removed: AtomicBool::new(false),
@@ -182,6 +201,11 @@ impl Peers {
     /// This node's id.
     pub fn own(&self) -> u64 {
         self.own
+    }
+
+    /// The peers whose links have to be checked.
+    pub(crate) fn suspects(&self) -> &Suspects {
+        &self.suspects
     }
 
     /// Notes whether `node`, which may be this one, can sign the certificates of new nodes.

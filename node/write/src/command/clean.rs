@@ -115,7 +115,7 @@ impl ShardCommands {
                 retention_ms: own_ms.unwrap_or(view.limits.retention_ms),
             };
             let Leader::Remote(node) = leader else {
-                return self.delete_expired_here(request).await;
+                return Ok(self.delete_expired_here(request).await?);
             };
             let asked = self.peers.call(
                 node,
@@ -126,13 +126,8 @@ impl ShardCommands {
             );
             asked.await.map_err(|status| {
                 let error = peer_error(&status);
-                if error.code == ErrorCode::NotLeader {
-                    self.leaders.hint(shard, None);
-                }
-                ApiError::new(
-                    error.code,
-                    format!("node {node}, asked as the leader: {}", error.message),
-                )
+                let what = format!("node {node}, asked as the leader: {}", error.message);
+                ApiError::new(error.code, what).into()
             })
         };
         let deleted = self.leaders.at_leader(shard, deadline, u32::MAX, try_at);

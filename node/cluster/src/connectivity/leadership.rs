@@ -1,0 +1,137 @@
+//! Whether a leader should give its group to another voter (AVL-2).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_fault::mutant;
+
+use super::link::HoldDown;
+use super::rating::{Drawback, Rating};
+use super::table::Connectivity;
+
+/// How long another node has to be the better one. Broken links are confirmed by several probes already. When a source
+/// fails for all nodes, they notice it at different moments.
+fn min_lead_time(drawback: Drawback) -> Duration {
+    match drawback {
+        Drawback::CutOff | Drawback::BrokenLinks => Duration::ZERO,
+        Drawback::SlowLinks => Duration::from_millis(900),
+        Drawback::FailingSources => Duration::from_millis(2_900),
+    }
+}
+
+/// A node to which a leader should give its group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Handover {
+    /// This node is a worse leader than that one, so all of its groups should go at once.
+    GiveWay(u64, Drawback),
+    /// The preferred node is as good as this one, and has been for a while.
+    Preferred(u64),
+}
+
+/// What [`LeaderChoice`] needs to know of a group.
+pub struct Candidates<'a> {
+    /// Spreads the groups over equally good nodes.
+    pub group: u32,
+    /// The nodes of all voters, this one included.
+    pub voters: &'a [u64],
+    /// The voters that shouldn't lead unless the group depends on it, such as those that drain.
+    pub last_resorts: &'a [u64],
+    /// The node that should lead if all are equally good.
+    pub preferred: Option<u64>,
+}
+
+/// Another node, compared with this one.
+#[derive(Debug, Default)]
+struct Rival {
+    rating: Rating,
+    start_count: Option<u64>,
+    hold_down: HoldDown,
+    /// Whether it has been as good as this node for long enough.
+    is_steady: bool,
+    better_since: Option<Duration>,
+    /// Why this node should give way to it now.
+    outdoes_by: Option<Drawback>,
+}
+
+/// Compares this node with the others, round by round.
+#[derive(Debug, Default)]
+pub struct LeaderChoice {
+    rivals: BTreeMap<u64, Rival>,
+}
+
+impl LeaderChoice {
+    /// Rates all `nodes` anew. `may_lead` says whether a node responds and wants leadership.
+    pub fn update(
+        &mut self,
+        connectivity: &Connectivity,
+        nodes: &[u64],
+        may_lead: impl Fn(u64) -> bool,
+        now: Duration,
+    ) {
+        let own = connectivity.rating(connectivity.own, nodes, now);
+        self.rivals.retain(|node, _| nodes.contains(node));
+        for node in nodes.iter().copied().filter(|node| *node != connectivity.own) {
+            let rival = self.rivals.entry(node).or_default();
+            let start_count = connectivity.start_count(node);
+            if std::mem::replace(&mut rival.start_count, start_count) != start_count {
+                // A restart is no sign of a link that flaps.
+                rival.hold_down = HoldDown::default();
+            }
+            rival.rating = connectivity.rating(node, nodes, now);
+            let is_able = may_lead(node) && connectivity.is_usable(node);
+            let is_as_good = rival.rating.is_as_good_as(&own) || mutant!("leadership_swings_back");
+            // A round trip that is unknown after an outage may turn out to be long.
+            let is_measured = rival.rating.round_trip.is_some() || own.round_trip.is_none();
+            rival.is_steady = rival.hold_down.observe(is_able && is_as_good, now) && is_measured;
+            let drawback = own.drawback(&rival.rating).filter(|_| is_able);
+            rival.better_since = drawback.map(|_| rival.better_since.unwrap_or(now));
+            let better_for = now.saturating_sub(rival.better_since.unwrap_or(now));
+            rival.outdoes_by = drawback.filter(|drawback| better_for >= min_lead_time(*drawback));
+        }
+    }
+
+    /// Whether [`choose`](Self::choose) may give a group to a node other than its preferred one.
+    pub fn is_outdone(&self) -> bool {
+        self.rivals.values().any(|rival| rival.outdoes_by.is_some())
+    }
+
+    /// Of these nodes, those that no other of them is clearly better than.
+    pub fn best_of(&self, nodes: &[u64]) -> Vec<u64> {
+        let rating = |node: &u64| self.rivals.get(node).map(|rival| &rival.rating);
+        let is_outdone = |own: &Rating| {
+            nodes
+                .iter()
+                .filter_map(rating)
+                .any(|other| own.drawback(other).is_some())
+        };
+        let best = nodes.iter().filter(|node| !rating(node).is_some_and(is_outdone));
+        best.copied().collect()
+    }
+
+    /// Where a group that this node leads should go, if anywhere.
+    pub fn choose(&self, group: &Candidates<'_>) -> Option<Handover> {
+        let with_quorum = |node: &u64| {
+            let rival = self.rivals.get(node)?;
+            let voters = group.voters.iter();
+            let reached = voters.filter(|voter| !rival.rating.cut_off_from.contains(voter));
+            (reached.count() * 2 > group.voters.len()).then_some(rival)
+        };
+        let is_better = |node: &&u64| {
+            with_quorum(node).is_some_and(|rival| match rival.outdoes_by {
+                Some(Drawback::CutOff) => true,
+                Some(_) => rival.is_steady && !group.last_resorts.contains(node),
+                None => false,
+            })
+        };
+        let better: Vec<u64> = group.voters.iter().filter(is_better).copied().collect();
+        let best = self.best_of(&better);
+        let spread = || best.get((group.group as usize).checked_rem(best.len())?).copied();
+        if let Some(node) = group.preferred.filter(|node| best.contains(node)).or_else(spread) {
+            return Some(Handover::GiveWay(node, self.rivals.get(&node)?.outdoes_by?));
+        }
+        let preferred = group.preferred.filter(|node| group.voters.contains(node))?;
+        with_quorum(&preferred)?
+            .is_steady
+            .then_some(Handover::Preferred(preferred))
+    }
+}

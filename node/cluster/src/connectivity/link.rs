@@ -1,0 +1,175 @@
+//! The state of the link from this node to one peer, from the outcomes of its probes.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use quorate_backoff::Backoff;
+use quorate_fault::mutant;
+use quorate_raft_log::MAX_ROUND_TRIP;
+
+/// The round trip is the lowest of this many probes, because a busy process delays single ones.
+const SAMPLES: usize = 3;
+/// A link's usual round trip is the lowest that it had in this period or in the one before.
+const USUAL_PERIOD: Duration = Duration::from_secs(3_600);
+/// Round trips that differ by less than this, beyond a factor of two, count as equal.
+const NOISE: Duration = Duration::from_millis(30);
+
+/// Whether `round_trip` is so much longer than `other` that writes would notice.
+pub(super) fn is_much_longer(round_trip: Duration, other: Duration) -> bool {
+    round_trip > 2 * other + NOISE
+}
+
+/// How a link from one node to another works.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LinkState {
+    /// It works.
+    Up,
+    /// Its round trip is above [`MAX_ROUND_TRIP`], or much longer than it usually is.
+    Slow,
+    /// The node can't connect to the other one. That one may be down too.
+    Down,
+}
+
+/// What a node knows of its link to a peer. All times are on the clock of the node that holds this value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Observation {
+    pub(super) state: LinkState,
+    /// When it got this state. For a link that is down, that is when the first failed probe began.
+    pub(super) since: Duration,
+    /// When the last probe that succeeded began, or the last one that failed if the link is down.
+    pub(super) probed: Duration,
+    /// `None` until there are enough probes.
+    pub(super) round_trip: Option<Duration>,
+    /// The node through which the peer is reached while the link is down.
+    pub(super) relay: Option<u64>,
+}
+
+impl Observation {
+    /// Whether requests get to the peer, directly or through a relay.
+    pub(super) fn is_usable(&self) -> bool {
+        self.state != LinkState::Down || self.relay.is_some()
+    }
+
+    /// Whether Raft can't rely on the link itself.
+    pub(super) fn is_broken(&self) -> bool {
+        self.state == LinkState::Down || self.round_trip.is_some_and(|time| time > MAX_ROUND_TRIP)
+    }
+}
+
+/// How long something that has failed has to work before it is trusted again. The time doubles with each relapse.
+#[derive(Debug, Default)]
+pub(super) struct HoldDown {
+    good_since: Option<Duration>,
+    /// Whether it has worked for long enough since its last failure.
+    is_trusted: bool,
+    relapses: u32,
+}
+
+impl HoldDown {
+    const TIME: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(160));
+    /// After working for this long, earlier relapses are forgotten.
+    const FORGIVEN_AFTER: Duration = Duration::from_secs(600);
+
+    /// Notes whether it works at `now`, and returns whether it is trusted.
+    pub(super) fn observe(&mut self, works: bool, now: Duration) -> bool {
+        if !works {
+            // The first failure after a long time is no relapse.
+            let worked_for = self.good_since.take().map(|since| now.saturating_sub(since));
+            if std::mem::take(&mut self.is_trusted) {
+                let is_relapse = worked_for.is_some_and(|time| time < Self::FORGIVEN_AFTER);
+                self.relapses = if is_relapse { self.relapses + 1 } else { 1 };
+            }
+            return false;
+        }
+        let worked_for = now.saturating_sub(*self.good_since.get_or_insert(now));
+        self.is_trusted |=
+            worked_for >= Self::TIME.ceiling(self.relapses) || mutant!("leadership_swings_back");
+        self.is_trusted
+    }
+}
+
+/// This node's link to one peer.
+#[derive(Debug)]
+pub(super) struct Link {
+    pub(super) seen: Observation,
+    samples: VecDeque<Duration>,
+    /// The lowest round trips of the present and the previous [`USUAL_PERIOD`].
+    lowest: [Duration; 2],
+    period_began: Duration,
+    /// Keeps a link that flaps from taking its traffic back from a relay.
+    hold_down: HoldDown,
+}
+
+impl Link {
+    pub(super) fn new(now: Duration) -> Link {
+        Link {
+            seen: Observation {
+                state: LinkState::Up,
+                since: now,
+                probed: now,
+                round_trip: None,
+                relay: None,
+            },
+            samples: VecDeque::new(),
+            lowest: [Duration::MAX; 2],
+            period_began: now,
+            hold_down: HoldDown::default(),
+        }
+    }
+
+    /// Notes a response on an open connection. It says nothing of a link that is down, which may refuse only new ones.
+    pub(super) fn responded(&mut self, began: Duration, now: Duration) {
+        if self.seen.state == LinkState::Down {
+            return;
+        }
+        self.hold_down.observe(true, now);
+        if self.samples.len() == SAMPLES {
+            self.samples.pop_front();
+        }
+        self.samples.push_back(now.saturating_sub(began));
+        self.seen.probed = began;
+        let Some(round_trip) = self.lowest_sample().filter(|_| self.samples.len() == SAMPLES) else {
+            return;
+        };
+        if now.saturating_sub(self.period_began) >= USUAL_PERIOD {
+            (self.lowest, self.period_began) = ([Duration::MAX, self.lowest[0]], now);
+        }
+        self.lowest[0] = self.lowest[0].min(round_trip);
+        self.seen.round_trip = Some(round_trip);
+        let usual = self.lowest[0].min(self.lowest[1]);
+        let is_slow = round_trip > MAX_ROUND_TRIP || is_much_longer(round_trip, usual);
+        self.enter(if is_slow { LinkState::Slow } else { LinkState::Up }, began);
+    }
+
+    /// Notes whether a new connection could be made and used.
+    pub(super) fn dialled(&mut self, succeeded: bool, began: Duration, now: Duration) {
+        let is_trusted = self.hold_down.observe(succeeded, now);
+        if !succeeded {
+            self.enter(LinkState::Down, began);
+            self.samples.clear();
+            (self.seen.probed, self.seen.round_trip) = (began, None);
+        } else if self.seen.state == LinkState::Down && (is_trusted || self.seen.relay.is_none()) {
+            self.enter(LinkState::Up, began);
+            (self.seen.probed, self.seen.relay) = (began, None);
+        }
+    }
+
+    fn enter(&mut self, state: LinkState, at: Duration) {
+        if self.seen.state != state {
+            (self.seen.state, self.seen.since) = (state, at);
+        }
+    }
+
+    /// The best estimate of the round trip, even from a single probe.
+    pub(super) fn lowest_sample(&self) -> Option<Duration> {
+        self.samples.iter().copied().min()
+    }
+
+    /// Whether the next probes are unlikely to change anything.
+    pub(super) fn is_settled(&self) -> bool {
+        let (Some(round_trip), Some(last)) = (self.seen.round_trip, self.samples.back()) else {
+            return false;
+        };
+        !is_much_longer(*last, round_trip)
+    }
+}

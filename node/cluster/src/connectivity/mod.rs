@@ -1,0 +1,17 @@
+//! Which links between the nodes work, and what follows from that: relays, and the choice of leaders
+//! (`docs/internals/adr/0032-half-working-networks.md`).
+//!
+//! This module has no clock and no network, so the simulation runs it too. [`Peers`](crate::Peers) feeds it with probes.
+
+mod leadership;
+mod link;
+mod rating;
+mod report;
+mod table;
+#[cfg(test)]
+mod tests;
+
+pub use leadership::{Candidates, Handover, LeaderChoice};
+pub use link::LinkState;
+pub use rating::Drawback;
+pub use table::{Connectivity, LinkStatus};

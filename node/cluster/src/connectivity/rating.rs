@@ -1,0 +1,128 @@
+//! How well a node would serve as a leader, by its links and its sources.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use quorate_fault::mutant;
+
+use super::link::{LinkState, Observation, is_much_longer};
+use super::table::Connectivity;
+
+/// A probe that succeeded this long after another one began to fail was not answered before the same crash.
+const SAME_MOMENT: Duration = Duration::from_millis(500);
+
+/// What speaks against a node as a leader.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Rating {
+    /// The broken links that it is to blame for, and that no relay replaces.
+    pub(super) cut_links: usize,
+    /// All broken links that it is to blame for.
+    pub(super) broken_links: usize,
+    /// `None` if it hasn't reported them.
+    pub(super) failing_sources: Option<u32>,
+    /// Its round trip to the nearest half of the other nodes.
+    pub(super) round_trip: Option<Duration>,
+    /// The nodes with which it can't exchange requests both ways.
+    pub(super) cut_off_from: BTreeSet<u64>,
+}
+
+/// Why one node is a worse leader than another. The most pressing reason is first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+pub enum Drawback {
+    /// Some nodes can't work with it at all.
+    #[error("it is cut off from nodes that the other one reaches")]
+    CutOff,
+    /// Some nodes work with it only through a relay or very slowly.
+    #[error("it has more broken links")]
+    BrokenLinks,
+    /// It would not scrape or consume all that belongs to its shards.
+    #[error("it can't read discovery or Kafka sources that the other one can")]
+    FailingSources,
+    /// Its commits take much longer.
+    #[error("its links are much slower")]
+    SlowLinks,
+}
+
+impl Rating {
+    /// Why this node is worse than `other`, if it is. `is_longer` compares their round trips.
+    fn drawback_by(&self, other: &Rating, is_longer: fn(Duration, Duration) -> bool) -> Option<Drawback> {
+        let sources = self.failing_sources.zip(other.failing_sources);
+        let counts = [
+            (self.cut_links.cmp(&other.cut_links), Drawback::CutOff),
+            (self.broken_links.cmp(&other.broken_links), Drawback::BrokenLinks),
+            (
+                sources.unwrap_or_default().0.cmp(&sources.unwrap_or_default().1),
+                Drawback::FailingSources,
+            ),
+        ];
+        if let Some((order, drawback)) = counts.into_iter().find(|(order, _)| order.is_ne()) {
+            return order.is_gt().then_some(drawback);
+        }
+        let (own, others) = self.round_trip.zip(other.round_trip)?;
+        (is_longer(own, others) && !mutant!("slow_leader_stays")).then_some(Drawback::SlowLinks)
+    }
+
+    /// Why this node should give its leadership to `other`.
+    pub(super) fn drawback(&self, other: &Rating) -> Option<Drawback> {
+        self.drawback_by(other, is_much_longer)
+    }
+
+    /// Whether this node may take leadership from `other`. That takes a shorter round trip than keeping it, so that a
+    /// node near the threshold doesn't get it and give it up in turn.
+    pub(super) fn is_as_good_as(&self, other: &Rating) -> bool {
+        let is_longer = |own: Duration, other: Duration| is_much_longer(2 * own, other.mul_f64(1.5));
+        self.drawback_by(other, is_longer).is_none()
+    }
+}
+
+impl Connectivity {
+    /// Whether this node is to blame for a link that is down, and that no relay replaces.
+    pub(crate) fn is_cut_off(&self, nodes: &[u64], now: Duration) -> bool {
+        self.rating(self.own, nodes, now).cut_links > 0
+    }
+
+    /// Rates `node` among all `nodes`.
+    pub(super) fn rating(&self, node: u64, nodes: &[u64], now: Duration) -> Rating {
+        let link = |from, to| self.observation(from, to, now);
+        let mut rating = Rating {
+            failing_sources: self.failing_sources(node, now),
+            ..Rating::default()
+        };
+        let mut round_trips = Vec::new();
+        for other in nodes.iter().copied().filter(|other| *other != node) {
+            let (outgoing, incoming) = (link(node, other), link(other, node));
+            let thirds = || nodes.iter().copied().filter(move |n| ![node, other].contains(n));
+            // A broken link counts against this node only if the other end does with a third node what it can't do with
+            // this one. So a dead or isolated node counts against nobody.
+            let blamed = [
+                outgoing.filter(|own| is_outdone(own, thirds().filter_map(|third| link(third, other)))),
+                incoming.filter(|own| is_outdone(own, thirds().filter_map(|third| link(other, third)))),
+            ];
+            for seen in blamed.into_iter().flatten() {
+                rating.broken_links += 1;
+                rating.cut_links += usize::from(!seen.is_usable());
+            }
+            let both = || outgoing.into_iter().chain(incoming);
+            if !both().all(Observation::is_usable) {
+                rating.cut_off_from.insert(other);
+            }
+            round_trips.extend(both().filter_map(|seen| seen.round_trip).min());
+        }
+        round_trips.sort_unstable();
+        rating.round_trip = round_trips.get(round_trips.len().saturating_sub(1) / 2).copied();
+        if mutant!("unreachable_leader_stays") {
+            (rating.cut_links, rating.broken_links) = (0, 0);
+        }
+        rating
+    }
+}
+
+/// Whether a link is broken although one of `others` has worked at the same time. Nodes notice a crash or a restart
+/// at different moments, which must not look like a broken link.
+fn is_outdone<'a>(link: &Observation, mut others: impl Iterator<Item = &'a Observation>) -> bool {
+    let overlaps = |other: &Observation| {
+        link.state != LinkState::Down
+            || (other.probed > link.since + SAME_MOMENT && other.since < link.probed)
+    };
+    link.is_broken() && others.any(|other| !other.is_broken() && overlaps(other))
+}

@@ -1,0 +1,202 @@
+//! The links of this node, and those that its peers have reported.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_fault::mutant;
+use quorate_proto::internal::ConnectivityReport;
+
+use super::link::{Link, LinkState, Observation, is_much_longer};
+use super::report::{Report, encode_link};
+
+/// A report counts for this long. A node that waits for one peer probes the others only every three seconds.
+const REPORT_VALID_FOR: Duration = Duration::from_secs(6);
+
+/// A link from one node to another, as that node sees it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LinkStatus {
+    /// The node that connects.
+    pub from: u64,
+    /// The node that it connects to.
+    pub to: u64,
+    /// How the link works.
+    pub state: LinkState,
+    /// `None` while the link is down, and for its first seconds.
+    pub round_trip: Option<Duration>,
+    /// For how long it has been in this state.
+    pub age: Duration,
+    /// The node through which `from` reaches `to` while the link is down.
+    pub relay: Option<u64>,
+}
+
+/// What one node knows of the links between all nodes. `now` is the time on any monotonic clock that began long ago.
+#[derive(Debug)]
+pub struct Connectivity {
+    pub(super) own: u64,
+    links: BTreeMap<u64, Link>,
+    reports: BTreeMap<u64, Report>,
+    /// This node's failing sources by their kind.
+    failing_sources: BTreeMap<&'static str, u32>,
+}
+
+impl Connectivity {
+    /// The table of node `own`, which knows of no link yet.
+    pub fn new(own: u64) -> Connectivity {
+        Connectivity {
+            own,
+            links: BTreeMap::new(),
+            reports: BTreeMap::new(),
+            failing_sources: BTreeMap::new(),
+        }
+    }
+
+    fn link(&mut self, node: u64, now: Duration) -> &mut Link {
+        self.links.entry(node).or_insert_with(|| Link::new(now))
+    }
+
+    /// Notes that `node` has responded on an open connection to a probe that `began` then.
+    pub fn responded(&mut self, node: u64, began: Duration, now: Duration) {
+        self.link(node, began).responded(began, now);
+    }
+
+    /// Notes whether a probe over a new, direct connection has `succeeded`. Only this makes a link down, and up again.
+    pub fn dialled(&mut self, node: u64, succeeded: bool, began: Duration, now: Duration) {
+        self.link(node, began).dialled(succeeded, began, now);
+    }
+
+    /// Notes through which node `node` is reached while its link is down.
+    pub fn set_relay(&mut self, node: u64, relay: Option<u64>) {
+        let link = self.links.get_mut(&node);
+        if let Some(link) = link.filter(|link| link.seen.state == LinkState::Down) {
+            link.seen.relay = relay;
+        }
+    }
+
+    /// Notes how many sources of a kind this node can't read.
+    pub fn set_failing_sources(&mut self, kind: &'static str, count: u32) {
+        self.failing_sources.insert(kind, count);
+    }
+
+    /// Forgets the nodes that aren't members.
+    pub fn retain(&mut self, is_member: impl Fn(u64) -> bool) {
+        self.links.retain(|node, _| is_member(*node));
+        self.reports.retain(|node, _| is_member(*node));
+    }
+
+    /// What this node tells its peers.
+    pub fn report(&self, start_count: u64, now: Duration) -> ConnectivityReport {
+        let links = self.links.iter();
+        ConnectivityReport {
+            links: links
+                .map(|(to, link)| encode_link(*to, &link.seen, now))
+                .collect(),
+            failing_sources: self.failing_sources(self.own, now).unwrap_or(0),
+            start_count,
+            ..ConnectivityReport::default()
+        }
+    }
+
+    /// Notes what `node` has reported.
+    pub fn reported(&mut self, node: u64, report: &ConnectivityReport, now: Duration) {
+        self.reports.insert(node, Report::decode(report, now));
+    }
+
+    fn report_of(&self, node: u64, now: Duration) -> Option<&Report> {
+        let report = self.reports.get(&node)?;
+        (now.saturating_sub(report.received) < REPORT_VALID_FOR).then_some(report)
+    }
+
+    /// The start of `node` that its last report came from.
+    pub(super) fn start_count(&self, node: u64) -> Option<u64> {
+        self.reports.get(&node).map(|report| report.start_count)
+    }
+
+    /// How many discovery or Kafka sources `node` can't read, if it has said so lately.
+    pub fn failing_sources(&self, node: u64, now: Duration) -> Option<u32> {
+        if node == self.own {
+            return Some(
+                self.failing_sources
+                    .values()
+                    .fold(0, |sum, n| sum.saturating_add(*n)),
+            );
+        }
+        self.report_of(node, now).map(|report| report.failing_sources)
+    }
+
+    pub(super) fn observation(&self, from: u64, to: u64, now: Duration) -> Option<&Observation> {
+        if from == self.own {
+            return self.links.get(&to).map(|link| &link.seen);
+        }
+        self.report_of(from, now)?.links.get(&to)
+    }
+
+    /// All links that are known, in the order of their nodes.
+    pub fn links(&self, now: Duration) -> Vec<LinkStatus> {
+        let own = self.links.iter().map(|(to, link)| (self.own, *to, &link.seen));
+        let reporters = self.reports.keys();
+        let reports = reporters.filter_map(|from| Some((*from, self.report_of(*from, now)?)));
+        let reported =
+            reports.flat_map(|(from, report)| report.links.iter().map(move |(to, seen)| (from, *to, seen)));
+        let status = |(from, to, seen): (u64, u64, &Observation)| LinkStatus {
+            from,
+            to,
+            state: seen.state,
+            round_trip: seen.round_trip,
+            age: now.saturating_sub(seen.since),
+            relay: seen.relay,
+        };
+        let mut links: Vec<LinkStatus> = own.chain(reported).map(status).collect();
+        links.sort_unstable_by_key(|link| (link.from, link.to));
+        links
+    }
+
+    /// Whether this node's link to `node` is down, with or without a relay.
+    pub fn is_down(&self, node: u64) -> bool {
+        (self.links.get(&node)).is_some_and(|link| link.seen.state == LinkState::Down)
+    }
+
+    /// Whether requests get to `node`, as far as is known.
+    pub fn is_usable(&self, node: u64) -> bool {
+        self.links.get(&node).is_none_or(|link| link.seen.is_usable())
+    }
+
+    /// The node through which this one reaches `node`, if it doesn't do so directly.
+    pub fn relay(&self, node: u64) -> Option<u64> {
+        self.links.get(&node)?.seen.relay
+    }
+
+    /// The round trip to `node`, by way of its relay if it has one.
+    pub fn round_trip(&self, node: u64, now: Duration) -> Option<Duration> {
+        let direct = |node| self.links.get(&node)?.lowest_sample();
+        match self.relay(node) {
+            Some(relay) => Some(direct(relay)? + self.observation(relay, node, now)?.round_trip?),
+            None => direct(node),
+        }
+    }
+
+    /// Whether the link to `node` is down, or much slower than that to another peer.
+    pub fn is_distant(&self, node: u64) -> bool {
+        let round_trip = self.links.get(&node).and_then(|link| link.seen.round_trip);
+        let mut others = self.links.values().filter_map(|link| link.seen.round_trip);
+        self.is_down(node) || round_trip.is_some_and(|time| others.any(|other| is_much_longer(time, other)))
+    }
+
+    /// Whether no link is down or about to change, so that probes may be rare.
+    pub fn is_settled(&self) -> bool {
+        self.links.values().all(Link::is_settled)
+    }
+
+    /// The nodes that may relay to `node`: the present relay, and then those that reach it, the quickest first.
+    pub fn relay_candidates(&self, node: u64, now: Duration) -> Vec<u64> {
+        let present = self.relay(node);
+        let candidates = self.links.iter().filter_map(|(via, first)| {
+            let second = self.observation(*via, node, now)?;
+            let works = first.seen.state != LinkState::Down && second.state != LinkState::Down;
+            let round_trip = first.seen.round_trip.zip(second.round_trip).map(|(a, b)| a + b);
+            works.then_some((present != Some(*via), round_trip.unwrap_or(Duration::MAX), *via))
+        });
+        let mut candidates: Vec<_> = candidates.filter(|_| !mutant!("no_relay")).collect();
+        candidates.sort_unstable();
+        candidates.into_iter().map(|(.., via)| via).collect()
+    }
+}

@@ -1,0 +1,258 @@
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::*;
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+/// Nodes that probe each other and exchange their reports once a second.
+struct Cluster {
+    now: Duration,
+    nodes: Vec<u64>,
+    tables: BTreeMap<u64, Connectivity>,
+    choices: BTreeMap<u64, LeaderChoice>,
+    /// The round trips that aren't 1 ms; `None` for a link that is cut.
+    links: BTreeMap<(u64, u64), Option<Duration>>,
+}
+
+impl Cluster {
+    fn new(size: u64) -> Cluster {
+        let nodes: Vec<u64> = (1..=size).collect();
+        let mut cluster = Cluster {
+            now: Duration::from_secs(1 << 30),
+            tables: nodes
+                .iter()
+                .map(|node| (*node, Connectivity::new(*node)))
+                .collect(),
+            choices: nodes
+                .iter()
+                .map(|node| (*node, LeaderChoice::default()))
+                .collect(),
+            links: BTreeMap::new(),
+            nodes,
+        };
+        cluster.run(10);
+        cluster
+    }
+
+    fn table(&mut self, node: u64) -> &mut Connectivity {
+        self.tables.get_mut(&node).unwrap()
+    }
+
+    /// Sets the links between `node` and all others.
+    fn set_all(&mut self, node: u64, round_trip: Option<Duration>) {
+        for other in self.nodes.clone() {
+            self.links
+                .extend([((node, other), round_trip), ((other, node), round_trip)]);
+        }
+    }
+
+    fn probe(&mut self, from: u64, to: u64) {
+        let (now, link) = (self.now, self.links.get(&(from, to)).copied());
+        let Some(round_trip) = link.unwrap_or(Some(ms(1))) else {
+            return self.table(from).dialled(to, false, now, now);
+        };
+        self.table(from).dialled(to, true, now, now);
+        self.table(from).responded(to, now, now + round_trip);
+        for (sender, receiver) in [(from, to), (to, from)] {
+            let report = self.table(sender).report(1, now);
+            self.table(receiver).reported(sender, &report, now);
+        }
+    }
+
+    fn choose(&mut self) {
+        for (node, choice) in &mut self.choices {
+            choice.update(&self.tables[node], &self.nodes, |_| true, self.now);
+        }
+    }
+
+    fn run(&mut self, seconds: u64) {
+        for _ in 0..seconds {
+            self.now += ms(1_000);
+            for from in self.nodes.clone() {
+                let others = self.nodes.clone().into_iter().filter(|to| *to != from);
+                others.for_each(|to| self.probe(from, to));
+            }
+            self.choose();
+        }
+    }
+
+    fn handover(&self, leader: u64, preferred: u64) -> Option<Handover> {
+        self.choices[&leader].choose(&Candidates {
+            group: 0,
+            voters: &self.nodes,
+            last_resorts: &[],
+            preferred: Some(preferred),
+        })
+    }
+
+    fn seconds_until(&mut self, holds: impl Fn(&Cluster) -> bool) -> u64 {
+        let found = (1..1_000).find(|_| {
+            self.run(1);
+            holds(self)
+        });
+        found.unwrap()
+    }
+}
+
+#[test]
+fn a_leader_that_nobody_can_dial_gives_way() {
+    let mut cluster = Cluster::new(3);
+    cluster.links.extend([((2, 1), None), ((3, 1), None)]);
+    cluster.run(3);
+    assert_eq!(
+        cluster.handover(1, 1),
+        Some(Handover::GiveWay(2, Drawback::CutOff))
+    );
+    assert_eq!((cluster.handover(2, 1), cluster.handover(3, 1)), (None, None));
+}
+
+#[test]
+fn leaders_move_to_the_node_that_all_reach() {
+    let mut cluster = Cluster::new(3);
+    cluster.links.extend([((1, 2), None), ((2, 1), None)]);
+    cluster.run(3);
+    assert_eq!(cluster.tables[&1].relay_candidates(2, cluster.now), [3]);
+    cluster.table(1).set_relay(2, Some(3));
+    cluster.table(2).set_relay(1, Some(3));
+    cluster.run(2);
+    for leader in [1, 2] {
+        let expected = Handover::GiveWay(3, Drawback::BrokenLinks);
+        assert_eq!(cluster.handover(leader, leader), Some(expected));
+        assert_eq!(cluster.handover(3, leader), None);
+    }
+    assert_eq!(cluster.tables[&1].round_trip(2, cluster.now), Some(ms(2)));
+    let down: Vec<_> = cluster.tables[&3]
+        .links(cluster.now)
+        .into_iter()
+        .filter(|l| l.state == LinkState::Down)
+        .collect();
+    let down: Vec<_> = down
+        .iter()
+        .map(|link| (link.from, link.to, link.relay, link.age))
+        .collect();
+    assert_eq!(down, [(1, 2, Some(3), ms(4_000)), (2, 1, Some(3), ms(4_000))]);
+}
+
+#[test]
+fn a_crash_and_a_restart_move_no_leader_although_nodes_notice_them_at_different_times() {
+    let mut cluster = Cluster::new(3);
+    cluster.set_all(3, None);
+    for _ in 0..2 {
+        cluster.now += ms(1_000);
+        cluster.probe(1, 3);
+        cluster.probe(1, 2);
+        cluster.choose();
+        assert_eq!(cluster.handover(1, 1), None);
+    }
+    cluster.run(20);
+    cluster.links.clear();
+    for _ in 0..2 {
+        cluster.now += ms(1_000);
+        cluster.probe(2, 3);
+        cluster.probe(1, 2);
+        cluster.choose();
+        assert_eq!(cluster.handover(1, 1), None);
+    }
+}
+
+#[test]
+fn a_slow_node_gives_way_and_waits_longer_after_each_relapse() {
+    let mut cluster = Cluster::new(3);
+    let mut waits = Vec::new();
+    for _ in 0..4 {
+        cluster.set_all(1, Some(ms(100)));
+        let gives_way = Some(Handover::GiveWay(2, Drawback::SlowLinks));
+        assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 4);
+        cluster.run(300);
+        assert_eq!(cluster.handover(2, 1), None, "it is still slow");
+        assert!(cluster.tables[&2].is_distant(1) && !cluster.tables[&2].is_distant(3));
+        cluster.links.clear();
+        waits.push(cluster.seconds_until(|now| now.handover(2, 1) == Some(Handover::Preferred(1))));
+    }
+    assert_eq!(waits, [6, 11, 21, 41]);
+}
+
+#[test]
+fn three_regions_are_equally_good_and_single_late_probes_change_nothing() {
+    let mut cluster = Cluster::new(3);
+    for (a, b, round_trip) in [(1, 2, 70), (1, 3, 140), (2, 3, 190)] {
+        cluster
+            .links
+            .extend([((a, b), Some(ms(round_trip))), ((b, a), Some(ms(round_trip)))]);
+    }
+    cluster.run(2 * 3_600);
+    let usual = cluster.links.clone();
+    cluster.set_all(3, Some(ms(900)));
+    cluster.run(2);
+    assert!(!cluster.tables[&3].is_settled());
+    cluster.links = usual;
+    cluster.run(1);
+    assert!((1..=3).all(|node| cluster.handover(node, node).is_none()));
+    let links = cluster.tables[&1].links(cluster.now);
+    assert!(
+        links.len() == 6 && links.iter().all(|link| link.state == LinkState::Up),
+        "{links:?}"
+    );
+}
+
+#[test]
+fn only_a_node_with_more_failing_sources_than_others_gives_way() {
+    let mut cluster = Cluster::new(3);
+    for node in 1..=3 {
+        cluster.table(node).set_failing_sources("discovery", 1);
+        cluster.run(1);
+        assert_eq!(cluster.handover(1, 1), None);
+    }
+    cluster.run(60);
+    cluster.table(1).set_failing_sources("kafka", 1);
+    let gives_way = Some(Handover::GiveWay(2, Drawback::FailingSources));
+    assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 4);
+    assert_eq!(cluster.handover(2, 1), None);
+    assert_eq!(cluster.tables[&3].failing_sources(1, cluster.now), Some(2));
+}
+
+#[test]
+fn a_node_that_would_have_no_quorum_gets_no_group() {
+    let mut cluster = Cluster::new(5);
+    cluster.set_all(1, Some(ms(100)));
+    cluster.set_all(4, None);
+    cluster.set_all(5, None);
+    cluster.run(10);
+    let of = |voters| Candidates {
+        group: 0,
+        voters,
+        last_resorts: &[],
+        preferred: Some(2),
+    };
+    let choice = &cluster.choices[&1];
+    assert_eq!(
+        choice.choose(&of(&[1, 2, 4])),
+        Some(Handover::GiveWay(2, Drawback::SlowLinks))
+    );
+    assert_eq!(choice.choose(&of(&[1, 2, 4, 5])), None);
+}
+
+#[test]
+fn a_link_that_flaps_keeps_its_relay() {
+    let mut cluster = Cluster::new(3);
+    let mut waits = Vec::new();
+    for _ in 0..3 {
+        cluster.links.insert((1, 2), None);
+        cluster.run(1);
+        cluster.table(1).set_relay(2, Some(3));
+        cluster.links.clear();
+        waits.push(cluster.seconds_until(|now| now.tables[&1].relay(2).is_none()));
+    }
+    assert_eq!(waits, [6, 11, 21]);
+    cluster.links.insert((1, 2), None);
+    cluster.run(1);
+    cluster.links.clear();
+    assert_eq!(
+        cluster.seconds_until(|now| now.tables[&1].is_usable(2)),
+        1,
+        "it has no relay"
+    );
+}

@@ -1,0 +1,220 @@
+//! The one way in which requests find a group's leader: which nodes are asked, which errors are retried, and when.
+//!
+//! Callers differ only in their [`Directory`]. A broken link needs nothing here, because the connection to its peer goes
+//! through a [relay](crate::link_monitor).
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use quorate_api::ApiError;
+use quorate_backoff::Backoff;
+use quorate_proto::ErrorCode;
+use tokio::time::Instant;
+
+/// The pauses between two rounds. They have no jitter, because a leader isn't overwhelmed by the requests that it
+/// would get anyway, and simulations stay repeatable.
+const PAUSES: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(100));
+/// How long a node that may take no writes has for handing leadership over.
+const HANDED_OVER_WITHIN: Duration = Duration::from_secs(3);
+/// The redirects that one round follows. They may lead in a circle during an election.
+const MAX_REDIRECTS: u32 = 4;
+
+/// Why a node has no response, and which node may have one.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+#[error("{error}")]
+pub struct CallError {
+    /// With [`ErrorCode::NotLeader`], the request goes on to other nodes.
+    pub error: ApiError,
+    /// The leader's node, if it is known and is not the node that answers.
+    pub leader: Option<u64>,
+}
+
+impl From<ApiError> for CallError {
+    fn from(error: ApiError) -> CallError {
+        CallError { error, leader: None }
+    }
+}
+
+impl CallError {
+    /// The error that a peer has sent, by the name of its `code`.
+    pub fn from_peer(code: &str, message: String, leader: Option<u64>) -> CallError {
+        let error = ApiError::new(ErrorCode::from_name(code).unwrap_or(ErrorCode::Internal), message);
+        CallError { error, leader }
+    }
+}
+
+/// What a node knows of the leader of one group.
+pub(crate) trait Directory: Sync {
+    /// The nodes to ask in a round, the likeliest first, or why there are none. Rounds count from 0.
+    fn candidates(&self, round: u32) -> Result<Vec<u64>, ApiError>;
+
+    /// The error with which to give up after this round, although the last one would be retried.
+    fn hopeless(&self, _round: u32) -> Option<ApiError> {
+        None
+    }
+
+    /// Whether another node may succeed where one has failed with `code`.
+    fn passes_on(&self, code: ErrorCode) -> bool {
+        // A leader that is cut off doesn't know yet that it has been replaced.
+        is_transient(code, Duration::ZERO) || code == ErrorCode::NoQuorum
+    }
+}
+
+/// Has the leader of a group carry out a request, through changes of leadership. It may be carried out more than once.
+/// At least one round is made, and after the deadline the last error is returned.
+pub(crate) async fn call_leader<T, F: Future<Output = Result<T, CallError>>>(
+    directory: &impl Directory,
+    deadline: Instant,
+    ask: impl Fn(u64) -> F,
+) -> Result<T, ApiError> {
+    let round = |round| ask_in_turn(directory, round, &ask);
+    retry(deadline, round, |round, _| directory.hopeless(round)).await
+}
+
+/// Asks each candidate once, and first those that responses name as the leader.
+async fn ask_in_turn<T, F: Future<Output = Result<T, CallError>>>(
+    directory: &impl Directory,
+    round: u32,
+    ask: &impl Fn(u64) -> F,
+) -> Result<T, ApiError> {
+    let (mut nodes, mut redirects) = (VecDeque::from(directory.candidates(round)?), 0);
+    let mut last = None;
+    while let Some(node) = nodes.pop_front() {
+        let CallError { error, leader } = match ask(node).await {
+            Ok(response) => return Ok(response),
+            Err(failure) => failure,
+        };
+        if !directory.passes_on(error.code) {
+            return Err(error);
+        }
+        if let Some(leader) = leader.filter(|leader| *leader != node && redirects < MAX_REDIRECTS) {
+            redirects += 1;
+            nodes.retain(|other| *other != leader);
+            nodes.push_front(leader);
+        }
+        last = Some(error);
+    }
+    Err(last.unwrap_or_else(|| ApiError::new(ErrorCode::NoLeader, "no other node is known")))
+}
+
+/// Repeats `round` while its errors are transient, until the deadline. `hopeless` gets the round and its error, and may
+/// end it sooner.
+pub(crate) async fn retry<T, F: Future<Output = Result<T, ApiError>>>(
+    deadline: Instant,
+    round: impl Fn(u32) -> F,
+    hopeless: impl Fn(u32, &ApiError) -> Option<ApiError>,
+) -> Result<T, ApiError> {
+    let (started, mut number) = (Instant::now(), 0);
+    loop {
+        let error = match round(number).await {
+            Ok(response) => return Ok(response),
+            Err(error) => error,
+        };
+        let pause = PAUSES.ceiling(number + 1);
+        if Instant::now() + pause >= deadline || !is_transient(error.code, started.elapsed()) {
+            return Err(error);
+        }
+        if let Some(error) = hopeless(number, &error) {
+            return Err(error);
+        }
+        tokio::time::sleep(pause).await;
+        number += 1;
+    }
+}
+
+/// Leadership moves within a second or so, also away from nodes that may not lead. Retries would only make overload
+/// worse.
+fn is_transient(code: ErrorCode, elapsed: Duration) -> bool {
+    use ErrorCode::{
+        ClockSkew, DiskReserve, DiskStalled, NoLeader, NotLeader, ShuttingDown, Starting, Timeout,
+    };
+    match code {
+        NoLeader | NotLeader | Starting | Timeout => true,
+        ShuttingDown | DiskReserve | DiskStalled | ClockSkew => elapsed < HANDED_OVER_WITHIN,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+
+    use parking_lot::Mutex;
+
+    use super::*;
+
+    struct Fixed(Vec<u64>);
+
+    impl Directory for Fixed {
+        fn candidates(&self, _: u32) -> Result<Vec<u64>, ApiError> {
+            Ok(self.0.clone())
+        }
+    }
+
+    /// Calls nodes 1, 2 and 3 for `within`. Returns which was asked at which millisecond, and the outcome.
+    async fn call(
+        within: Duration,
+        respond: impl Fn(u64) -> Result<(), (ErrorCode, Option<u64>)>,
+    ) -> (Vec<(u64, u128)>, Result<(), ErrorCode>) {
+        let (started, asked) = (Instant::now(), Mutex::new(Vec::new()));
+        let ask = |node| {
+            asked.lock().push((node, started.elapsed().as_millis()));
+            ready(
+                respond(node)
+                    .map_err(|(code, leader)| CallError::from_peer(code.name(), String::new(), leader)),
+            )
+        };
+        let outcome = call_leader(&Fixed(vec![1, 2, 3]), started + within, ask).await;
+        (asked.into_inner(), outcome.map_err(|error| error.code))
+    }
+
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    #[tokio::test(start_paused = true)]
+    async fn a_redirect_is_followed_at_once_and_a_stale_leader_is_passed_over() {
+        let redirected = call(MINUTE, |node| match node {
+            1 => Err((ErrorCode::NotLeader, Some(3))),
+            3 => Err((ErrorCode::NoQuorum, None)),
+            _ => Ok(()),
+        });
+        assert_eq!(redirected.await, (vec![(1, 0), (3, 0), (2, 0)], Ok(())));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn redirects_in_a_circle_end() {
+        let (asked, outcome) = call(Duration::ZERO, |node| {
+            Err((ErrorCode::NotLeader, Some(node % 2 + 1)))
+        })
+        .await;
+        let nodes: Vec<u64> = asked.iter().map(|(node, _)| *node).collect();
+        assert_eq!(
+            (nodes, outcome),
+            (vec![1, 2, 1, 2, 1, 3], Err(ErrorCode::NotLeader))
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn rounds_back_off_until_the_deadline() {
+        let (asked, outcome) = call(Duration::from_millis(500), |_| Err((ErrorCode::NoLeader, None))).await;
+        let rounds: Vec<u128> = asked
+            .iter()
+            .filter(|(node, _)| *node == 1)
+            .map(|(_, at)| *at)
+            .collect();
+        assert_eq!(
+            (rounds, outcome),
+            (vec![0, 10, 30, 70, 150, 250, 350, 450], Err(ErrorCode::NoLeader))
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_what_passes_is_retried() {
+        let overloaded = call(MINUTE, |_| Err((ErrorCode::Overloaded, None))).await;
+        assert_eq!(overloaded, (vec![(1, 0)], Err(ErrorCode::Overloaded)));
+        let (asked, outcome) = call(MINUTE, |_| Err((ErrorCode::DiskStalled, None))).await;
+        assert_eq!(
+            (asked.last(), outcome),
+            (Some(&(3, 3_050)), Err(ErrorCode::DiskStalled))
+        );
+    }
+}

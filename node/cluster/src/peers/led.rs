@@ -1,0 +1,43 @@
+//! Which groups each node says that it leads. So a node knows that a group works without a replica of it.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use quorate_raft_log::GroupId;
+
+use super::Peers;
+
+/// An idle node asks its peers every two seconds.
+const VALID_FOR: Duration = Duration::from_millis(2_500);
+
+impl Peers {
+    /// Notes the groups that `node` leads with a quorum.
+    pub(crate) fn note_led(&self, node: u64, groups: Vec<GroupId>) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            peer.led = Some((groups, Instant::now()));
+        }
+    }
+
+    /// Sets the groups that this node leads with a quorum.
+    pub(crate) fn set_led(&self, groups: Vec<GroupId>) {
+        self.note_led(self.own, groups);
+    }
+
+    /// What this node tells its peers.
+    pub(crate) fn own_led(&self) -> Vec<GroupId> {
+        let table = self.table.read();
+        let led = table.get(&self.own).and_then(|own| own.led.as_ref());
+        led.map(|(groups, _)| groups.clone()).unwrap_or_default()
+    }
+
+    /// The groups that other nodes have lately said that they lead, each with that node.
+    pub(crate) fn led_by_peers(&self) -> BTreeMap<GroupId, u64> {
+        let mut leaders = BTreeMap::new();
+        for (node, peer) in self.table.read().iter().filter(|(node, _)| **node != self.own) {
+            if let Some((groups, _)) = peer.led.as_ref().filter(|(_, at)| at.elapsed() < VALID_FOR) {
+                leaders.extend(groups.iter().map(|group| (*group, *node)));
+            }
+        }
+        leaders
+    }
+}

@@ -1,0 +1,103 @@
+//! This node's table of links, and its routes to the peers.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::RwLockReadGuard;
+use quorate_proto::internal::ConnectivityReport;
+use quorate_runtime::round_time;
+
+use super::Peers;
+use crate::connectivity::{Connectivity, LinkStatus};
+
+/// Probes carry this much each way, so that a narrow link shows as a slow one: 32 ms at 1 Mbit/s.
+const PADDING: &[u8] = &[0; 4_000];
+/// In a larger cluster the padding shrinks, so that its sum stays the same.
+const FULLY_PADDED_PEERS: usize = 16;
+
+/// The time for [`Connectivity`].
+pub(crate) fn now() -> Duration {
+    round_time(tokio::time::Instant::now())
+}
+
+impl Peers {
+    /// What this node knows of all links.
+    pub(crate) fn connectivity(&self) -> RwLockReadGuard<'_, Connectivity> {
+        self.connectivity.read()
+    }
+
+    /// The links of this node, and those that its peers have reported lately. Releases before 0.7 report none.
+    pub fn links(&self) -> Vec<LinkStatus> {
+        self.connectivity().links(now())
+    }
+
+    /// Whether the link to `node` is down, relayed, or much slower than that to another peer.
+    pub fn is_distant(&self, node: u64) -> bool {
+        self.connectivity().is_distant(node)
+    }
+
+    /// Whether new connections to `node` work, directly or through a relay, as far as is known.
+    pub fn is_usable(&self, node: u64) -> bool {
+        self.connectivity().is_usable(node)
+    }
+
+    /// The round trip of a request to `node`, if it is known.
+    pub fn round_trip(&self, node: u64) -> Option<Duration> {
+        self.connectivity().round_trip(node, now())
+    }
+
+    /// Notes how many sources of a `kind` this node can't read, such as discovery providers. A node with more of them
+    /// than another voter gives up its leadership, and with it the work that depends on them.
+    pub fn note_failing_sources(&self, kind: &'static str, count: u32) {
+        self.connectivity.write().set_failing_sources(kind, count);
+    }
+
+    /// How many sources `node` can't read, if it has said so lately.
+    pub fn failing_sources(&self, node: u64) -> Option<u32> {
+        self.connectivity().failing_sources(node, now())
+    }
+
+    /// What makes a probe large enough to notice a narrow link.
+    pub(crate) fn padding(&self) -> Bytes {
+        let peers = self.table.read().len().max(FULLY_PADDED_PEERS);
+        Bytes::from_static(&PADDING[..PADDING.len() * FULLY_PADDED_PEERS / peers])
+    }
+
+    /// What this node tells its peers of its links.
+    pub(crate) fn own_report(&self) -> ConnectivityReport {
+        let start_count = self.start_count.get().copied().unwrap_or_default();
+        let padding = self.padding();
+        ConnectivityReport {
+            padding,
+            ..self.connectivity().report(start_count, now())
+        }
+    }
+
+    /// Notes what a peer has said of its links.
+    pub(crate) fn note_report(&self, node: u64, report: Option<&ConnectivityReport>) {
+        if let Some(report) = report {
+            self.connectivity.write().reported(node, report, now());
+        }
+    }
+
+    /// Notes the response to a probe that `began` then.
+    pub(crate) fn note_response(&self, node: u64, began: Duration) {
+        self.connectivity.write().responded(node, began, now());
+    }
+
+    /// Changes what is known of the link to `node`. If that changes its route, the connections on the old one are closed.
+    pub(crate) fn change_link(&self, node: u64, change: impl FnOnce(&mut Connectivity)) {
+        let mut table = self.table.write();
+        let mut connectivity = self.connectivity.write();
+        let before = connectivity.relay(node);
+        change(&mut connectivity);
+        connectivity.retain(|node| table.contains_key(&node));
+        if let Some(peer) = table
+            .get_mut(&node)
+            .filter(|_| connectivity.relay(node) != before)
+        {
+            peer.channels.clear();
+            std::mem::take(&mut peer.route_closed).cancel();
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! The peers whose links may have broken.
+
+use std::collections::BTreeSet;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+/// The peers to which a connection or a probe has failed since their links were last checked.
+#[derive(Debug, Default)]
+pub struct Suspects {
+    nodes: Mutex<BTreeSet<u64>>,
+    added: Notify,
+}
+
+impl Suspects {
+    /// Has the link to `node` checked soon.
+    pub fn add(&self, node: u64) {
+        if self.nodes.lock().insert(node) {
+            self.added.notify_one();
+        }
+    }
+
+    /// Waits for a suspect that is new. It stays one until it is [cleared](Self::clear).
+    pub(crate) async fn added(&self) {
+        self.added.notified().await;
+    }
+
+    pub(crate) fn all(&self) -> Vec<u64> {
+        self.nodes.lock().iter().copied().collect()
+    }
+
+    pub(crate) fn clear(&self, node: u64) {
+        self.nodes.lock().remove(&node);
+    }
+}
