@@ -55,6 +55,20 @@ struct Arguments {
     /// Don't make a failing run smaller.
     #[arg(long)]
     no_shrink: bool,
+    /// Check availability on a network that half works. Seeds below 15 are named cases, those below 399 all cuts of three
+    /// nodes, and the others random cuts of five.
+    #[arg(long, conflicts_with_all = ["faults", "clients", "for_ms"])]
+    network: bool,
+}
+
+impl Arguments {
+    fn plan(&self) -> fn(u64) -> Plan {
+        if self.network {
+            Plan::of_network_case
+        } else {
+            Plan::new
+        }
+    }
 }
 
 /// Numbers separated by commas.
@@ -104,7 +118,7 @@ fn one(arguments: &Arguments, seed: u64) -> anyhow::Result<bool> {
         keep_trace: arguments.trace.is_some(),
         ..RunOptions::default()
     };
-    let outcome = run(Plan::new(seed).select(&selection), &catalogue, options)?;
+    let outcome = run(arguments.plan()(seed).select(&selection), &catalogue, options)?;
     if let (Some(path), Some(trace)) = (&arguments.trace, &outcome.trace) {
         std::fs::write(path, trace).with_context(|| format!("writing {}", path.display()))?;
     }
@@ -147,7 +161,7 @@ fn many(arguments: &Arguments) -> anyhow::Result<bool> {
     if arguments.seeds.is_none() && limit.is_none() {
         limit = Some(Duration::from_secs(60));
     }
-    let summary = run_seeds(seeds, limit, arguments.threads)?;
+    let summary = run_seeds(arguments.plan(), seeds, limit, arguments.threads)?;
     if !arguments.json {
         println!("{summary}");
     } else if summary.failed.is_none() {
@@ -194,7 +208,7 @@ fn report(
             violation.checker, violation.detail
         );
     }
-    let (smallest, detail, runs) = if arguments.no_shrink {
+    let (smallest, detail, runs) = if arguments.no_shrink || arguments.network {
         (selection, String::new(), 0)
     } else {
         let fails = |plan| {
@@ -204,8 +218,8 @@ fn report(
         let shrunk = shrink(seed, selection, SHRINK_LIMIT, fails);
         (shrunk.selection, shrunk.detail, shrunk.runs)
     };
-    let plan = Plan::new(seed).select(&smallest);
-    let again = self::arguments(seed, &smallest);
+    let plan = arguments.plan()(seed).select(&smallest);
+    let again = self::arguments(seed, &smallest) + if arguments.network { " --network" } else { "" };
     if arguments.json {
         let schedule: Vec<String> = plan
             .faults

@@ -9,18 +9,21 @@
 //!
 //! What it can't see stands in `docs/internals/adr/0005-simulated-core.md`.
 
+mod availability;
 pub mod batches;
 pub mod clients;
 pub mod command;
 pub mod content;
 pub mod disk;
 pub mod extras;
+pub mod impairments;
 pub mod meta;
 pub mod model;
 pub mod move_counts;
 pub mod moves;
 pub mod nemesis;
 pub mod network;
+pub mod network_case;
 pub mod observer;
 pub mod operator;
 pub mod plan;

@@ -19,11 +19,10 @@ use quorate_raft_log::{AsyncRuntime, Network, NetworkError, RaftLog, ReplicaId, 
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::sync::{OwnedMutexGuard, oneshot};
 
+pub use crate::impairments::Place;
+use crate::impairments::{Impairments, Size, hops};
 use crate::random::Random;
 use crate::runtime::{Life, NodeRuntime as R};
-
-/// An address in the network: a node, or [`CLIENTS`].
-pub type Place = u64;
 
 /// Where the clients are.
 pub const CLIENTS: Place = 0;
@@ -98,6 +97,7 @@ struct HubState {
     /// Control messages of this kind are lost.
     lost_kind: Option<u32>,
     conditions: Conditions,
+    impairments: Impairments,
     random: Random,
 }
 
@@ -118,6 +118,7 @@ impl Hub {
             sent: BTreeMap::new(),
             lost_kind: None,
             conditions,
+            impairments: Impairments::default(),
             random,
         };
         Arc::new(Self {
@@ -213,8 +214,20 @@ impl Hub {
         self.state.lock().homes.get(&replica).copied()
     }
 
-    fn is_cut(&self, from: Place, to: Place) -> bool {
-        self.state.lock().cuts.contains_key(&(from, to))
+    /// Reads or changes the state of single links.
+    pub fn impair<T>(&self, change: impl FnOnce(&mut Impairments) -> T) -> T {
+        change(&mut self.state.lock().impairments)
+    }
+
+    fn is_cut(&self, path: &[Place]) -> bool {
+        let state = self.state.lock();
+        hops(path).any(|hop| state.cuts.contains_key(&hop))
+    }
+
+    /// What a message takes longer because of single links.
+    fn extra_delay(&self, path: &[Place], size: Size) -> Duration {
+        let state = &mut *self.state.lock();
+        state.impairments.delay(path, size, R::now(), &mut state.random)
     }
 
     fn delivery(&self) -> Delivery {
@@ -236,13 +249,45 @@ impl Hub {
 
     /// Carries one message; false if it got lost.
     pub async fn carry(&self, from: Place, to: Place) -> bool {
+        self.carry_along(&[from, to], 0).await
+    }
+
+    async fn carry_along(&self, path: &[Place], bytes: usize) -> bool {
         match self.delivery() {
             Delivery::Lost => false,
             Delivery::Arrives(delay) => {
-                R::sleep(delay).await;
-                !self.is_cut(from, to)
+                R::sleep(delay + self.extra_delay(path, Size::Other(bytes))).await;
+                !self.is_cut(path)
             }
         }
+    }
+
+    /// Sends a request along `path` and its response back, each of `bytes`. It returns `None` if the connection is
+    /// refused, and never if a message is lost.
+    pub async fn call<F: Future>(
+        &self,
+        path: &[Place],
+        is_new: bool,
+        bytes: usize,
+        serve: impl FnOnce() -> F,
+    ) -> Option<F::Output> {
+        if self.impair(|links| links.refuses(path, is_new)) {
+            return None;
+        }
+        if self.carry_along(path, bytes).await {
+            let response = serve().await;
+            if self.carry_along(&reversed(path), bytes).await {
+                return Some(response);
+            }
+        }
+        std::future::pending().await
+    }
+
+    /// The way that a connection from one node to another takes now.
+    fn connect(&self, from: Place, to: Place, is_new: bool) -> Result<Vec<Place>, NetworkError> {
+        let path =
+            self.impair(|links| Some(links.path(from, to)).filter(|path| !links.refuses(path, is_new)));
+        path.ok_or_else(|| NetworkError::Unreachable("connection refused".into()))
     }
 
     fn find(&self, target: Target) -> Result<(Place, Attached), NetworkError> {
@@ -254,6 +299,10 @@ impl Hub {
     fn world(&self) -> Option<Arc<dyn Surroundings>> {
         self.world.upgrade()
     }
+}
+
+fn reversed(path: &[Place]) -> Vec<Place> {
+    path.iter().rev().copied().collect()
 }
 
 impl HubState {
@@ -271,6 +320,7 @@ impl HubState {
 /// The sending end of a stream over a link.
 struct Outlet<T> {
     hub: Arc<Hub>,
+    path: Vec<Place>,
     queue: Sender<(Duration, T)>,
     /// When the message before arrives.
     last: Duration,
@@ -279,22 +329,21 @@ struct Outlet<T> {
 /// The receiving end of a stream over a link.
 struct Inlet<T> {
     hub: Arc<Hub>,
-    from: Place,
-    to: Place,
+    path: Vec<Place>,
     queue: Receiver<(Duration, T)>,
 }
 
-fn pipe<T: Send + 'static>(hub: &Arc<Hub>, from: Place, to: Place, window: usize) -> (Outlet<T>, Inlet<T>) {
+fn pipe<T: Send + 'static>(hub: &Arc<Hub>, path: Vec<Place>, window: usize) -> (Outlet<T>, Inlet<T>) {
     let (sender, receiver) = mpsc::channel(window);
     let outlet = Outlet {
         hub: hub.clone(),
+        path: path.clone(),
         queue: sender,
         last: Duration::ZERO,
     };
     let inlet = Inlet {
         hub: hub.clone(),
-        from,
-        to,
+        path,
         queue: receiver,
     };
     (outlet, inlet)
@@ -302,13 +351,13 @@ fn pipe<T: Send + 'static>(hub: &Arc<Hub>, from: Place, to: Place, window: usize
 
 impl<T: Send + 'static> Outlet<T> {
     /// Sends in order; false when nobody receives any more.
-    async fn send(&mut self, message: T) -> bool {
+    async fn send(&mut self, message: T, bytes: usize) -> bool {
         let delay = match self.hub.delivery() {
             Delivery::Arrives(delay) => delay,
             // Sent again by TCP.
             Delivery::Lost => self.hub.delay() + Duration::from_millis(200),
         };
-        let at = (R::now() + delay).max(self.last);
+        let at = (R::now() + delay + self.hub.extra_delay(&self.path, Size::Entries(bytes))).max(self.last);
         self.last = at;
         self.queue.send((at, message)).await.is_ok()
     }
@@ -324,7 +373,7 @@ impl<T: Send + 'static> Inlet<T> {
             R::sleep(at - now).await;
         }
         let mut waited = Duration::ZERO;
-        while self.hub.is_cut(self.from, self.to) {
+        while self.hub.is_cut(&self.path) {
             if waited >= WAIT_LIMIT || self.hub.chance(30) {
                 return Some(Err(NetworkError::Unreachable("the connection broke".into())));
             }
@@ -361,6 +410,19 @@ impl Network for Link {
         self.hub.place_of(target.replica)
     }
 
+    fn round_trip(&self, target: Target) -> Duration {
+        let Some(to) = self.hub.place_of(target.replica) else {
+            return Duration::ZERO;
+        };
+        (self.hub).impair(|links| {
+            links
+                .round_trips
+                .get(&(self.node, to))
+                .copied()
+                .unwrap_or_default()
+        })
+    }
+
     fn append_stream(
         &self,
         target: Target,
@@ -370,11 +432,12 @@ impl Network for Link {
         async move {
             R::sleep(hub.delay()).await;
             let (to, peer) = hub.find(target)?;
-            if hub.is_cut(from, to) || hub.is_cut(to, from) {
+            let path = hub.connect(from, to, true)?;
+            if hub.is_cut(&path) || hub.is_cut(&reversed(&path)) {
                 return Err(NetworkError::Unreachable("no route".into()));
             }
-            let (mut out, inlet) = pipe::<Bytes>(&hub, from, to, WINDOW);
-            let (mut back, answers) = pipe::<Bytes>(&hub, to, from, WINDOW);
+            let (mut out, inlet) = pipe::<Bytes>(&hub, path.clone(), WINDOW);
+            let (mut back, answers) = pipe::<Bytes>(&hub, reversed(&path), WINDOW);
             let duplicating = hub.clone();
             let mut requests = requests;
             drop(R::spawn(async move {
@@ -384,7 +447,9 @@ impl Network for Link {
                     if duplicating.chance(again) {
                         late_duplicate(&duplicating, target, request.clone());
                     }
-                    if !out.send(request).await {
+                    // A connection is reset when it is refused, or when its peer gets another route.
+                    let (bytes, route) = (request.len(), duplicating.connect(from, to, false));
+                    if route.as_ref() != Ok(&path) || !out.send(request, bytes).await {
                         return;
                     }
                 }
@@ -403,7 +468,7 @@ impl Network for Link {
                 drop(log);
                 let Ok(mut answers) = answers else { return };
                 while let Some(Ok(answer)) = answers.next().await {
-                    if !back.send(answer).await {
+                    if !back.send(answer, 0).await {
                         return;
                     }
                 }
@@ -428,14 +493,15 @@ impl Network for Link {
                 return Err(NetworkError::Unreachable("no such replica".into()));
             };
             hub.state.lock().listeners.remove(&(from, place));
-            if !hub.admit(kind) || !hub.carry(from, place).await {
+            let path = hub.connect(from, place, false)?;
+            if !hub.admit(kind) || !hub.carry_along(&path, payload.len()).await {
                 return std::future::pending().await;
             }
             let again = hub.conditions().duplicate_permille;
             if hub.chance(again) {
                 late_control(&hub, target, kind, payload.clone());
             }
-            let (to, peer) = hub.find(target)?;
+            let (_, peer) = hub.find(target)?;
             let (tell, answer) = oneshot::channel();
             let log = peer.log.clone();
             let asked = payload.clone();
@@ -454,7 +520,7 @@ impl Network for Link {
             {
                 world.vote_answered(target.replica, &asked, answer);
             }
-            if !hub.carry(to, from).await {
+            if !hub.carry_along(&reversed(&path), 0).await {
                 return std::future::pending().await;
             }
             answer
@@ -476,14 +542,12 @@ impl Network for Link {
     ) -> BoxFuture<'static, Result<Bytes, NetworkError>> {
         let (hub, from) = (self.hub.clone(), self.node);
         async move {
-            if !hub
-                .carry(from, hub.place_of(target.replica).unwrap_or(CLIENTS))
-                .await
-            {
+            let path = hub.connect(from, hub.place_of(target.replica).unwrap_or(CLIENTS), true)?;
+            if !hub.carry_along(&path, 0).await {
                 return Err(NetworkError::Unreachable("no route".into()));
             }
             let (to, peer) = hub.find(target)?;
-            let (mut out, inlet) = pipe::<Option<Bytes>>(&hub, from, to, SNAPSHOT_WINDOW);
+            let (mut out, inlet) = pipe::<Option<Bytes>>(&hub, path.clone(), SNAPSHOT_WINDOW);
             let (tell, answer) = oneshot::channel();
             let log = peer.log.clone();
             let world = hub.world();
@@ -500,19 +564,20 @@ impl Network for Link {
                 // Only the response, or the caller's timeout, ends the call.
                 let mut frames = frames;
                 while let Some(frame) = frames.next().await {
-                    if !out.send(Some(frame)).await {
+                    let bytes = frame.len();
+                    if !out.send(Some(frame), bytes).await {
                         return std::future::pending::<Infallible>().await;
                     }
                 }
                 // This marks a proper end, as opposed to a broken stream.
-                out.send(None).await;
+                out.send(None, 0).await;
                 std::future::pending().await
             };
             let answer = match select(answer, Box::pin(sending)).await {
                 Either::Left((answer, _)) => answer,
                 Either::Right((never, _)) => match never {},
             };
-            if !hub.carry(to, from).await {
+            if !hub.carry_along(&reversed(&path), 0).await {
                 return Err(NetworkError::Unreachable("the answer got lost".into()));
             }
             answer.map_err(|_| NetworkError::Unreachable("connection reset".into()))?

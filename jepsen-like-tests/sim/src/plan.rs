@@ -3,10 +3,12 @@
 
 use std::time::Duration;
 
+use quorate_raft_log::GroupConfig;
 use quorate_storage::Limits;
 
 use crate::disk::DiskBehaviour;
 use crate::network::{Conditions, Place};
+use crate::network_case::Case;
 use crate::random::Random;
 use crate::runtime::Death;
 
@@ -308,6 +310,8 @@ pub struct Plan {
     pub faults: Vec<(Duration, Fault)>,
     /// Clients.
     pub clients: Vec<Client>,
+    /// What is wrong with the network, in a run that checks availability. It has no other faults.
+    pub network: Option<Case>,
 }
 
 /// Which parts of a plan to keep; `None` keeps all.
@@ -382,6 +386,55 @@ impl Plan {
             series: *r.pick(&[4, 20, 60]),
             faults,
             clients,
+            network: None,
+        }
+    }
+
+    /// The plan of a [`Case`], on a fast network with fast disks.
+    pub fn of_network_case(number: u64) -> Self {
+        let (case, plan) = (Case::new(number), Plan::new(number));
+        let us = Duration::from_micros;
+        Self {
+            nodes: case.nodes,
+            conditions: Conditions {
+                delay_min: us(100),
+                delay_max: us(400),
+                loss_permille: 0,
+                duplicate_permille: 0,
+            },
+            behaviour: DiskBehaviour {
+                sync_min: us(500),
+                sync_max: us(3_000),
+                fail_next_sync: false,
+            },
+            flush_every: Duration::from_secs(20),
+            faults: Vec::new(),
+            clients: vec![Client {
+                duty: Duty::Write,
+                number: 0,
+                pause: Duration::from_millis(200),
+            }],
+            network: Some(case),
+            ..plan
+        }
+    }
+
+    /// The settings of the group. Availability is checked with the timeouts that a node has by default.
+    pub fn group_config(&self) -> GroupConfig {
+        let config = GroupConfig {
+            purge_hold_ms: self.purge_hold.as_millis() as u64,
+            spare_lag_ms: self.seed % 2 * 120,
+            ..GroupConfig::default()
+        };
+        if self.network.is_none() {
+            return config;
+        }
+        GroupConfig {
+            heartbeat_interval_ms: 75,
+            election_timeout_min_ms: 250,
+            election_timeout_max_ms: 375,
+            spare_lag_ms: 120,
+            ..config
         }
     }
 

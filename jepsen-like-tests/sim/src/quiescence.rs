@@ -33,6 +33,8 @@ const APPLIES_WITHIN: Duration = Duration::from_millis(1_500);
 const BACKOFF: Duration = Duration::from_secs(1);
 /// The quorum timeout, and an answer that was under way.
 const REPORTS_WITHIN: Duration = Duration::from_millis(1_300);
+/// A heartbeat interval, and a probe of the voters that gets no response.
+const PAUSES_WITHIN: Duration = Duration::from_millis(600);
 /// A write's last progress, and two heartbeats that find no more.
 const WAKES_WITHIN: Duration = Duration::from_millis(1_200);
 /// How long a sync hangs. It is less than the stall timeout, so the log's watchdog doesn't help.
@@ -206,10 +208,12 @@ impl Idle {
                 let links = self.links(&self.followers, lost);
                 hub.cut(&links);
                 let checked = match lost {
-                    // Its followers still hear from it, so only the leader can tell.
+                    // Its followers still hear from it, so only the leader can tell. Then it has to let them elect.
                     Lost::ToLeader => {
-                        self.reports_lost_quorum(REPORTS_WITHIN, "quorum_loss_hidden")
-                            .await
+                        let reported = self
+                            .reports_lost_quorum(REPORTS_WITHIN, "quorum_loss_hidden")
+                            .await;
+                        reported.and(fails_over(&self.world, self.term, PAUSES_WITHIN + ASKS_WITHIN).await)
                     }
                     Lost::FromLeader | Lost::Both => fails_over(&self.world, self.term, ASKS_WITHIN).await,
                 };

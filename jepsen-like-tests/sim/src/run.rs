@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use quorate_raft_log::AsyncRuntime;
 
+use crate::availability;
 use crate::clients::Worker;
 use crate::content::Order;
 use crate::extras::Extras;
@@ -135,6 +136,10 @@ async fn act(world: &Arc<World>) {
         world.spawn(nemesis::reconcile(world.clone()));
     }
     propose_limits(world).await;
+    if let Some(case) = &world.plan.network {
+        availability::play(world, case).await;
+        return prove(world, "after healing").await;
+    }
     let mut doing = Vec::new();
     for (at, fault) in world.plan.faults.clone() {
         doing.push(R::spawn(nemesis::inflict(world.clone(), at, fault)));

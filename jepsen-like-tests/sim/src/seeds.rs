@@ -120,8 +120,13 @@ impl std::fmt::Display for Summary {
     }
 }
 
-/// Runs seeds from the range, in order, until it is empty, time is up, or one fails.
-pub fn run_seeds(seeds: Range<u64>, limit: Option<Duration>, threads: usize) -> anyhow::Result<Summary> {
+/// Runs seeds from the range, in order, until it is empty, time is up, or one fails. `plan` makes the plan of each.
+pub fn run_seeds(
+    plan: fn(u64) -> Plan,
+    seeds: Range<u64>,
+    limit: Option<Duration>,
+    threads: usize,
+) -> anyhow::Result<Summary> {
     let started = Instant::now();
     let catalogue = Arc::new(Catalogue::new());
     let (next, stop) = (AtomicU64::new(seeds.start), AtomicBool::new(false));
@@ -132,7 +137,7 @@ pub fn run_seeds(seeds: Range<u64>, limit: Option<Duration>, threads: usize) -> 
             if seed >= seeds.end {
                 return Ok(());
             }
-            let outcome = run(Plan::new(seed), &catalogue, RunOptions::default());
+            let outcome = run(plan(seed), &catalogue, RunOptions::default());
             let outcome = outcome.inspect_err(|_| stop.store(true, SeqCst))?;
             let mut summary = summary.lock();
             summary.add(&outcome);

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use quorate_sim::network_case::Case;
+use quorate_sim::plan::Plan;
 use quorate_sim::seeds::run_seeds;
 
 fn number(name: &str, default: u64) -> u64 {
@@ -18,7 +20,7 @@ fn number(name: &str, default: u64) -> u64 {
 fn no_seed_breaks_a_rule() {
     let limit = Duration::from_secs(number("QUORATE_SIM_SECONDS", 20));
     let from = number("QUORATE_SIM_FROM", 0);
-    let summary = run_seeds(from..u64::MAX, Some(limit), 2).unwrap();
+    let summary = run_seeds(Plan::new, from..u64::MAX, Some(limit), 2).unwrap();
     println!("{summary}");
     // Shown without --nocapture too: CI reports how many seeds it ran.
     eprintln!("simulation: {} seeds", summary.seeds);
@@ -56,4 +58,28 @@ fn no_seed_breaks_a_rule() {
             assert!(count > 0, "there were no {what} in {} seeds", summary.seeds);
         }
     }
+}
+
+fn check_network_cases(cases: std::ops::Range<u64>) {
+    let count = cases.end - cases.start;
+    let summary = run_seeds(Plan::of_network_case, cases, None, 2).unwrap();
+    if let Some((case, violation)) = &summary.failed {
+        panic!(
+            "case {case} broke {}: {}\nagain: make sim ARGS=\"--network --seed {case}\"",
+            violation.checker, violation.detail
+        );
+    }
+    assert_eq!(summary.seeds, count);
+    assert!(summary.acked.1 > 0 && summary.reads.1 > 0, "{summary}");
+}
+
+#[test]
+fn service_goes_on_in_the_named_cases_of_a_half_working_network() {
+    check_network_cases(0..Case::NAMED);
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn service_goes_on_with_every_cut_of_three_nodes_and_random_cuts_of_five() {
+    check_network_cases(Case::NAMED..Case::ALL_OF_THREE + 1_500);
 }

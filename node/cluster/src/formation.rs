@@ -24,6 +24,7 @@ use quorate_proto::internal::{FoundRequest, HelloRequest, HelloResponse, MetaRep
 use quorate_raft_log::{LogKey, ReplicaId};
 use tonic::metadata::MetadataMap;
 
+use super::connectivity::SUSPECT_AFTER;
 use super::identity::{DataDir, Founding, Identity, IdentityError};
 use super::level;
 use super::meta::{Command, FIRST_RESTORED_REPLICA, NodeInfo, Reply};
@@ -35,8 +36,6 @@ use super::starts::{StartError, Starts};
 
 const POLL: Duration = Duration::from_millis(200);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
-/// A link is checked if a `Hello` takes longer than this.
-const SUSPECT_AFTER: Duration = Duration::from_secs(1);
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an empty node leaves a founder the chance to bind it before it asks to join.
 const JOIN_AFTER_POLLS: u32 = 15;

@@ -1,4 +1,4 @@
-//! Finds out whether a link is down, and then which node can relay for it (AVL-3).
+//! Decides when links are [checked](check_link), and makes the connections for that.
 //!
 //! `Hello` measures the links that work, over open connections. This task tries new connections: when something has
 //! failed, and now and then, because a firewall may refuse only those.
@@ -13,16 +13,13 @@ use quorate_proto::internal::PingRequest;
 use quorate_proto::internal::locator_client::LocatorClient;
 use quorate_runtime::next_round;
 
+use crate::connectivity::{Connectivity, PING_TIMEOUT, Prober, check_link};
 use crate::peers::{Peers, Purpose, answer_within, now};
 
-/// The time for a new connection, its handshake and one request, with room for a lost packet.
-const PING_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How often a link that is down or suspect is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a new connection is tried on a link that seems to work.
 const REDIAL_INTERVAL: Duration = Duration::from_secs(30);
-/// The relays that one check tries.
-const MAX_RELAYS_TRIED: usize = 2;
 
 /// Checks this node's links, and sets their relays if it `uses_relays`. It never returns.
 pub async fn monitor_links(peers: Arc<Peers>, uses_relays: bool) {
@@ -52,7 +49,7 @@ async fn redial(peers: &Peers) {
     loop {
         next_round(REDIAL_INTERVAL).await;
         let pings = peers.others().into_iter().map(|node| async move {
-            if !ping(peers, node, None).await {
+            if !peers.ping(node, None).await {
                 peers.suspects().add(node);
             }
         });
@@ -63,17 +60,9 @@ async fn redial(peers: &Peers) {
 /// Returns `node` once its link works, or it has left the cluster.
 async fn check_until_up(peers: &Peers, node: u64, uses_relays: bool) -> u64 {
     loop {
-        let (began, next) = (now(), next_round(CHECK_INTERVAL));
-        let was_down = peers.connectivity().is_down(node);
-        let succeeded = ping(peers, node, None).await;
-        peers.change_link(node, |links| links.dialled(node, succeeded, began, now()));
-        let is_down = peers.connectivity().is_down(node);
-        if is_down && uses_relays {
-            choose_relay(peers, node).await;
-        }
-        if was_down && !is_down {
-            tracing::info!(node, "the link to a peer works again");
-        }
+        let next = next_round(CHECK_INTERVAL);
+        let is_down = check_link(peers, node, uses_relays).await;
+        // This also bounds the checks of a peer whose link works, and whose requests fail for another reason.
         next.await;
         if !is_down {
             return node;
@@ -81,43 +70,27 @@ async fn check_until_up(peers: &Peers, node: u64, uses_relays: bool) -> u64 {
     }
 }
 
-/// Traffic goes to a relay only after a request has got through it.
-async fn choose_relay(peers: &Peers, node: u64) {
-    let candidates = peers.connectivity().relay_candidates(node, now());
-    let (before, mut relay) = (peers.connectivity().relay(node), None);
-    for via in candidates.into_iter().take(MAX_RELAYS_TRIED) {
-        if ping(peers, node, Some(via)).await {
-            relay = Some(via);
-            break;
+impl Prober for Peers {
+    fn now(&self) -> Duration {
+        now()
+    }
+
+    async fn ping(&self, node: u64, via: Option<u64>) -> bool {
+        let Ok(channel) = self.connect_anew(node, via, Purpose::Probe) else {
+            return false;
+        };
+        let request = PingRequest {
+            padding: self.padding(),
+        };
+        match answer_within(PING_TIMEOUT, LocatorClient::new(channel).ping(request)).await {
+            // Another node may have taken over the address.
+            Ok(response) => response.get_ref().node_id == node,
+            // Only a server can say that it lacks the method, as releases before 0.7 do.
+            Err(status) => status.code() == tonic::Code::Unimplemented,
         }
     }
-    peers.change_link(node, |links| links.set_relay(node, relay));
-    match relay {
-        _ if relay == before => {}
-        Some(relay) => tracing::warn!(
-            node,
-            relay,
-            "the link to a peer is down; another node relays for it"
-        ),
-        None => tracing::warn!(
-            node,
-            "the link to a peer is down, and no node relays for it any more"
-        ),
-    }
-}
 
-/// Whether `node` responds on a new connection, directly or through a relay.
-async fn ping(peers: &Peers, node: u64, via: Option<u64>) -> bool {
-    let Ok(channel) = peers.connect_anew(node, via, Purpose::Probe) else {
-        return false;
-    };
-    let request = PingRequest {
-        padding: peers.padding(),
-    };
-    match answer_within(PING_TIMEOUT, LocatorClient::new(channel).ping(request)).await {
-        // Another node may have taken over the address.
-        Ok(response) => response.get_ref().node_id == node,
-        // Only a server can say that it lacks the method, as releases before 0.7 do.
-        Err(status) => status.code() == tonic::Code::Unimplemented,
+    fn with_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
+        self.change_link(node, change)
     }
 }

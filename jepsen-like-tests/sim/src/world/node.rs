@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use bytes::Bytes;
 use quorate_raft_log::{
-    AsyncRuntime, DeviceOp, Group, GroupConfig, Hooks, LogDevice, LogKey, LogOptions, LogPosition,
-    ProposeError, RaftLog, ReplicaId, WriterMode,
+    AsyncRuntime, DeviceOp, Group, Hooks, LogDevice, LogKey, LogOptions, LogPosition, ProposeError, RaftLog,
+    ReplicaId, WriterMode,
 };
 use quorate_replica::{ShardMachine, flush, swap};
 use quorate_series::{Matcher, SampleColumns};
@@ -118,11 +118,7 @@ pub async fn open(
         world: Arc::downgrade(&world),
     });
     let machine = Arc::new(ShardMachine::new(shard.clone(), watched));
-    let config = GroupConfig {
-        purge_hold_ms: world.plan.purge_hold.as_millis() as u64,
-        spare_lag_ms: world.plan.seed % 2 * 120,
-        ..GroupConfig::default()
-    };
+    let config = world.plan.group_config();
     let group = log.open_group(GROUP, replica, machine, config).await?;
     if founder {
         let voters: Vec<ReplicaId> = (1..=world.plan.nodes).map(|n| 100 + n).collect();

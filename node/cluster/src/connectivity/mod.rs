@@ -3,6 +3,7 @@
 //!
 //! This module has no clock and no network, so the simulation runs it too. [`Peers`](crate::Peers) feeds it with probes.
 
+mod check;
 mod leadership;
 mod link;
 mod rating;
@@ -11,6 +12,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+pub use check::{PING_TIMEOUT, Prober, SUSPECT_AFTER, check_link};
 pub use leadership::{Candidates, Handover, LeaderChoice};
 pub use link::LinkState;
 pub use rating::Drawback;

@@ -86,11 +86,11 @@ impl Peers {
     }
 
     /// Changes what is known of the link to `node`. If that changes its route, the connections on the old one are closed.
-    pub(crate) fn change_link(&self, node: u64, change: impl FnOnce(&mut Connectivity)) {
+    pub(crate) fn change_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
         let mut table = self.table.write();
         let mut connectivity = self.connectivity.write();
         let before = connectivity.relay(node);
-        change(&mut connectivity);
+        let changed = change(&mut connectivity);
         connectivity.retain(|node| table.contains_key(&node));
         if let Some(peer) = table
             .get_mut(&node)
@@ -99,5 +99,6 @@ impl Peers {
             peer.channels.clear();
             std::mem::take(&mut peer.route_closed).cancel();
         }
+        changed
     }
 }

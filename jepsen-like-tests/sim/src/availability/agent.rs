@@ -1,0 +1,195 @@
+//! What a node does about its links: production's table, checks and choice of leaders, over the simulated network.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use quorate_cluster::connectivity::{
+    Candidates, Connectivity, Drawback, Handover, LeaderChoice, PING_TIMEOUT, Prober, SUSPECT_AFTER,
+    check_link,
+};
+use quorate_raft_log::{AsyncRuntime, Group, Role, TransferError};
+
+use crate::impairments::Place;
+use crate::network::GROUP;
+use crate::network_case::{FIRST_LEADER, Remedies};
+use crate::runtime::NodeRuntime as R;
+use crate::world::World;
+
+const ROUND: Duration = Duration::from_secs(1);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
+/// The size of a probe and of its response.
+const PROBE_BYTES: usize = 4_000;
+/// Every this many rounds, a new connection is tried on a link that seems to work.
+const REDIAL_ROUNDS: u64 = 30;
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+/// A peer that has responded within this time may lead.
+const REACHABLE_WITHIN: Duration = Duration::from_secs(3);
+
+/// The agents of all nodes.
+pub(super) type Agents = BTreeMap<Place, Arc<Agent>>;
+
+/// One node's view of the links.
+pub(super) struct Agent {
+    world: Arc<World>,
+    node: Place,
+    pub(super) table: Mutex<Connectivity>,
+    responded: Mutex<BTreeMap<Place, Duration>>,
+    /// The peers whose links are being checked.
+    suspects: Mutex<BTreeSet<Place>>,
+    uses_relays: bool,
+}
+
+/// Starts the agents of all nodes. They run until the world closes.
+pub(super) fn start(world: &Arc<World>, remedies: Remedies) -> Arc<Agents> {
+    let agent = |node| Agent {
+        world: world.clone(),
+        node,
+        table: Mutex::new(Connectivity::new(node)),
+        responded: Mutex::default(),
+        suspects: Mutex::default(),
+        uses_relays: remedies == Remedies::Relays,
+    };
+    let agents: Agents = world
+        .nodes()
+        .into_iter()
+        .map(|node| (node, Arc::new(agent(node))))
+        .collect();
+    for (node, agent) in &agents {
+        let Some(running) = world.running(*node) else {
+            continue;
+        };
+        for peer in agents.values().filter(|peer| peer.node != *node) {
+            drop(running.life.spawn(agent.clone().probe(peer.clone())));
+        }
+        drop(
+            running
+                .life
+                .spawn(agent.clone().place_leader(running.group.clone(), remedies)),
+        );
+    }
+    Arc::new(agents)
+}
+
+impl Prober for Agent {
+    fn now(&self) -> Duration {
+        R::now()
+    }
+
+    async fn ping(&self, node: u64, via: Option<u64>) -> bool {
+        let path: Vec<Place> = [Some(self.node), via, Some(node)].into_iter().flatten().collect();
+        let hub = &self.world.hub;
+        // The handshake takes a round trip of its own.
+        let ping = async {
+            hub.call(&path, true, 0, || async {}).await?;
+            hub.call(&path, true, PROBE_BYTES, || async {}).await
+        };
+        matches!(R::timeout(PING_TIMEOUT, Box::pin(ping)).await, Ok(Some(())))
+    }
+
+    fn with_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
+        let mut table = self.table.lock();
+        let changed = change(&mut table);
+        let (pair, round_trip) = ((self.node, node), table.round_trip(node, R::now()));
+        self.world.hub.impair(|links| {
+            links.round_trips.insert(pair, round_trip.unwrap_or_default());
+            links.relays.remove(&pair);
+            links.relays.extend(table.relay(node).map(|relay| (pair, relay)));
+        });
+        changed
+    }
+}
+
+impl Agent {
+    /// Exchanges reports with `peer` every second, as `Hello` does.
+    async fn probe(self: Arc<Self>, peer: Arc<Agent>) {
+        let hub = &self.world.hub;
+        for round in 1.. {
+            let (began, path) = (R::now(), hub.impair(|links| links.path(self.node, peer.node)));
+            let report = self.table.lock().report(1, began);
+            let mut hello = Box::pin(hub.call(&path, false, PROBE_BYTES, || async {
+                let mut table = peer.table.lock();
+                table.reported(self.node, &report, R::now());
+                table.report(1, R::now())
+            }));
+            let mut response = R::timeout(SUSPECT_AFTER, &mut hello).await;
+            if !matches!(response, Ok(Some(_))) || round % REDIAL_ROUNDS == 0 {
+                self.suspect(peer.node);
+            }
+            if response.is_err() {
+                response = R::timeout(HELLO_TIMEOUT - SUSPECT_AFTER, hello).await;
+            }
+            if let Ok(Some(report)) = response {
+                self.responded.lock().insert(peer.node, R::now());
+                self.with_link(peer.node, |table| {
+                    table.responded(peer.node, began, R::now());
+                    table.reported(peer.node, &report, R::now());
+                });
+            }
+            R::sleep((began + ROUND).saturating_sub(R::now())).await;
+        }
+    }
+
+    /// Has the link to `node` checked until it works.
+    pub(super) fn suspect(self: &Arc<Self>, node: Place) {
+        if !self.suspects.lock().insert(node) {
+            return;
+        }
+        let agent = self.clone();
+        drop(R::spawn(async move {
+            loop {
+                let began = R::now();
+                if !check_link(&*agent, node, agent.uses_relays).await {
+                    agent.suspects.lock().remove(&node);
+                    return;
+                }
+                R::sleep((began + ROUND).saturating_sub(R::now())).await;
+            }
+        }));
+    }
+
+    /// Gives the group away as the reconciler does. With elections alone, that is only before the first fault.
+    async fn place_leader(self: Arc<Self>, group: Group<R>, remedies: Remedies) {
+        let (mut choice, nodes) = (LeaderChoice::default(), self.world.nodes());
+        loop {
+            R::sleep(ROUND).await;
+            let responded = self.responded.lock().clone();
+            let may_lead = |node| {
+                responded
+                    .get(&node)
+                    .is_some_and(|at| R::now() - *at < REACHABLE_WITHIN)
+            };
+            choice.update(&self.table.lock(), &nodes, may_lead, R::now());
+            let candidates = Candidates {
+                group: GROUP,
+                voters: &nodes,
+                last_resorts: &[],
+                preferred: Some(FIRST_LEADER),
+            };
+            let is_left_alone = remedies == Remedies::Elections && self.world.counts().partitions > 0;
+            let leads = group.status().role == Role::Leader && !is_left_alone;
+            let Some(handover) = choice.choose(&candidates).filter(|_| leads) else {
+                continue;
+            };
+            self.world
+                .trace(format_args!("node {} hands over: {handover:?}", self.node));
+            let (Handover::GiveWay(node, _) | Handover::Preferred(node)) = handover;
+            let to = self.world.with_slot(node, |slot| slot.replica);
+            let transferred = group.transfer_leader(to, TRANSFER_TIMEOUT).await;
+            if let (Err(TransferError::Lagging { .. }), Handover::GiveWay(_, drawback)) =
+                (&transferred, handover)
+                && drawback != Drawback::FailingSources
+                && let Some((to, _)) = group
+                    .status()
+                    .matched
+                    .into_iter()
+                    .max_by_key(|(_, matched)| *matched)
+            {
+                let stepped = group.step_down(to, TRANSFER_TIMEOUT / 2).await;
+                self.world
+                    .trace(format_args!("node {} steps down: {stepped:?}", self.node));
+            }
+        }
+    }
+}

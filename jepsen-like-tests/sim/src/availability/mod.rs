@@ -1,0 +1,242 @@
+//! Checks that service goes on while the network half works (AVL-1 to AVL-3).
+//!
+//! A run has one [`Case`]. Its trouble begins in a settled group and lasts. From ten seconds later on, each node that
+//! has to serve must commit a write and get a read index, again and again. The usual clients run beside that, so the
+//! observer checks as always that nothing is lost and that no read is stale.
+
+mod agent;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_raft_log::AsyncRuntime;
+
+use self::agent::{Agent, Agents};
+use crate::clients::Worker;
+use crate::content::Order;
+use crate::impairments::{Impairments, Pair, Place};
+use crate::network_case::{Case, FIRST_LEADER, Remedies, Trouble, links_of};
+use crate::runtime::NodeRuntime as R;
+use crate::world::World;
+use crate::world::node::{self, WriteAnswer};
+
+/// The time that the rule allows after a change.
+const WORKS_WITHIN: Duration = Duration::from_secs(10);
+/// A request that takes longer has failed.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a request waits for one node.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1_500);
+const PAUSE: Duration = Duration::from_millis(250);
+const SETTLES_WITHIN: Duration = Duration::from_secs(30);
+
+/// Plays the case on a running group, and heals its trouble.
+pub(crate) async fn play(world: &Arc<World>, case: &Case) {
+    let agents = agent::start(world, case.remedies);
+    R::sleep(WORKS_WITHIN).await;
+    while world.leader() != Some(FIRST_LEADER) {
+        if R::now() > SETTLES_WITHIN {
+            return world.violate("not_live", "the preferred node doesn't get the leadership".into());
+        }
+        R::sleep(PAUSE).await;
+    }
+    let lasts = match case.trouble {
+        Trouble::Regions => Duration::from_secs(600),
+        Trouble::Flapping(_) | Trouble::Distant(_) | Trouble::Narrow => Duration::from_secs(60),
+        _ => Duration::from_secs(20),
+    };
+    let until = R::now() + lasts;
+    // A group that is busy all the time would need no heartbeats.
+    let busy_until = until.min(R::now() + Duration::from_secs(15));
+    let work = |client| R::spawn(Worker::new(world.clone(), client).work(busy_until));
+    let clients: Vec<_> = world.plan.clients.clone().into_iter().map(work).collect();
+    world.trace(format_args!("{case:?}"));
+    world.counts().partitions += 1;
+    let checked = async {
+        if let Err((checker, detail)) = check(world, &agents, case, until).await {
+            world.violate(checker, format!("{case:?}: {detail}"));
+        }
+    };
+    futures_util::join!(
+        inflict(world, &agents, &case.trouble, until),
+        join_all(clients),
+        checked
+    );
+}
+
+async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: Duration) {
+    let hub = &world.hub;
+    let all = links_of(world.plan.nodes);
+    let of = |node| {
+        all.clone()
+            .into_iter()
+            .filter(move |(a, b): &Pair| *a == node || *b == node)
+    };
+    let mut lost: Vec<Pair> = Vec::new();
+    hub.impair(|links| match trouble {
+        Trouble::Lost(pairs) => lost.extend(pairs),
+        Trouble::Refused(pairs) => links.refused.extend(pairs),
+        Trouble::ClosedPort => links
+            .refused_if_new
+            .extend(of(FIRST_LEADER).filter(|(_, to)| *to == FIRST_LEADER)),
+        Trouble::Distant(round_trip) => links
+            .delays
+            .extend(of(FIRST_LEADER).map(|pair| (pair, *round_trip / 2))),
+        Trouble::Narrow => links.rates.extend(of(FIRST_LEADER).map(|pair| (pair, 125_000))),
+        Trouble::Regions | Trouble::RegionsWithoutOne => {
+            links.delays.extend(
+                all.clone()
+                    .into_iter()
+                    .map(|pair| (pair, Duration::from_millis(70))),
+            );
+            links.jitter = Duration::from_millis(10);
+            if *trouble == Trouble::Regions {
+                links.repeated_permille = 10;
+            } else {
+                lost.extend(of(3));
+            }
+        }
+        Trouble::Flapping(_) | Trouble::NoDiscovery => {}
+    });
+    let set_failing = |count| {
+        agents[&FIRST_LEADER]
+            .table
+            .lock()
+            .set_failing_sources("discovery", count)
+    };
+    set_failing(u32::from(*trouble == Trouble::NoDiscovery));
+    hub.cut(&lost);
+    while R::now() < until {
+        if let Trouble::Flapping(period) = trouble {
+            let link = [(FIRST_LEADER, 2), (2, FIRST_LEADER)];
+            hub.cut(&link);
+            R::sleep(*period).await;
+            hub.heal(&link);
+            R::sleep(*period).await;
+        } else {
+            if *trouble == Trouble::Narrow {
+                // Its own clients write three times what its links carry.
+                let limits = Order::Limits(world.plan.limits);
+                (0..5).for_each(|_| drop(write_at(world, FIRST_LEADER, limits.clone())));
+            }
+            R::sleep(PAUSE).await;
+        }
+    }
+    hub.heal(&lost);
+    hub.impair(|links| *links = Impairments::default());
+    set_failing(0);
+}
+
+/// Proposes an entry at a node, and gets a read index if that is committed.
+fn write_at(world: &Arc<World>, node: Place, order: Order) -> impl Future<Output = WriteAnswer> + use<> {
+    let task = world.running(node).map(|running| {
+        let (world, group) = (world.clone(), running.group.clone());
+        running.life.spawn(async move {
+            let answer = node::write(world, node, group.clone(), order, ATTEMPT_TIMEOUT).await;
+            let is_unreadable =
+                matches!(answer, WriteAnswer::Done(..)) && group.read_index(ATTEMPT_TIMEOUT).await.is_err();
+            if is_unreadable {
+                WriteAnswer::Unknown
+            } else {
+                answer
+            }
+        })
+    });
+    async move {
+        match task {
+            Some(task) => task.await.unwrap_or(WriteAnswer::Unknown),
+            None => WriteAnswer::Unknown,
+        }
+    }
+}
+
+/// Whether a request at `node` succeeds in time. The node asks its own replica first, and then where that leads it.
+async fn serves(world: &Arc<World>, node: Place, agent: &Arc<Agent>) -> bool {
+    let (deadline, nodes) = (R::now() + REQUEST_TIMEOUT, world.nodes());
+    let is_usable = |other: Place| agent.table.lock().is_usable(other);
+    let mut guesses = nodes.into_iter().cycle();
+    let mut target = node;
+    while R::now() < deadline {
+        let path = world.hub.impair(|links| links.path(node, target));
+        let order = Order::Limits(world.plan.limits);
+        let call = world.hub.call(&path, true, 0, || write_at(world, target, order));
+        let answer = R::timeout(ATTEMPT_TIMEOUT, Box::pin(call)).await;
+        let leader = match answer {
+            Ok(Some(WriteAnswer::Done(..))) => return true,
+            Ok(Some(WriteAnswer::NotLeader(leader))) => leader.and_then(|leader| world.hub.place_of(leader)),
+            Ok(None) => {
+                agent.suspect(target);
+                None
+            }
+            _ => None,
+        };
+        let leader = leader.filter(|leader| *leader != target && is_usable(*leader));
+        target = leader
+            .or_else(|| guesses.find(|other| is_usable(*other)))
+            .unwrap_or(node);
+        R::sleep(Duration::from_millis(10)).await;
+    }
+    false
+}
+
+/// The checker of a broken rule, and the details.
+type Broken = (&'static str, String);
+
+async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration) -> Result<(), Broken> {
+    let (began, connected) = (R::now(), case.connected_majorities());
+    let term = || {
+        world
+            .leader()
+            .and_then(|node| Some(world.running(node)?.group.status().term))
+    };
+    // A WAN is no fault, so it gets no time to recover.
+    let mut settled_term = term().filter(|_| case.trouble == Trouble::Regions);
+    while !connected.is_empty() && R::now() + REQUEST_TIMEOUT < until {
+        let (at, leader) = (R::now() - began, world.leader());
+        let mut requests = Vec::new();
+        for (node, agent) in agents {
+            // A node that need not serve may take its whole time, which must not thin out the checks.
+            let is_expected = case.remedies < Remedies::Relays || connected.contains(node);
+            let limit = if is_expected { 2 * REQUEST_TIMEOUT } else { PAUSE };
+            let (world, node, agent) = (world.clone(), *node, agent.clone());
+            requests.push(R::spawn(async move {
+                let served = R::timeout(limit, Box::pin(serves(&world, node, &agent))).await;
+                matches!(served, Ok(true)).then_some(node)
+            }));
+        }
+        let served: BTreeSet<Place> = join_all(requests).await.into_iter().flatten().flatten().collect();
+        if at < WORKS_WITHIN && settled_term.is_none() {
+            R::sleep(PAUSE.min(WORKS_WITHIN - at)).await;
+            continue;
+        }
+        let is_enough = match case.remedies {
+            Remedies::Elections => !served.is_empty(),
+            Remedies::Handovers => served.len() * 2 > agents.len(),
+            Remedies::Relays => connected.iter().all(|node| served.contains(node)),
+        };
+        let state = format!("after {at:.1?} node {leader:?} leads, and nodes {served:?} serve");
+        if !is_enough {
+            return Err(("unavailable", state));
+        }
+        let has_to_give_way = matches!(
+            case.trouble,
+            Trouble::Distant(_) | Trouble::Narrow | Trouble::NoDiscovery
+        );
+        if has_to_give_way && leader == Some(FIRST_LEADER) {
+            return Err(("bad_leader", state));
+        }
+        let settled = *settled_term.get_or_insert(term().unwrap_or(0));
+        if term() != Some(settled) && !matches!(case.trouble, Trouble::Flapping(_)) {
+            return Err(("leader_unseated", format!("{state}; term {settled} is over")));
+        }
+        // Longer than a lease, so that heartbeats have to renew that.
+        R::sleep(if case.trouble == Trouble::Regions {
+            8 * PAUSE
+        } else {
+            2 * PAUSE
+        })
+        .await;
+    }
+    Ok(())
+}

@@ -1,0 +1,102 @@
+//! What single links do besides being cut: they refuse connections, are long, narrow or lossy, or are replaced by a relay.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::random::Random;
+
+/// An address in the network: a node, or the clients.
+pub type Place = u64;
+/// A link from one place to another.
+pub type Pair = (Place, Place);
+
+/// What Linux adds to the round trip before it repeats a packet for the first time.
+const MIN_RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Simulated entries are tiny. On a narrow link, each stands for a real one of this many times its size.
+const ENTRY_SCALE: u32 = 250;
+/// What the buffer of a narrow link delays other connections by while entries fill it.
+const BUFFER_DELAY: Duration = Duration::from_millis(100);
+
+/// The bytes of a message, by the connection that carries it.
+#[derive(Debug, Clone, Copy)]
+pub enum Size {
+    /// It waits for the entries before it.
+    Entries(usize),
+    /// It has a connection of its own.
+    Other(usize),
+}
+
+/// The state of single links. A pair that is named nowhere works.
+#[derive(Debug, Default)]
+pub struct Impairments {
+    /// The first can't connect to the second, and its connections are reset. Those in the other direction work.
+    pub refused: BTreeSet<Pair>,
+    /// The same, but open connections live on.
+    pub refused_if_new: BTreeSet<Pair>,
+    /// What a message takes longer one way.
+    pub delays: BTreeMap<Pair, Duration>,
+    /// The most that is added to such a delay at random.
+    pub jitter: Duration,
+    /// Of a thousand messages on delayed links, those that TCP has to repeat. Later ones wait for them.
+    pub repeated_permille: u64,
+    /// Bytes a second.
+    pub rates: BTreeMap<Pair, u64>,
+    /// The node through which the first connects to the second.
+    pub relays: BTreeMap<Pair, Place>,
+    /// What the first has measured of its way to the second.
+    pub round_trips: BTreeMap<Pair, Duration>,
+    /// Until when each narrow link is busy.
+    busy_until: BTreeMap<Pair, Duration>,
+    /// When the last message on each lossy link arrives.
+    last_arrival: BTreeMap<Pair, Duration>,
+}
+
+/// The links of a path, in its direction.
+pub fn hops(path: &[Place]) -> impl Iterator<Item = Pair> + '_ {
+    path.windows(2).map(|pair| (pair[0], pair[1]))
+}
+
+impl Impairments {
+    /// The places that a connection passes, with both ends.
+    pub fn path(&self, from: Place, to: Place) -> Vec<Place> {
+        let relay = self.relays.get(&(from, to)).copied();
+        [Some(from), relay, Some(to)].into_iter().flatten().collect()
+    }
+
+    /// Whether a connection along `path` is refused, or reset if it isn't new.
+    pub fn refuses(&self, path: &[Place], is_new: bool) -> bool {
+        hops(path).any(|hop| self.refused.contains(&hop) || (is_new && self.refused_if_new.contains(&hop)))
+    }
+
+    /// What a message of this size takes longer along `path` if it is sent `now`.
+    pub fn delay(&mut self, path: &[Place], size: Size, now: Duration, random: &mut Random) -> Duration {
+        let mut at = now;
+        for hop in hops(path) {
+            if let Some(rate) = self.rates.get(&hop) {
+                let time = |bytes: usize| Duration::from_micros(bytes as u64 * 1_000_000 / rate);
+                let busy_until = self.busy_until.entry(hop).or_default();
+                at = match size {
+                    Size::Entries(bytes) => {
+                        *busy_until = at.max(*busy_until) + time(bytes) * ENTRY_SCALE;
+                        *busy_until
+                    }
+                    Size::Other(bytes) => at.max(*busy_until).min(at + BUFFER_DELAY) + time(bytes),
+                };
+            }
+            let Some(delay) = self.delays.get(&hop).copied() else {
+                continue;
+            };
+            at += delay + Duration::from_micros(random.between(0, self.jitter.as_micros() as u64));
+            let mut timeout = 2 * delay + MIN_RETRANSMISSION_TIMEOUT;
+            while random.permille(self.repeated_permille) {
+                at += timeout;
+                timeout *= 2;
+            }
+            let last = self.last_arrival.entry(hop).or_default();
+            *last = at.max(*last);
+            at = *last;
+        }
+        at - now
+    }
+}
