@@ -25,6 +25,8 @@ pub enum Size {
     Entries(usize),
     /// It has a connection of its own.
     Other(usize),
+    /// Its connection is new, so it waits for no lost packet of another.
+    First(usize),
 }
 
 /// The state of single links. A pair that is named nowhere works.
@@ -81,7 +83,9 @@ impl Impairments {
                         *busy_until = at.max(*busy_until) + time(bytes) * ENTRY_SCALE;
                         *busy_until
                     }
-                    Size::Other(bytes) => at.max(*busy_until).min(at + BUFFER_DELAY) + time(bytes),
+                    Size::Other(bytes) | Size::First(bytes) => {
+                        at.max(*busy_until).min(at + BUFFER_DELAY) + time(bytes)
+                    }
                 };
             }
             let Some(delay) = self.delays.get(&hop).copied() else {
@@ -93,9 +97,11 @@ impl Impairments {
                 at += timeout;
                 timeout *= 2;
             }
-            let last = self.last_arrival.entry(hop).or_default();
-            *last = at.max(*last);
-            at = *last;
+            if !matches!(size, Size::First(_)) {
+                let last = self.last_arrival.entry(hop).or_default();
+                *last = at.max(*last);
+                at = *last;
+            }
         }
         at - now
     }

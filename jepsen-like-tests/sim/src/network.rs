@@ -249,14 +249,14 @@ impl Hub {
 
     /// Carries one message; false if it got lost.
     pub async fn carry(&self, from: Place, to: Place) -> bool {
-        self.carry_along(&[from, to], 0).await
+        self.carry_along(&[from, to], Size::Other(0)).await
     }
 
-    async fn carry_along(&self, path: &[Place], bytes: usize) -> bool {
+    async fn carry_along(&self, path: &[Place], size: Size) -> bool {
         match self.delivery() {
             Delivery::Lost => false,
             Delivery::Arrives(delay) => {
-                R::sleep(delay + self.extra_delay(path, Size::Other(bytes))).await;
+                R::sleep(delay + self.extra_delay(path, size)).await;
                 !self.is_cut(path)
             }
         }
@@ -274,9 +274,14 @@ impl Hub {
         if self.impair(|links| links.refuses(path, is_new)) {
             return None;
         }
-        if self.carry_along(path, bytes).await {
+        let size = if is_new {
+            Size::First(bytes)
+        } else {
+            Size::Other(bytes)
+        };
+        if self.carry_along(path, size).await {
             let response = serve().await;
-            if self.carry_along(&reversed(path), bytes).await {
+            if self.carry_along(&reversed(path), size).await {
                 return Some(response);
             }
         }
@@ -494,7 +499,7 @@ impl Network for Link {
             };
             hub.state.lock().listeners.remove(&(from, place));
             let path = hub.connect(from, place, false)?;
-            if !hub.admit(kind) || !hub.carry_along(&path, payload.len()).await {
+            if !hub.admit(kind) || !hub.carry_along(&path, Size::Other(payload.len())).await {
                 return std::future::pending().await;
             }
             let again = hub.conditions().duplicate_permille;
@@ -520,7 +525,7 @@ impl Network for Link {
             {
                 world.vote_answered(target.replica, &asked, answer);
             }
-            if !hub.carry_along(&reversed(&path), 0).await {
+            if !hub.carry_along(&reversed(&path), Size::Other(0)).await {
                 return std::future::pending().await;
             }
             answer
@@ -543,7 +548,7 @@ impl Network for Link {
         let (hub, from) = (self.hub.clone(), self.node);
         async move {
             let path = hub.connect(from, hub.place_of(target.replica).unwrap_or(CLIENTS), true)?;
-            if !hub.carry_along(&path, 0).await {
+            if !hub.carry_along(&path, Size::Other(0)).await {
                 return Err(NetworkError::Unreachable("no route".into()));
             }
             let (to, peer) = hub.find(target)?;
@@ -577,7 +582,7 @@ impl Network for Link {
                 Either::Left((answer, _)) => answer,
                 Either::Right((never, _)) => match never {},
             };
-            if !hub.carry_along(&reversed(&path), 0).await {
+            if !hub.carry_along(&reversed(&path), Size::Other(0)).await {
                 return Err(NetworkError::Unreachable("the answer got lost".into()));
             }
             answer.map_err(|_| NetworkError::Unreachable("connection reset".into()))?

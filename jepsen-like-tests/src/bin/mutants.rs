@@ -6,8 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use quorate_jepsen_like_tests::mutants::{
-    self, MUTANTS, Mutant, OPERATED, Operated, RULER_BUGS, SCENARIOS, SIMULATED, Simulated, TESTED, Tested,
-    Trial,
+    self, MUTANTS, Mutant, OPERATED, Operated, SCENARIOS, Simulated, TESTED, Tested, Trial,
 };
 
 const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N] [--list]
@@ -98,7 +97,7 @@ fn arguments() -> Result<Option<Arguments>> {
                 for mutant in &MUTANTS {
                     println!("{:28} {:22} {:?}", mutant.name, mutant.expected, mutant.scenario);
                 }
-                for bug in SIMULATED.iter().chain(&RULER_BUGS) {
+                for bug in mutants::all_simulated() {
                     println!("{:28} {:22} simulation", bug.name, bug.expected.join("|"));
                 }
                 for (name, scene, expected) in OPERATED {
@@ -125,7 +124,7 @@ fn arguments() -> Result<Option<Arguments>> {
         parsed.operated = OPERATED.iter().collect();
         parsed.tested = TESTED.iter().collect();
         parsed.only = MUTANTS.iter().collect();
-        parsed.simulated = SIMULATED.iter().chain(&RULER_BUGS).collect();
+        parsed.simulated = mutants::all_simulated().collect();
     }
     ensure!(
         parsed.clean == 0 || !parsed.only.is_empty(),

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 
 pub use operated::{OPERATED, Operated, operate};
-pub use simulated::{RULER_BUGS, SIMULATED, Simulated, find_simulated, simulate};
+pub use simulated::{Simulated, all_simulated, find_simulated, simulate};
 pub use table::{MUTANTS, Mutant, SCENARIOS, Scenario, TESTED, Tested, find};
 pub use tested::run_test;
 pub use verdict::Findings;

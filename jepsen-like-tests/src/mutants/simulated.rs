@@ -104,6 +104,28 @@ pub const SIMULATED: [Simulated; 30] = [
     bug("vote_not_fsynced", &["vote_lost", "voted_twice", "two_leaders"]),
 ];
 
+/// The planted bugs that take availability away while the network half works. They are tried on the simulation's named
+/// network cases.
+pub const NETWORK_BUGS: [Simulated; 7] = [
+    // AVL-1: a leader without a quorum goes on sending heartbeats, so the follower that hears them votes for nobody.
+    bug("heartbeats_without_quorum", &["unavailable"]),
+    // AVL-1: the response to a heartbeat counts only within the heartbeat interval.
+    bug("late_heartbeat_ignored", &["unavailable", "leader_unseated"]),
+    // AVL-2: the preferred node gets the leadership back whatever its links are.
+    bug(
+        "leadership_swings_back",
+        &["bad_leader", "leader_unseated", "unavailable"],
+    ),
+    // AVL-3: no node relays for a broken link.
+    bug("no_relay", &["unavailable"]),
+    // AVL-2: a leader stays although its links are much slower than those of the others.
+    bug("slow_leader_stays", &["bad_leader"]),
+    // AVL-1: followers wait no longer for a distant leader than for a near one.
+    bug("timeouts_ignore_round_trip", &["leader_unseated"]),
+    // AVL-2: a leader stays although no other node can connect to it.
+    bug("unreachable_leader_stays", &["unavailable"]),
+];
+
 /// The planted bugs of the rules group, which has a simulation of its own among the tests of its crate.
 pub const RULER_BUGS: [Simulated; 8] = [
     // An acknowledgement is confirmed before it is in the log.
@@ -124,9 +146,14 @@ pub const RULER_BUGS: [Simulated; 8] = [
     bug("table_takes_old_changes", &["told_twice", "untold"]),
 ];
 
+/// The planted bugs of all simulations.
+pub fn all_simulated() -> impl Iterator<Item = &'static Simulated> {
+    SIMULATED.iter().chain(&NETWORK_BUGS).chain(&RULER_BUGS)
+}
+
 /// The mutant of this name.
 pub fn find_simulated(name: &str) -> Option<&'static Simulated> {
-    SIMULATED.iter().chain(&RULER_BUGS).find(|bug| bug.name == name)
+    all_simulated().find(|bug| bug.name == name)
 }
 
 /// How many seeds may pass before a mutant is caught. Not a time: a seed runs alike on a slow machine and on a fast one.
@@ -138,8 +165,10 @@ pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
         return simulate_ruler(bug).await;
     }
     let began = Instant::now();
+    let is_of_network = NETWORK_BUGS.iter().any(|other| other.name == bug.name);
     let output = Command::new(program)
         .args(["--seeds", &format!("0..{SEEDS}"), "--json", "--no-shrink"])
+        .args(is_of_network.then_some("--network"))
         .env("QUORATE_MUTANT", bug.name)
         .stdin(Stdio::null())
         .kill_on_drop(true)

@@ -44,16 +44,13 @@ async fn check_suspects(peers: &Peers, uses_relays: bool) {
     }
 }
 
-/// One failure only raises a suspicion, because a lost packet may have caused it.
 async fn redial(peers: &Peers) {
     loop {
         next_round(REDIAL_INTERVAL).await;
-        let pings = peers.others().into_iter().map(|node| async move {
-            if !peers.ping(node, None).await {
-                peers.suspects().add(node);
-            }
-        });
-        futures_util::future::join_all(pings).await;
+        peers
+            .others()
+            .into_iter()
+            .for_each(|node| peers.suspects().add(node));
     }
 }
 
@@ -61,10 +58,10 @@ async fn redial(peers: &Peers) {
 async fn check_until_up(peers: &Peers, node: u64, uses_relays: bool) -> u64 {
     loop {
         let next = next_round(CHECK_INTERVAL);
-        let is_down = check_link(peers, node, uses_relays).await;
+        let works = check_link(peers, node, uses_relays).await;
         // This also bounds the checks of a peer whose link works, and whose requests fail for another reason.
         next.await;
-        if !is_down {
+        if works || peers.info(node).is_none() {
             return node;
         }
     }

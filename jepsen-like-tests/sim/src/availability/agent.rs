@@ -140,7 +140,7 @@ impl Agent {
         drop(R::spawn(async move {
             loop {
                 let began = R::now();
-                if !check_link(&*agent, node, agent.uses_relays).await {
+                if check_link(&*agent, node, agent.uses_relays).await {
                     agent.suspects.lock().remove(&node);
                     return;
                 }

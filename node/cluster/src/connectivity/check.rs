@@ -23,7 +23,7 @@ pub trait Prober: Sync {
     fn with_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T;
 }
 
-/// Tries a new connection to `node`, and looks for a relay if that fails. Returns whether the link is down.
+/// Tries a new connection to `node`, and looks for a relay if that fails. Returns whether the link needs no further check.
 pub async fn check_link(prober: &impl Prober, node: u64, uses_relays: bool) -> bool {
     let began = prober.now();
     let succeeded = prober.ping(node, None).await;
@@ -57,5 +57,5 @@ pub async fn check_link(prober: &impl Prober, node: u64, uses_relays: bool) -> b
         ),
         None => tracing::info!(node, "the link to a peer works again, and needs no relay"),
     }
-    is_down
+    succeeded && !is_down
 }

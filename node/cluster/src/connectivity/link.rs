@@ -9,6 +9,11 @@ use quorate_raft_log::MAX_ROUND_TRIP;
 
 /// The round trip is the lowest of this many probes, because a busy process delays single ones.
 const SAMPLES: usize = 3;
+/// A link is reported as slow after this many slow probes in a row. A lossy link has three now and then.
+const SLOW_SAMPLES: u32 = 5;
+/// While open connections respond, a link is down after this many new ones have failed in a row. A handshake that loses a
+/// packet may time out.
+const MAX_FAILED_DIALS: u32 = 3;
 /// A link's usual round trip is the lowest that it had in this period or in the one before.
 const USUAL_PERIOD: Duration = Duration::from_secs(3_600);
 /// Round trips that differ by less than this, beyond a factor of two, count as equal.
@@ -49,11 +54,6 @@ impl Observation {
     pub(super) fn is_usable(&self) -> bool {
         self.state != LinkState::Down || self.relay.is_some()
     }
-
-    /// Whether Raft can't rely on the link itself.
-    pub(super) fn is_broken(&self) -> bool {
-        self.state == LinkState::Down || self.round_trip.is_some_and(|time| time > MAX_ROUND_TRIP)
-    }
 }
 
 /// How long something that has failed has to work before it is trusted again. The time doubles with each relapse.
@@ -93,6 +93,10 @@ impl HoldDown {
 pub(super) struct Link {
     pub(super) seen: Observation,
     samples: VecDeque<Duration>,
+    last_response: Option<Duration>,
+    failed_dials: u32,
+    /// How often in a row the round trip was found too long.
+    times_slow: u32,
     /// The lowest round trips of the present and the previous [`USUAL_PERIOD`].
     lowest: [Duration; 2],
     period_began: Duration,
@@ -111,6 +115,9 @@ impl Link {
                 relay: None,
             },
             samples: VecDeque::new(),
+            last_response: None,
+            failed_dials: 0,
+            times_slow: 0,
             lowest: [Duration::MAX; 2],
             period_began: now,
             hold_down: HoldDown::default(),
@@ -122,6 +129,7 @@ impl Link {
         if self.seen.state == LinkState::Down {
             return;
         }
+        self.last_response = Some(now);
         self.hold_down.observe(true, now);
         if self.samples.len() == SAMPLES {
             self.samples.pop_front();
@@ -138,15 +146,30 @@ impl Link {
         self.seen.round_trip = Some(round_trip);
         let usual = self.lowest[0].min(self.lowest[1]);
         let is_slow = round_trip > MAX_ROUND_TRIP || is_much_longer(round_trip, usual);
+        self.times_slow = if is_slow {
+            self.times_slow.saturating_add(1)
+        } else {
+            0
+        };
+        let is_slow = self.times_slow > SLOW_SAMPLES - SAMPLES as u32;
         self.enter(if is_slow { LinkState::Slow } else { LinkState::Up }, began);
     }
 
     /// Notes whether a new connection could be made and used.
     pub(super) fn dialled(&mut self, succeeded: bool, began: Duration, now: Duration) {
+        self.failed_dials = if succeeded {
+            0
+        } else {
+            self.failed_dials.saturating_add(1)
+        };
+        if (1..MAX_FAILED_DIALS).contains(&self.failed_dials) && self.last_response > Some(began) {
+            return;
+        }
         let is_trusted = self.hold_down.observe(succeeded, now);
         if !succeeded {
             self.enter(LinkState::Down, began);
             self.samples.clear();
+            self.times_slow = 0;
             (self.seen.probed, self.seen.round_trip) = (began, None);
         } else if self.seen.state == LinkState::Down && (is_trusted || self.seen.relay.is_none()) {
             self.enter(LinkState::Up, began);
@@ -170,6 +193,6 @@ impl Link {
         let (Some(round_trip), Some(last)) = (self.seen.round_trip, self.samples.back()) else {
             return false;
         };
-        !is_much_longer(*last, round_trip)
+        !is_much_longer(*last, round_trip) && (self.times_slow == 0 || self.seen.state == LinkState::Slow)
     }
 }

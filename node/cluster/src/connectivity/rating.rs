@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_fault::mutant;
+use quorate_raft_log::MAX_ROUND_TRIP;
 
 use super::link::{LinkState, Observation, is_much_longer};
 use super::table::Connectivity;
@@ -95,18 +96,19 @@ impl Connectivity {
             // A broken link counts against this node only if the other end does with a third node what it can't do with
             // this one. So a dead or isolated node counts against nobody.
             let blamed = [
-                outgoing.filter(|own| is_outdone(own, thirds().filter_map(|third| link(third, other)))),
-                incoming.filter(|own| is_outdone(own, thirds().filter_map(|third| link(other, third)))),
+                outgoing
+                    .filter(|_| self.is_outdone((node, other), thirds().map(|third| (third, other)), now)),
+                incoming
+                    .filter(|_| self.is_outdone((other, node), thirds().map(|third| (other, third)), now)),
             ];
             for seen in blamed.into_iter().flatten() {
                 rating.broken_links += 1;
                 rating.cut_links += usize::from(!seen.is_usable());
             }
-            let both = || outgoing.into_iter().chain(incoming);
-            if !both().all(Observation::is_usable) {
+            if !outgoing.into_iter().chain(incoming).all(Observation::is_usable) {
                 rating.cut_off_from.insert(other);
             }
-            round_trips.extend(both().filter_map(|seen| seen.round_trip).min());
+            round_trips.extend(self.round_trip_between(node, other, now));
         }
         round_trips.sort_unstable();
         rating.round_trip = round_trips.get(round_trips.len().saturating_sub(1) / 2).copied();
@@ -115,14 +117,38 @@ impl Connectivity {
         }
         rating
     }
-}
 
-/// Whether a link is broken although one of `others` has worked at the same time. Nodes notice a crash or a restart
-/// at different moments, which must not look like a broken link.
-fn is_outdone<'a>(link: &Observation, mut others: impl Iterator<Item = &'a Observation>) -> bool {
-    let overlaps = |other: &Observation| {
-        link.state != LinkState::Down
-            || (other.probed > link.since + SAME_MOMENT && other.since < link.probed)
-    };
-    link.is_broken() && others.any(|other| !other.is_broken() && overlaps(other))
+    /// The lower of what the two nodes measure, because lost packets may delay several probes of one of them.
+    fn round_trip_between(&self, a: u64, b: u64, now: Duration) -> Option<Duration> {
+        let measured = [(a, b), (b, a)].map(|(from, to)| self.observation(from, to, now)?.round_trip);
+        measured.into_iter().flatten().min()
+    }
+
+    /// Whether a link is down, or too long for Raft.
+    fn is_broken(&self, (from, to): (u64, u64), seen: &Observation, now: Duration) -> bool {
+        let is_too_long = |round_trip: Option<Duration>| round_trip.is_some_and(|time| time > MAX_ROUND_TRIP);
+        seen.state == LinkState::Down
+            || (is_too_long(seen.round_trip) && is_too_long(self.round_trip_between(from, to, now)))
+    }
+
+    /// Whether a link is broken although one of `others` has worked at the same time. Nodes notice a crash or a restart
+    /// at different moments, which must not look like a broken link.
+    fn is_outdone(
+        &self,
+        link: (u64, u64),
+        mut others: impl Iterator<Item = (u64, u64)>,
+        now: Duration,
+    ) -> bool {
+        let observed = |(from, to)| self.observation(from, to, now);
+        let Some(broken) = observed(link).filter(|seen| self.is_broken(link, seen, now)) else {
+            return false;
+        };
+        let overlaps = |other: &Observation| {
+            broken.state != LinkState::Down
+                || (other.probed > broken.since + SAME_MOMENT && other.since < broken.probed)
+        };
+        others.any(|other| {
+            observed(other).is_some_and(|seen| !self.is_broken(other, seen, now) && overlaps(seen))
+        })
+    }
 }

@@ -256,3 +256,16 @@ fn a_link_that_flaps_keeps_its_relay() {
         "it has no relay"
     );
 }
+
+#[test]
+fn one_handshake_that_times_out_takes_no_link_down_while_open_connections_respond() {
+    let mut cluster = Cluster::new(2);
+    let began = cluster.now;
+    let table = cluster.table(1);
+    let downs = [0, 2_000, 4_000].map(|at| {
+        table.responded(2, began + ms(at + 500), began + ms(at + 650));
+        table.dialled(2, false, began + ms(at + 100), began + ms(at + 1_600));
+        table.is_down(2)
+    });
+    assert_eq!(downs, [false, false, true]);
+}
