@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::clock_anchor::{ClockAnchor, Comparison, MAX_CLOCK_SKEW_MS, Reading};
-use super::formation::hello;
+use super::hello::hello;
 use super::identity::Identity;
 use super::peers::Peers;
 use super::starts::{StartError, Starts};

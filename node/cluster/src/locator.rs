@@ -15,7 +15,7 @@ use quorate_proto::internal::{FindMemberRequest, FindMemberResponse};
 use quorate_runtime::next_round;
 use tonic::Status;
 
-use crate::formation::Binding;
+use crate::binding::Binding;
 use crate::peers::{Peers, Purpose, answer_within};
 
 const ROUND: Duration = Duration::from_millis(500);

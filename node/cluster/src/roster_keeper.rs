@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use crate::formation::Binding;
+use crate::binding::Binding;
 use crate::meta::{MetaMachine, MetaState};
 use crate::peers::Peers;
 use crate::roster::Roster;

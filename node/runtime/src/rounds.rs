@@ -41,7 +41,9 @@ mod tests {
         let first = next_round(period).deadline();
         tokio::task::yield_now().await;
         assert_eq!(next_round(period).deadline(), first);
-        assert!([first, first + period].contains(&next_round(2 * period).deadline()));
+        let longer = next_round(2 * period).deadline();
+        assert_eq!(until_multiple(round_time(longer), 2 * period), 2 * period);
+        assert!((first..=first + period).contains(&longer));
         assert_eq!(until_multiple(round_time(first), period), period);
     }
 

@@ -15,7 +15,7 @@ use tower::{Service as _, ServiceExt as _};
 
 use super::formation_tests::{Former, listeners};
 
-const CLUSTER: &str = "00112233445566778899aabbccddeeff";
+pub(super) const CLUSTER: &str = "00112233445566778899aabbccddeeff";
 
 /// Every method of the internal services but the question that a stranger is asked back, and those that check their
 /// callers themselves.
@@ -87,7 +87,7 @@ async fn without_certificates_a_node_is_asked_whether_it_calls() {
     two.stop.cancel();
 }
 
-fn tls(folder: &Path, node_id: u64) -> Arc<Tls> {
+pub(super) fn tls(folder: &Path, node_id: u64) -> Arc<Tls> {
     let config = Config {
         node_id,
         certificates_dir: Some(folder.to_owned()),

@@ -7,6 +7,8 @@ mod formation_tests;
 mod guard_tests;
 mod join;
 mod peer;
+#[cfg(test)]
+mod relay_tests;
 
 use anyhow::Context as _;
 use quorate_access::GrpcPort;

@@ -23,7 +23,7 @@ use tonic::transport::{Error, Server};
 
 pub use dial::{connect, connect_to_join};
 pub use raft::RaftService;
-pub use relay::RelayService;
+pub use relay::{MAX_TUNNELS, RelayService};
 
 /// How long a stopping server waits for open connections.
 const DRAIN: Duration = Duration::from_millis(200);

@@ -230,3 +230,53 @@ fn a_leader_whose_openraft_waits_for_its_disk_is_replaced_before_the_disk_counts
         cluster.shutdown().await;
     });
 }
+
+/// An older release refuses node heartbeats, and a busy one may do so only after the leader has stopped waiting.
+#[test]
+fn peers_that_have_never_answered_a_node_heartbeat_get_those_of_the_group() {
+    SimRuntime::with_seed(1).block_on(async {
+        let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
+        cluster.hub.lose(&[NODE_HEARTBEAT]);
+        let leader = form_and_rest(&mut cluster).await;
+        let state = || {
+            (
+                cluster.group(leader).status().term,
+                cluster.hub.recorded(PRE_VOTE).len(),
+            )
+        };
+        let before = state();
+        Rt::sleep(30 * BEAT).await;
+        assert_eq!((state(), cluster.group(leader).quorum_lost()), (before, None));
+        cluster.shutdown().await;
+    });
+}
+
+#[test]
+fn a_lease_that_was_renewed_from_node_heartbeats_ends_with_their_confirmations() {
+    SimRuntime::with_seed(1).block_on(async {
+        let (cluster, leader) = quiescent().await;
+        let (group, lease) = (
+            cluster.group(leader),
+            Duration::from_millis(cluster.config.election_timeout_max_ms),
+        );
+        let appends = async || {
+            let before = group.last_position();
+            assert!(group.propose_within("x".into(), SOON).await.is_err());
+            group.last_position() > before
+        };
+        let heartbeats = cluster.hub.recorded(NODE_HEARTBEAT).len();
+        while cluster.hub.recorded(NODE_HEARTBEAT).len() == heartbeats {
+            Rt::sleep(SOON).await;
+        }
+        Rt::sleep(SOON).await;
+        cluster.hub.isolate(leader);
+        Rt::sleep(lease - 10 * SOON).await;
+        assert!(appends().await, "the confirmations still hold");
+        Rt::sleep(10 * SOON).await;
+        assert!(
+            !appends().await,
+            "openraft's lease has only just begun, but they have expired"
+        );
+        cluster.shutdown().await;
+    });
+}

@@ -227,7 +227,13 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
             return Err(("bad_leader", state));
         }
         let settled = *settled_term.get_or_insert(term().unwrap_or(0));
-        if term() != Some(settled) && !matches!(case.trouble, Trouble::Flapping(_)) {
+        let later_terms = match case.trouble {
+            Trouble::Flapping(_) => u64::MAX,
+            // The leader that has ended the outage may still give way to a better one.
+            Trouble::Lost(_) | Trouble::Refused(_) => 1,
+            _ => 0,
+        };
+        if term() > Some(settled.saturating_add(later_terms)) {
             return Err(("leader_unseated", format!("{state}; term {settled} is over")));
         }
         // Longer than a lease, so that heartbeats have to renew that.

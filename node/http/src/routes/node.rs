@@ -327,8 +327,9 @@ pub(super) fn operation() -> Section {
             .describe("Check that the node can serve requests", 200, LINE)
             .also_below("/alertmanager")
             .details(
-"A node that is not ready returns 503, with a line for each thing that it waits for. With `?exclude=quorum`, a \
-                 node that has caught up once stays ready while the cluster has no quorum.",
+"A node is ready while it can write to every shard and read it linearizably. Otherwise it returns 503, with a \
+                 line for each thing that it waits for. With `?exclude=quorum`, a node that has caught up once stays ready \
+                 while shards have no quorum.",
 )
             .errors(&[503]),
         route(&[Get], "/metrics", admin::metrics)

@@ -1,0 +1,298 @@
+//! The cluster that a node's data directory belongs to.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use quorate_fault::mutant;
+use quorate_proto::internal::{FoundRequest, HelloRequest, HelloResponse};
+use quorate_raft_log::LogKey;
+
+use super::identity::{DataDir, Identity, IdentityError};
+use super::level;
+use super::meta::FIRST_RESTORED_REPLICA;
+use super::pending_join::PendingJoin;
+use super::starts::{StartError, Starts};
+
+/// The data directory and what it is bound to, shared with the gRPC service that peers call.
+#[derive(Debug)]
+pub struct Binding {
+    dir: Arc<DataDir>,
+    identity: Mutex<Option<Identity>>,
+    starts: Arc<Starts>,
+    own: u64,
+    /// Whether a founding has to restore a backup.
+    restores: AtomicBool,
+}
+
+impl Binding {
+    /// Reads the identity and the starts of a locked data directory.
+    pub fn open(dir: DataDir, own: u64) -> Result<Arc<Binding>, StartError> {
+        let dir = Arc::new(dir);
+        let identity = dir.identity(own)?;
+        let starts = Arc::new(Starts::open(dir.clone())?);
+        if let Some(identity) = &identity {
+            PendingJoin::forget(&dir)?;
+            starts.bound_to(identity);
+        }
+        Ok(Arc::new(Binding {
+            dir,
+            identity: Mutex::new(identity),
+            starts,
+            own,
+            restores: AtomicBool::new(false),
+        }))
+    }
+
+    /// From now on, this node takes part only in a founding that restores a backup.
+    pub fn expect_restore(&self) {
+        self.restores.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn expects_restore(&self) -> bool {
+        self.restores.load(Ordering::Relaxed)
+    }
+
+    /// The starts of this node and its peers.
+    pub fn starts(&self) -> &Arc<Starts> {
+        &self.starts
+    }
+
+    /// What the node is bound to.
+    pub fn identity(&self) -> Option<Identity> {
+        self.identity.lock().clone()
+    }
+
+    /// The data directory.
+    pub fn dir(&self) -> &DataDir {
+        &self.dir
+    }
+
+    /// Answers a peer's `Hello`.
+    pub fn hello(&self, request: &HelloRequest, now_ms: i64) -> HelloResponse {
+        let identity = self.identity.lock();
+        let founding = identity.as_ref().and_then(|i| i.founding.as_ref());
+        HelloResponse {
+            node_id: self.own,
+            cluster_id: identity
+                .as_ref()
+                .map(|i| i.cluster_id.clone())
+                .unwrap_or_default(),
+            now_ms,
+            awaiting_caller: founding.is_some_and(|f| !f.bound.contains(&request.node_id)),
+            version: env!("CARGO_PKG_VERSION").into(),
+            highest_level: level::HIGHEST,
+            origin: identity.as_ref().map(|i| i.origin.clone()).unwrap_or_default(),
+            starts: self.starts.report(request),
+            ..HelloResponse::default()
+        }
+    }
+
+    /// Binds an empty node to the founder's cluster. It is idempotent. `Err` says why it is refused.
+    pub fn found(&self, request: &FoundRequest) -> Result<(), String> {
+        let mut identity = self.identity.lock();
+        if let Some(bound) = identity.as_ref() {
+            if bound.is_of(&request.cluster_id, &request.origin) {
+                return Ok(());
+            }
+            return Err(format!(
+                "node {} belongs to cluster {} already",
+                self.own, bound.cluster_id
+            ));
+        }
+        self.dir.check_empty().map_err(|e| e.to_string())?;
+        let meta_replicas: Vec<_> = request
+            .meta_replicas
+            .iter()
+            .map(|m| (m.node, m.replica))
+            .collect();
+        let Some(own) = meta_replicas.iter().find(|(node, _)| *node == self.own) else {
+            return Err(format!(
+                "the founder's peers list lacks node {}; make the lists equal",
+                self.own
+            ));
+        };
+        if (own.1 >= FIRST_RESTORED_REPLICA) != self.expects_restore() {
+            return Err(format!(
+                "only one of nodes {} and {} has restore_from; stop all nodes, empty their data directories, and give \
+                 all of them the key or none",
+                request.founder, self.own
+            ));
+        }
+        let new = Identity {
+            cluster_id: request.cluster_id.clone(),
+            origin: request.origin.clone(),
+            node_id: self.own,
+            meta_replica: Some(own.1),
+            meta_replicas,
+            founding: None,
+            database: false,
+        };
+        self.dir.bind(&new).map_err(|e| e.to_string())?;
+        self.starts.bound_to(&new);
+        *identity = Some(new);
+        Ok(())
+    }
+
+    /// `Err` when the database should be in `dir` and is not.
+    pub fn database_expected(&self, dir: &Path) -> Result<(), IdentityError> {
+        let expected = self.identity.lock().as_ref().is_some_and(|i| i.database);
+        let found = std::fs::metadata(dir.join("CURRENT")).is_ok();
+        match expected && !found {
+            true => Err(IdentityError::DatabaseLost {
+                dir: self.dir.path().to_path_buf(),
+                database: dir.to_path_buf(),
+            }),
+            false => Ok(()),
+        }
+    }
+
+    /// Notes that the database exists, before anything in it counts. `stored` are the replicas that it has logs of.
+    pub fn database_created(&self, stored: &[LogKey]) -> Result<(), IdentityError> {
+        // A node that has just joined gets ids from its meta replica's upwards. Its own cluster gave it only lower ones.
+        let joined = self
+            .identity()
+            .filter(|i| !i.database)
+            .and_then(|i| i.meta_replica);
+        let is_reused = |first| stored.iter().any(|log| log.replica >= first);
+        if joined.is_some_and(is_reused) && !mutant!("founds_over_data") {
+            let dir = self.dir.path().to_path_buf();
+            return Err(IdentityError::OtherDatabase { dir });
+        }
+        self.update(|identity| identity.database = true)
+    }
+
+    /// Changes the identity of a bound node durably.
+    pub fn update(&self, change: impl FnOnce(&mut Identity)) -> Result<(), IdentityError> {
+        let mut identity = self.identity.lock();
+        if let Some(known) = identity.as_mut() {
+            let mut new = known.clone();
+            change(&mut new);
+            self.dir.bind(&new)?;
+            *known = new;
+        }
+        Ok(())
+    }
+
+    /// `Err` if the directory has data and is still not bound. The founder may have bound it since it was asked.
+    pub(crate) fn check_empty(&self) -> Result<(), IdentityError> {
+        match *self.identity.lock() {
+            Some(_) => Ok(()),
+            None => self.dir.check_empty(),
+        }
+    }
+
+    /// Binds unless the founder was faster. Returns the identity that is in force now.
+    pub(crate) fn bind_if_empty(&self, new: Identity) -> Result<Identity, IdentityError> {
+        let mut identity = self.identity.lock();
+        if let Some(bound) = identity.as_ref() {
+            return Ok(bound.clone());
+        }
+        self.dir.bind(&new)?;
+        self.starts.bound_to(&new);
+        *identity = Some(new.clone());
+        Ok(new)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::internal::MetaReplica;
+
+    use super::*;
+    use crate::identity::Founding;
+
+    fn binding(dir: &std::path::Path, own: u64) -> Arc<Binding> {
+        Binding::open(DataDir::open(dir).unwrap(), own).unwrap()
+    }
+
+    fn from(node_id: u64) -> HelloRequest {
+        HelloRequest {
+            node_id,
+            ..HelloRequest::default()
+        }
+    }
+
+    fn found(cluster: &str) -> FoundRequest {
+        let meta_replicas = (1..=3).map(|n| MetaReplica { node: n, replica: n }).collect();
+        FoundRequest {
+            cluster_id: cluster.into(),
+            origin: String::new(),
+            founder: 1,
+            meta_replicas,
+        }
+    }
+
+    #[test]
+    fn an_empty_node_is_bound_once_and_for_one_cluster() {
+        let tmp = tempfile::tempdir().unwrap();
+        {
+            let node = binding(tmp.path(), 2);
+            assert_eq!(node.hello(&from(1), 5).cluster_id, "");
+            node.found(&found("a")).unwrap();
+            node.found(&found("a")).unwrap();
+            assert!(
+                node.found(&found("b"))
+                    .unwrap_err()
+                    .contains("belongs to cluster a")
+            );
+        }
+        let reopened = binding(tmp.path(), 2);
+        assert_eq!(reopened.identity().unwrap().meta_replica, Some(2));
+        assert_eq!(reopened.hello(&from(1), 5).cluster_id, "a");
+    }
+
+    #[test]
+    fn a_founder_binds_no_directory_with_data() {
+        let tmp = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(tmp.path().join("db/journal")).unwrap();
+        let refused = binding(tmp.path(), 2).found(&found("a")).unwrap_err();
+        assert!(refused.contains("has a database but no IDENTITY"), "{refused}");
+    }
+
+    #[test]
+    fn a_node_that_joins_opens_no_old_log_under_a_new_id() {
+        let tmp = tempfile::tempdir().unwrap();
+        let node = binding(tmp.path(), 2);
+        let joined = Identity {
+            node_id: 2,
+            meta_replica: Some(1_009),
+            ..Identity::default()
+        };
+        node.bind_if_empty(joined).unwrap();
+        let log = |replica| [LogKey { group: 1, replica }];
+        assert!(node.database_created(&log(1_010)).is_err());
+        node.database_created(&log(1_008)).unwrap();
+        node.database_created(&log(1_010)).unwrap();
+    }
+
+    #[test]
+    fn a_founder_awaits_only_whom_it_has_not_bound() {
+        let tmp = tempfile::tempdir().unwrap();
+        let node = binding(tmp.path(), 1);
+        let identity = Identity {
+            cluster_id: "a".into(),
+            origin: String::new(),
+            node_id: 1,
+            meta_replica: Some(1),
+            meta_replicas: vec![(1, 1), (2, 2), (3, 3)],
+            founding: Some(Founding { bound: vec![1, 2] }),
+            database: true,
+        };
+        node.bind_if_empty(identity).unwrap();
+        assert!(node.hello(&from(3), 0).awaiting_caller);
+        assert!(!node.hello(&from(2), 0).awaiting_caller);
+    }
+
+    #[test]
+    fn a_node_missing_from_the_founders_list_is_not_bound() {
+        let tmp = tempfile::tempdir().unwrap();
+        assert!(
+            binding(tmp.path(), 9)
+                .found(&found("a"))
+                .unwrap_err()
+                .contains("lacks node 9")
+        );
+    }
+}

@@ -1,0 +1,126 @@
+//! `Hello`, with which nodes find each other, probe their links, and exchange what each knows of the cluster.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_proto::NODE_ID_HEADER;
+use quorate_proto::internal::peer_client::PeerClient;
+use quorate_proto::internal::{HelloRequest, HelloResponse, NodeAddress};
+use tonic::metadata::MetadataMap;
+
+use super::binding::Binding;
+use super::connectivity::SUSPECT_AFTER;
+use super::level;
+use super::peers::{Peers, Purpose, answer_within, now};
+use super::roster::Roster;
+
+/// The time for a call that a peer answers without its disk.
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Notifies every peer that this node is stopping, so that none gives it leadership any more.
+pub async fn announce_shutdown(peers: &Arc<Peers>) {
+    peers.leave();
+    let calls = peers.others().into_iter().map(|node| async move {
+        // A peer that doesn't answer can't hand leadership to this node either.
+        let _ = tokio::time::timeout(GOODBYE_TIMEOUT, hello(peers, node)).await;
+    });
+    futures_util::future::join_all(calls).await;
+}
+
+/// Asks one peer who it is.
+pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Status> {
+    // A node that is too old for all other calls gets this one, so that its upgrade is noticed.
+    let channel = peers.dial(node, Purpose::Read)?;
+    let own = peers.own_address();
+    let request = HelloRequest {
+        node_id: own.node_id,
+        cluster_id: peers.cluster_id().unwrap_or_default().to_string(),
+        leaving: peers.leaving(),
+        all_starts: !peers.is_admitted(node),
+        roster_index: peers.roster_index(),
+        grpc: own.grpc,
+        start_count: own.start_count,
+        missing: peers.missing(),
+        connectivity: Some(peers.own_report()),
+    };
+    let (began, mut client) = (now(), PeerClient::new(channel));
+    let mut call = std::pin::pin!(answer_within(
+        CALL_TIMEOUT,
+        client.hello(peers.request(request, Some(CALL_TIMEOUT)))
+    ));
+    let reply = match tokio::time::timeout(SUSPECT_AFTER, &mut call).await {
+        Ok(reply) => reply,
+        Err(_) => {
+            peers.suspects().add(node);
+            call.await
+        }
+    };
+    let reply = reply.inspect_err(|refusal| {
+        peers.suspects().add(node);
+        peers.note_refusal(refusal);
+        peers.note_found(node, false);
+    })?;
+    let reply = reply.into_inner();
+    let is_of_cluster = peers.cluster_id().is_some() && peers.may_belong_to(&reply.cluster_id, &reply.origin);
+    peers.note_found(node, is_of_cluster && reply.node_id == node);
+    // Another node may have taken over the address.
+    if reply.node_id != node {
+        peers.suspects().add(node);
+        return Ok(reply);
+    }
+    if reply.cluster_id.is_empty() || peers.may_belong_to(&reply.cluster_id, &reply.origin) {
+        peers.answered(node);
+    }
+    peers.note_release(node, &reply.version, reply.highest_level.max(level::FIRST));
+    peers.note_authority(node, reply.has_authority);
+    if is_of_cluster {
+        peers.note_response(node, began);
+        peers.note_led(node, reply.led.clone());
+        peers.note_report(node, reply.connectivity.as_ref());
+        peers.note_setup(node, reply.local_setup.clone().into_iter().collect());
+        for address in &reply.addresses {
+            peers.note_relayed_address(address);
+        }
+        // The roster of a peer that isn't admitted may be from a history that the cluster has lost.
+        if peers.is_admitted(node)
+            && let Ok(roster) = Roster::decode(&reply.roster)
+        {
+            peers.adopt(roster);
+        }
+    }
+    Ok(reply)
+}
+
+/// Notes what the sender of a `Hello` says of itself. The transport has verified that it is the node that `metadata` names.
+pub fn note_greeting(peers: &Peers, request: &HelloRequest, metadata: &MetadataMap) {
+    let node = metadata.get(NODE_ID_HEADER);
+    let node = node.and_then(|node| node.to_str().ok()?.parse().ok());
+    if node == Some(request.node_id) && peers.is_from_own_cluster(metadata) {
+        peers.note_address(NodeAddress {
+            node_id: request.node_id,
+            grpc: request.grpc.clone(),
+            start_count: request.start_count,
+        });
+    }
+    if let Ok(node) = peers.caller(metadata) {
+        peers.note_leaving(node, request.leaving);
+        peers.note_report(node, request.connectivity.as_ref());
+    }
+}
+
+/// Answers a peer's `Hello`, with the roster if the peer's is older, and the addresses of the nodes that it misses.
+pub fn answer_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, now_ms: i64) -> HelloResponse {
+    let newer = peers
+        .roster()
+        .filter(|roster| roster.index > request.roster_index);
+    HelloResponse {
+        roster: newer.map(|roster| roster.encode()).unwrap_or_default().into(),
+        has_authority: peers.has_authority(peers.own()),
+        addresses: peers.told_addresses(&request.missing),
+        local_setup: peers.own_setup().into_iter().collect(),
+        connectivity: Some(peers.own_report()),
+        led: peers.own_led(),
+        ..binding.hello(request, now_ms)
+    }
+}

@@ -1,0 +1,126 @@
+//! Connections through a third node (AVL-3).
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_access::{Authority, Tls};
+use quorate_cluster::{LinkState, Purpose, hello, monitor_links};
+use quorate_proto::internal::TunnelFrame;
+use quorate_proto::internal::relay_client::RelayClient;
+use quorate_proto::{ErrorCode, code_of};
+use quorate_transport::MAX_TUNNELS;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::{JoinHandle, JoinSet};
+use tokio_stream::StreamExt as _;
+use tonic::{Status, Streaming};
+
+use super::formation_tests::{Former, listeners};
+use super::guard_tests::{CLUSTER, tls};
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// Three nodes, of which the first reaches the second through a proxy. Aborting its task cuts that link.
+async fn cluster(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) -> (Vec<Former>, JoinHandle<()>) {
+    let (listeners, nodes) = listeners(3).await;
+    let (proxy, mut through_proxy) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), nodes.clone());
+    let target = std::mem::replace(
+        &mut through_proxy[1].grpc,
+        proxy.local_addr().unwrap().to_string(),
+    );
+    let proxy = tokio::spawn(async move {
+        let mut connections = JoinSet::new();
+        loop {
+            let mut near = proxy.accept().await.unwrap().0;
+            let mut far = TcpStream::connect(&target).await.unwrap();
+            connections.spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
+        }
+    });
+    let start = |(id, listener): (u64, _)| {
+        let nodes = if id == 1 { &through_proxy } else { &nodes };
+        Former::start_with(&dir.join(id.to_string()), id, listener, nodes, tls(id))
+    };
+    let formers: Vec<Former> = (1..).zip(listeners).map(start).collect();
+    futures_util::future::join_all(formers.iter().map(Former::form)).await;
+    (formers, proxy)
+}
+
+async fn a_cut_link_gets_a_relay(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) {
+    let (nodes, proxy) = cluster(dir, tls).await;
+    let (one, three) = (&nodes[0].peers, &nodes[2].peers);
+    tokio::spawn(monitor_links(one.clone(), true));
+    proxy.abort();
+    assert!(proxy.await.is_err());
+    let relayed = async {
+        let mut rounds = tokio::time::interval(Duration::from_millis(100));
+        while !hello(one, 2).await.is_ok_and(|response| response.node_id == 2) {
+            hello(three, 2).await.unwrap();
+            hello(one, 3).await.unwrap();
+            rounds.tick().await;
+        }
+    };
+    tokio::time::timeout(LIMIT, relayed).await.unwrap();
+    // Node 2 has it from the greeting that came through the relay.
+    let links = nodes[1].peers.links();
+    let link = links.iter().find(|link| (link.from, link.to) == (1, 2)).unwrap();
+    assert_eq!((link.state, link.relay), (LinkState::Down, Some(3)));
+    nodes.iter().for_each(|node| node.stop.cancel());
+}
+
+#[tokio::test]
+async fn a_cut_link_gets_a_relay_without_certificates() {
+    let tmp = tempfile::tempdir().unwrap();
+    a_cut_link_gets_a_relay(tmp.path(), |_| Arc::new(Tls::none())).await;
+}
+
+#[tokio::test]
+async fn a_cut_link_gets_a_relay_and_its_ends_show_their_own_certificates() {
+    let (tmp, mut authority) = (tempfile::tempdir().unwrap(), Authority::new(CLUSTER).unwrap());
+    let folder = |node: u64| tmp.path().join(format!("node-{node}"));
+    for node in 1..=3 {
+        let issued = authority.node(node, &[], 1).unwrap();
+        authority.save_issued(&issued, &folder(node)).unwrap();
+    }
+    a_cut_link_gets_a_relay(tmp.path(), |node| tls(&folder(node), node)).await;
+}
+
+/// Opens a tunnel from `node` through node 3.
+async fn tunnel(node: &Former, to: u64) -> Result<Streaming<TunnelFrame>, Status> {
+    let first = TunnelFrame {
+        to,
+        ..TunnelFrame::default()
+    };
+    let frames = tokio_stream::iter([first]).chain(tokio_stream::pending());
+    let mut relay = RelayClient::new(node.peers.channel(3, Purpose::Log)?);
+    Ok(relay.tunnel(node.peers.request(frames, None)).await?.into_inner())
+}
+
+#[tokio::test]
+async fn a_relay_connects_only_to_third_members_and_up_to_its_limit() {
+    let tmp = tempfile::tempdir().unwrap();
+    let (nodes, _proxy) = cluster(tmp.path(), |_| Arc::new(Tls::none())).await;
+    for to in [0, 1, 3, 4] {
+        let refused = tunnel(&nodes[0], to).await.unwrap_err();
+        assert_eq!(
+            refused.message(),
+            format!("node {to} is not a third member of this cluster")
+        );
+    }
+    let mut tunnels = Vec::new();
+    for (node, to) in [(0, 2), (1, 1)].into_iter().cycle().take(MAX_TUNNELS) {
+        tunnels.push(tunnel(&nodes[node], to).await.unwrap());
+    }
+    let refused = tunnel(&nodes[0], 2).await.unwrap_err();
+    assert_eq!(code_of(&refused), ErrorCode::Overloaded);
+    assert!(refused.message().contains("relays 128 connections"), "{refused}");
+    hello(&nodes[0].peers, 3).await.unwrap();
+
+    tunnels.clear();
+    let freed = async {
+        while tunnel(&nodes[0], 2).await.is_err() {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(LIMIT, freed).await.unwrap();
+    nodes.iter().for_each(|node| node.stop.cancel());
+}
