@@ -11,8 +11,9 @@ use quorate_proto::internal::relay_client::RelayClient;
 use quorate_proto::{ErrorCode, code_of};
 use quorate_transport::MAX_TUNNELS;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc::Sender;
 use tokio::task::{JoinHandle, JoinSet};
-use tokio_stream::StreamExt as _;
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::formation_tests::{Former, listeners};
@@ -84,15 +85,16 @@ async fn a_cut_link_gets_a_relay_and_its_ends_show_their_own_certificates() {
     a_cut_link_gets_a_relay(tmp.path(), |node| tls(&folder(node), node)).await;
 }
 
-/// Opens a tunnel from `node` through node 3.
-async fn tunnel(node: &Former, to: u64) -> Result<Streaming<TunnelFrame>, Status> {
-    let first = TunnelFrame {
-        to,
-        ..TunnelFrame::default()
-    };
-    let frames = tokio_stream::iter([first]).chain(tokio_stream::pending());
-    let mut relay = RelayClient::new(node.peers.channel(3, Purpose::Log)?);
-    Ok(relay.tunnel(node.peers.request(frames, None)).await?.into_inner())
+/// Opens a tunnel from `node` through node 3. It lasts as long as the sender.
+async fn tunnel(node: &Former, to: u64) -> Result<(Sender<TunnelFrame>, Streaming<TunnelFrame>), Status> {
+    let (sender, frames) = tokio::sync::mpsc::channel(1);
+    let data = Default::default();
+    sender.send(TunnelFrame { to, data }).await.unwrap();
+    let request = node.peers.request(ReceiverStream::new(frames), None);
+    let response = RelayClient::new(node.peers.channel(3, Purpose::Log)?)
+        .tunnel(request)
+        .await?;
+    Ok((sender, response.into_inner()))
 }
 
 #[tokio::test]
@@ -115,12 +117,10 @@ async fn a_relay_connects_only_to_third_members_and_up_to_its_limit() {
     assert!(refused.message().contains("relays 128 connections"), "{refused}");
     hello(&nodes[0].peers, 3).await.unwrap();
 
-    tunnels.clear();
-    let freed = async {
-        while tunnel(&nodes[0], 2).await.is_err() {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(LIMIT, freed).await.unwrap();
+    let (sender, mut frames) = tunnels.pop().unwrap();
+    drop(sender);
+    let ended = async { while frames.message().await.unwrap().is_some() {} };
+    tokio::time::timeout(LIMIT, ended).await.unwrap();
+    tunnel(&nodes[0], 2).await.unwrap();
     nodes.iter().for_each(|node| node.stop.cancel());
 }

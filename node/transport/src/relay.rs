@@ -15,6 +15,7 @@ use quorate_proto::internal::relay_server::Relay;
 use quorate_proto::{ErrorCode, status};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, DuplexStream};
 use tokio::sync::Semaphore;
+use tokio_util::task::AbortOnDropHandle;
 use tonic::{Request, Response, Status, Streaming};
 
 /// The tunnels that a node relays at a time. A broken link takes up to six each way.
@@ -102,11 +103,10 @@ impl Relay for RelayService {
             Status::unavailable(format!("node {own} can't connect to node {to}: {error}"))
         })?;
         let (reader, writer) = connection.into_split();
-        let copying = tokio::spawn(write_frames(frames, writer));
-        // A target that is frozen would otherwise keep the task and its socket after the caller has gone.
-        let tunnel = (permit, tokio_util::task::AbortOnDropHandle::new(copying));
-        let frames = frames_of(reader).map(move |frame| {
-            let _while_it_lasts = &tunnel;
+        // The tunnel ends with either direction, because a frozen target would never close its own.
+        let copying = AbortOnDropHandle::new(tokio::spawn(write_frames(frames, writer)));
+        let frames = frames_of(reader).take_until(copying).map(move |frame| {
+            let _while_it_lasts = &permit;
             Ok(frame)
         });
         Ok(Response::new(frames.boxed()))
