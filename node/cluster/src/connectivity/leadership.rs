@@ -86,7 +86,14 @@ impl LeaderChoice {
             let drawback = own.drawback(&rival.rating).filter(|_| is_able);
             rival.better_since = drawback.map(|_| rival.better_since.unwrap_or(now));
             let better_for = now.saturating_sub(rival.better_since.unwrap_or(now));
-            rival.outdoes_by = drawback.filter(|drawback| better_for >= min_lead_time(*drawback));
+            let is_trusted = |drawback| match drawback {
+                Drawback::CutOff => true,
+                // Relays keep the group working, and two nodes may be blamed in turn for a narrow link to a third.
+                Drawback::BrokenLinks => rival.is_steady,
+                Drawback::FailingSources | Drawback::SlowLinks => rival.hold_down.has_worked_lately(now),
+            };
+            rival.outdoes_by =
+                drawback.filter(|drawback| better_for >= min_lead_time(*drawback) && is_trusted(*drawback));
         }
     }
 
@@ -119,7 +126,7 @@ impl LeaderChoice {
         let is_better = |node: &&u64| {
             with_quorum(node).is_some_and(|rival| match rival.outdoes_by {
                 Some(Drawback::CutOff) => true,
-                Some(_) => rival.is_steady && !group.last_resorts.contains(node),
+                Some(_) => !group.last_resorts.contains(node),
                 None => false,
             })
         };

@@ -86,6 +86,11 @@ impl HoldDown {
             worked_for >= Self::TIME.ceiling(self.relapses) || mutant!("leadership_swings_back");
         self.is_trusted
     }
+
+    /// Whether it has worked for as long as it would have to without a relapse.
+    pub(super) fn has_worked_lately(&self, now: Duration) -> bool {
+        (self.good_since).is_some_and(|since| now.saturating_sub(since) >= Self::TIME.ceiling(0))
+    }
 }
 
 /// This node's link to one peer.

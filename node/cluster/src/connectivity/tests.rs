@@ -269,3 +269,19 @@ fn one_handshake_that_times_out_takes_no_link_down_while_open_connections_respon
     });
     assert_eq!(downs, [false, false, true]);
 }
+
+#[test]
+fn a_slow_node_gives_way_also_to_nodes_that_it_has_often_lost() {
+    let mut cluster = Cluster::new(3);
+    for _ in 0..6 {
+        cluster.set_all(1, None);
+        cluster.run(2);
+        cluster.links.clear();
+        cluster.seconds_until(|now| now.handover(1, 2) == Some(Handover::Preferred(2)));
+    }
+    cluster.set_all(1, None);
+    cluster.run(2);
+    cluster.set_all(1, Some(ms(100)));
+    let gives_way = Some(Handover::GiveWay(2, Drawback::SlowLinks));
+    assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 6);
+}
