@@ -8,6 +8,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
+use quorate_backoff::Backoff;
 
 use crate::cluster::Node;
 use crate::history::{Action, Recorder, Stage};
@@ -22,7 +23,7 @@ const FIRST_WRITER: u32 = 900;
 const SERIES: u32 = 50;
 const PACE: Duration = Duration::from_millis(100);
 /// Prometheus's first and longest backoff, if the response has no `Retry-After`.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(30), Duration::from_secs(5));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(30), Duration::from_secs(5));
 /// How long it may take until a batch is accepted.
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
 
@@ -128,7 +129,7 @@ fn deliver(http: &Http, batch: Batch, recorder: &Recorder, seen: &mut Seen) -> R
         );
     };
     let began = Instant::now();
-    let mut wait = BACKOFF.0;
+    let mut failures = 0;
     loop {
         ensure!(
             began.elapsed() < WAIT_LIMIT,
@@ -157,8 +158,8 @@ fn deliver(http: &Http, batch: Batch, recorder: &Recorder, seen: &mut Seen) -> R
             }
             Err(error) => note(Stage::Info, Some(format!("{error:#}"))),
         }
-        std::thread::sleep(told.map_or(wait, Duration::from_secs));
-        wait = (wait * 2).min(BACKOFF.1);
+        failures += 1;
+        std::thread::sleep(told.map_or(BACKOFF.ceiling(failures), Duration::from_secs));
     }
 }
 

@@ -7,14 +7,14 @@ use anyhow::Context as _;
 use bytes::Bytes;
 use http::header::RETRY_AFTER;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use quorate_backoff::Backoff;
 use quorate_outgoing::{Client, Error, HttpConfig, MaskedUrl, Request};
 
 use crate::import::progress::warn;
 
-/// Attempts per request before the export fails. The pauses between them add up to a minute.
+/// Attempts per request before the export fails. The pauses between them add up to between one and two minutes.
 const MAX_ATTEMPTS: u32 = 10;
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-const LONGEST_PAUSE: Duration = Duration::from_secs(15);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
 /// The longest `Retry-After` that is honoured.
 const LONGEST_WAIT: Duration = Duration::from_secs(300);
 /// The minimum timeout of a request.
@@ -74,7 +74,7 @@ impl Receiver {
     /// returns `false`.
     pub(super) async fn send(&mut self, request: &[u8], in_doubt: &mut bool) -> anyhow::Result<bool> {
         let body = Bytes::from(snap::raw::Encoder::new().compress_vec(request)?);
-        let (mut pause, mut attempts) = (FIRST_PAUSE, 1);
+        let mut retries = BACKOFF.retries();
         loop {
             let (error, wait) = match self.post(body.clone()).await {
                 Ok(()) => {
@@ -92,12 +92,12 @@ impl Receiver {
                     (error, wait)
                 }
             };
-            if attempts == MAX_ATTEMPTS {
+            let pause = retries.next_pause();
+            if retries.failures() == MAX_ATTEMPTS {
                 return Err(error).with_context(|| format!("failed after {MAX_ATTEMPTS} attempts"));
             }
             warn(format_args!("{error:#}; trying again"));
             tokio::time::sleep(pause.max(wait.unwrap_or_default().min(LONGEST_WAIT))).await;
-            (pause, attempts) = (LONGEST_PAUSE.min(pause * 2), attempts + 1);
         }
     }
 

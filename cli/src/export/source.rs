@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use quorate_backoff::Backoff;
 use quorate_client::{Client, ClientError, ErrorCode, LabelOptions, ReadLevel, SeriesData};
 use quorate_series::show_time_ms;
 
@@ -16,7 +17,7 @@ use crate::import::progress::warn;
 const HOUR_MS: i64 = 3_600_000;
 /// The number of consecutive failed queries after which the export fails.
 const MAX_ATTEMPTS: u32 = 8;
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(300), Duration::from_secs(20));
 /// Selects the series that hold the start timestamps of others.
 pub(super) const START_TIMESTAMPS: &str = "__start_timestamp__=\"ms\"";
 
@@ -283,7 +284,7 @@ impl Failures {
             return Err(error.into());
         }
         warn(format_args!("{error}; trying again"));
-        tokio::time::sleep(FIRST_PAUSE * 2u32.pow(self.0)).await;
+        tokio::time::sleep(BACKOFF.pause(self.0, rand::random())).await;
         Ok(())
     }
 }

@@ -305,6 +305,41 @@ pub const TESTED: &[Tested] = &[
         "no_group_of_a_backup_is_ahead_of_its_samples",
     ),
     (
+        "unread_discovery_weighs_nothing",
+        "node/tests/scraping/ownership.rs",
+        "a_node_that_restarts_while_discovery_is_down_owns_no_targets",
+    ),
+    (
+        "list_after_every_watch_error",
+        "node/sources/operator/tests/watches.rs",
+        "a_busy_server_gets_the_same_watch_again_after_its_retry_after",
+    ),
+    (
+        "former_kafka_leader_kept",
+        "node/tests/push/kafka_leaders.rs",
+        "a_reader_leaves_a_former_leader_that_still_responds",
+    ),
+    (
+        "stale_kafka_metadata_counts",
+        "node/sources/kafka/src/topology.rs",
+        "stale_metadata_never_moves_a_reader_back",
+    ),
+    (
+        "truncated_log_read_from_start",
+        "node/tests/push/kafka_leaders.rs",
+        "a_log_that_lost_its_tail_is_not_read_again",
+    ),
+    (
+        "kafka_divergence_ignored",
+        "node/tests/push/kafka_leaders.rs",
+        "a_tail_that_was_replaced_during_a_restart_is_read",
+    ),
+    (
+        "unreachable_kafka_not_reported",
+        "node/tests/push/kafka_leaders.rs",
+        "a_node_that_cannot_reach_kafka_gives_its_partition_up",
+    ),
+    (
         "origin_kept",
         "node/tests/backup/runbooks.rs",
         "one_survivor_recovers_and_the_lost_majority_cannot_return",

@@ -55,6 +55,8 @@ pub struct Response {
 pub struct StreamedResponse {
     /// The status.
     pub status: StatusCode,
+    /// The headers.
+    pub headers: HeaderMap,
     from: Target,
     body: Incoming,
     deadline: Deadline,
@@ -155,6 +157,7 @@ impl Client {
             let (from, answer) = self.follow(request, deadline).await?;
             Ok(StreamedResponse {
                 status: answer.status(),
+                headers: answer.headers().clone(),
                 from,
                 body: answer.into_body(),
                 deadline,

@@ -25,7 +25,7 @@ use prometheus_client::registry::Registry;
 use quorate_api::AlertmanagerList;
 use quorate_ruler_api::{AlertLabeling, ExternalAlerting, RuleAlerts};
 use quorate_runtime::Clock;
-use quorate_scrape::{AlertingConfig, ScrapeOptions};
+use quorate_scrape::{AlertingConfig, DiscoveryHealth, ScrapeOptions};
 
 use crate::tenant::Tenant;
 
@@ -34,6 +34,7 @@ struct Shared {
     clock: Arc<dyn Clock>,
     discovery: ScrapeOptions,
     discovery_failures: Counter,
+    discovery_health: DiscoveryHealth,
     /// Most alerts that wait in an inbox or a queue.
     max_waiting: usize,
 }
@@ -50,11 +51,17 @@ pub struct Alertmanagers {
 impl Alertmanagers {
     /// Creates an instance without any tenant. A tenant's rules have at most `max_alerts` alerts. The tasks run on the
     /// current runtime.
-    pub fn new(clock: Arc<dyn Clock>, discovery: ScrapeOptions, max_alerts: usize) -> Alertmanagers {
+    pub fn new(
+        clock: Arc<dyn Clock>,
+        discovery: ScrapeOptions,
+        discovery_health: DiscoveryHealth,
+        max_alerts: usize,
+    ) -> Alertmanagers {
         let shared = Shared {
             clock,
             discovery,
             discovery_failures: Counter::default(),
+            discovery_health,
             // All alerts may be resolved in the tick in which as many others begin.
             max_waiting: max_alerts.saturating_mul(2),
         };

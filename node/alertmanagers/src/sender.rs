@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use quorate_backoff::Backoff;
 use quorate_runtime::Clock;
 use quorate_scrape::AlertmanagerSet;
 use quorate_series::show_time_ms;
@@ -13,9 +14,7 @@ use crate::Shared;
 use crate::alert::Alert;
 use crate::queue::{Batch, MAX_BATCH_ALERTS, Queue};
 
-/// The pause after a failure doubles from the first to the longest.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(10));
 /// For how long dropped alerts are reported as a problem.
 const DROP_SHOWN_MS: i64 = 15 * 60_000;
 const FULL: &str = "its queue was full; it holds twice alerting.max_alerts, and 512 MiB";
@@ -117,17 +116,16 @@ impl Sender {
     }
 
     pub(crate) async fn run(self: Arc<Self>, set: Arc<AlertmanagerSet>) {
-        let mut pause = FIRST_PAUSE;
+        let mut retries = BACKOFF.retries();
         loop {
             let batch = self.next_batch().await;
             let outcome = self.post(&set, &batch).await;
             let is_retried = outcome.as_ref().is_err_and(|failure| failure.is_retryable);
             self.note(batch, outcome);
             if is_retried {
-                tokio::time::sleep(pause).await;
-                pause = LONGEST_PAUSE.min(pause * 2);
+                tokio::time::sleep(retries.next_pause()).await;
             } else {
-                pause = FIRST_PAUSE;
+                retries.reset();
             }
         }
     }

@@ -160,6 +160,7 @@ impl Task {
                             config.clone(),
                             &shared.discovery,
                             &shared.discovery_failures,
+                            &shared.discovery_health,
                         ),
                         found: FoundAlertmanagers::default(),
                         senders: BTreeMap::new(),

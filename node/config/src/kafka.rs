@@ -51,12 +51,15 @@ section! {
 }
 
 impl KafkaConfig {
-    /// How many connections may be open: one for each partition, and one that looks for partitions.
+    /// How many brokers a node asks for metadata besides those of `brokers`.
+    pub const MAX_DISCOVERED_BROKERS: usize = 16;
+
+    /// How many connections may be open: one for each partition, and one for each broker that is asked for metadata.
     pub fn most_open(&self) -> u64 {
-        match self.topics.0.is_empty() {
-            true => 0,
-            false => u64::from(self.max_partitions) + 1,
+        if self.topics.0.is_empty() {
+            return 0;
         }
+        u64::from(self.max_partitions) + (self.brokers.0.len() + Self::MAX_DISCOVERED_BROKERS) as u64
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{anyhow, ensure};
 use prometheus_client::metrics::gauge::Gauge;
 use quorate_access::Tls;
+use quorate_backoff::Backoff;
 use quorate_cluster::{Peers, Purpose, answer_within};
 use quorate_metrics::Metrics;
 use quorate_proto::internal::RenewRequest;
@@ -14,8 +15,8 @@ use quorate_runtime::{Clock as _, SystemClock, next_round};
 
 /// How often the certificate's age is checked.
 const ROUND: Duration = Duration::from_secs(2);
-/// The pause after a failure doubles up to this. Each attempt may add a line to the authority's records.
-const MAX_PAUSE: Duration = Duration::from_secs(30 * 60);
+/// The pauses grow long, because each attempt may add a line to the authority's records.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(30 * 60));
 /// It includes a read of the meta group.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -26,6 +27,7 @@ pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics:
         let help = "1 if the certificate that this node got by joining is due for renewal, and the last attempt failed";
         registry.register("quorate_certificate_renewal_failing", help, failing.clone());
     });
+    let mut retries = BACKOFF.retries();
     let (mut pause, mut waited) = (ROUND, Duration::ZERO);
     loop {
         next_round(ROUND).await;
@@ -33,13 +35,14 @@ pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics:
         // This is checked during a pause too, because an operator may replace the certificate.
         let Some(certificate) = tls.due_for_renewal(SystemClock.now_ms()) else {
             failing.set(0);
+            retries.reset();
             (pause, waited) = (ROUND, Duration::ZERO);
             continue;
         };
         if waited < pause {
             continue;
         }
-        (pause, waited) = ((pause * 2).min(MAX_PAUSE), Duration::ZERO);
+        (pause, waited) = (retries.next_pause(), Duration::ZERO);
         let renewed = renew(&tls, &peers, certificate).await;
         failing.set(renewed.is_err().into());
         match renewed {

@@ -1,6 +1,8 @@
 //! Real agents and SDKs push to real nodes.
 
 mod kafka;
+mod kafka_brokers;
+mod kafka_leaders;
 mod large;
 mod pushgateway;
 mod script;

@@ -6,6 +6,7 @@ mod beside_prometheus;
 mod discovery;
 mod kubernetes;
 mod operator;
+mod ownership;
 mod providers;
 
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -83,6 +83,18 @@ pub(crate) fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T 
     }
 }
 
+/// The sum of the series of one metric at a node's `/metrics`.
+pub(crate) fn own_metric(address: &str, name: &str) -> f64 {
+    let (_, text) = get(address, "/metrics", &[]);
+    let series = text
+        .lines()
+        .filter_map(|line| line.strip_prefix(name))
+        .filter(|rest| rest.starts_with([' ', '{']));
+    series
+        .filter_map(|rest| rest.rsplit(' ').next()?.parse::<f64>().ok())
+        .sum()
+}
+
 /// An HTTP client that takes every status for an answer.
 pub(crate) fn agent() -> ureq::Agent {
     ureq::Agent::config_builder()

@@ -106,7 +106,8 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "scrape",
         &[
-            "yaml", "fault", "series", "proto", "ingest", "query", "relabel", "aws", "outgoing", "config",
+            "backoff", "yaml", "fault", "series", "proto", "ingest", "query", "relabel", "aws", "outgoing",
+            "config",
         ],
     ),
     (
@@ -132,6 +133,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "alertmanagers",
         &[
+            "backoff",
             "series",
             "relabel",
             "alerting",
@@ -145,6 +147,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "backoff",
             "dashboard-format",
             "dashboards-api",
             "analysis-api",
@@ -237,6 +240,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "ruler",
         &[
+            "backoff",
             "dashboards",
             "dashboards-api",
             "fault",
@@ -347,6 +351,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "kafka",
         &[
+            "backoff",
             "intake",
             "records-api",
             "search",
@@ -392,6 +397,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "backoff",
             "dashboards",
             "dashboards-api",
             "analysis",
@@ -442,7 +448,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("checks", &[]),
-    ("jepsen-like-tests", &["proto", "client"]),
+    ("jepsen-like-tests", &["backoff", "proto", "client"]),
     (
         "sim",
         &["fault", "series", "raft-log", "storage", "replica", "cluster"],

@@ -124,7 +124,7 @@ fn start(max_alerts: usize, file: &str) -> Alertmanagers {
         dns_server: None,
         allow_aws_credentials: false,
     };
-    let all = Alertmanagers::new(Arc::new(SystemClock), options, max_alerts);
+    let all = Alertmanagers::new(Arc::new(SystemClock), options, Default::default(), max_alerts);
     configure(&all, file);
     all
 }

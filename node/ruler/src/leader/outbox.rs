@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
+use quorate_backoff::Backoff;
 use quorate_notifier::Outcome;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -15,7 +17,7 @@ const MAX_OF_TENANT: usize = 256;
 const DOWN_AFTER: u32 = 64;
 const DOWN_PAUSE_MS: i64 = 100;
 /// First and longest wait between two attempts of one notification.
-const BACKOFF_MS: (i64, i64) = (1_000, 60_000);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 
 /// A receiver, and the place of an integration in it.
 pub(super) type IntegrationId = (Arc<str>, u32);
@@ -131,8 +133,9 @@ impl Outbox {
 
     /// Queues a notification again after a wait that doubles with its attempts.
     pub(super) fn push_later(&mut self, ticket: QueuedNotification, now_ms: i64) {
-        let wait_ms = BACKOFF_MS.0 << ticket.attempts.saturating_sub(1).min(10);
-        self.later.insert((now_ms + wait_ms.min(BACKOFF_MS.1), ticket));
+        // There is no jitter, so that a simulated run repeats exactly. The queues limit how many attempts coincide.
+        let wait_ms = BACKOFF.ceiling(ticket.attempts).as_millis() as i64;
+        self.later.insert((now_ms + wait_ms, ticket));
     }
 
     /// An escalation is cancelled when the worker ends, because no later acknowledgement could cancel it. Other attempts

@@ -1,4 +1,4 @@
-//! Discovers the partitions of topics, and reads those that this node owns.
+//! Reads the partitions that this node owns.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,19 +10,15 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::client::Brokers;
 use crate::metrics::KafkaMetrics;
+use crate::monitor;
 use crate::partition::{Partition, Shared};
+use crate::topology::Topic;
 
-/// How often brokers are asked for new partitions.
-const REFRESH: Duration = Duration::from_secs(30);
-/// The first pause after that has failed. It doubles up to [`REFRESH`].
-const RETRY: Duration = Duration::from_millis(500);
+/// How often an exceeded `kafka.max_partitions` counts as a failure.
+const RECHECK: Duration = Duration::from_secs(30);
 /// With this limit, a backlog in many partitions leaves memory and threads for other writes.
 const MAX_CONCURRENT_WRITES: usize = 8;
-
-/// Partitions, each as the position of its topic in the configuration and its number.
-type Partitions = BTreeSet<(usize, i32)>;
 
 /// Starts to read the topics of the configuration, if it has any.
 pub fn start(context: &Context) {
@@ -33,8 +29,7 @@ pub fn start(context: &Context) {
     let shared = Arc::new(Shared {
         config: config.clone(),
         naming: config.naming(),
-        brokers: Brokers::new(config.kafka.clone(), metrics.bytes_in_flight().clone()),
-        span_brokers: Brokers::new(config.kafka.clone(), metrics.span_bytes_in_flight().clone()),
+        topics: watch::Sender::new(vec![Topic::default(); config.kafka.topics.0.len()]),
         documents: context.documents.clone(),
         write: context.write.clone(),
         traces: context.traces.clone(),
@@ -44,37 +39,14 @@ pub fn start(context: &Context) {
         write_permits: Semaphore::new(MAX_CONCURRENT_WRITES),
         span_permits: Semaphore::new(MAX_CONCURRENT_WRITES),
     });
-    let ownership = context.ownership.clone();
+    let (ownership, peers) = (context.ownership.clone(), context.peers.clone());
     let consume = async move {
-        let (found, partitions) = watch::channel(Partitions::new());
         tokio::join!(
-            discover(&shared, &found),
-            read_owned(&shared, &ownership, partitions)
+            monitor::run(&shared.config, &shared.topics, &shared.metrics, &peers),
+            read_owned(&shared, &ownership)
         );
     };
     context.tasks.essential("kafka", Box::pin(consume));
-}
-
-async fn discover(shared: &Shared, partitions: &watch::Sender<Partitions>) {
-    let mut retry = RETRY;
-    loop {
-        let mut pause = REFRESH;
-        for (position, topic) in shared.config.kafka.topics.0.iter().enumerate() {
-            match shared.brokers.layout(&topic.name).await {
-                // This notifies even if nothing is new, so that an exceeded `kafka.max_partitions` keeps counting as a failure.
-                Ok(layout) => partitions.send_modify(|partitions| {
-                    partitions.retain(|(topic, _)| *topic != position);
-                    partitions.extend(layout.leaders.keys().map(|number| (position, *number)));
-                }),
-                Err(error) => {
-                    shared.metrics.failed(&topic.name, None, error);
-                    pause = retry;
-                }
-            }
-        }
-        sleep(pause).await;
-        retry = REFRESH.min(retry * 2);
-    }
 }
 
 /// The partitions of a topic go to the shards in turn. All nodes and all versions must compute the same key.
@@ -82,16 +54,17 @@ fn work_key(topic: &str, partition: i32) -> WorkKey<'static> {
     WorkKey::Numbered(crc32c::crc32c(topic.as_bytes()).wrapping_add_signed(partition))
 }
 
-async fn read_owned(
-    shared: &Arc<Shared>,
-    ownership: &Ownership,
-    mut partitions: watch::Receiver<Partitions>,
-) {
+async fn read_owned(shared: &Arc<Shared>, ownership: &Ownership) {
     let topics = &shared.config.kafka.topics.0;
     let limit = shared.config.kafka.max_partitions as usize;
     let (mut running, mut owners) = (BTreeMap::new(), ownership.subscribe());
+    let mut known = shared.topics.subscribe();
     loop {
-        let mut owned = partitions.borrow_and_update().clone();
+        // A partition is the position of its topic in the configuration, and its number.
+        let mut owned = BTreeSet::new();
+        for (position, topic) in known.borrow_and_update().iter().enumerate() {
+            owned.extend(topic.layout.leaders.keys().map(|number| (position, *number)));
+        }
         owned.retain(|&(topic, number)| ownership.owns(work_key(&topics[topic].name, number)));
         running.retain(|partition, _| owned.contains(partition));
         for (topic, number) in owned {
@@ -106,7 +79,7 @@ async fn read_owned(
                 );
                 break;
             }
-            let partition = Partition::new(shared.clone(), topics[topic].clone(), number);
+            let partition = Partition::new(shared.clone(), topic, number);
             running.insert(
                 (topic, number),
                 AbortOnDropHandle::new(tokio::spawn(partition.run())),
@@ -115,7 +88,8 @@ async fn read_owned(
         // Both senders outlive this loop.
         tokio::select! {
             _ = owners.changed() => {}
-            _ = partitions.changed() => {}
+            _ = known.changed() => {}
+            () = sleep(RECHECK) => {}
         }
     }
 }

@@ -2,15 +2,18 @@
 //!
 //! Each partition is a key of `Ownership`, and the node that owns the key reads it. Its offset is a replicated
 //! document, and moves only past samples that are stored. A message that is read again gives the same samples, which
-//! changes nothing. So no consumer group is needed, and the client needs only five kinds of request.
+//! changes nothing. So no consumer group is needed, and the client needs only seven kinds of request.
 
 mod client;
 mod consumer;
 mod messages;
 mod metrics;
+mod monitor;
 mod offset;
 mod partition;
+mod position;
 mod spans;
+mod topology;
 
 pub use consumer::start;
 pub use metrics::register_example_metrics;

@@ -38,6 +38,7 @@ pub(crate) struct KafkaMetrics {
     pub messages: ByTopic,
     pub unreadable: ByTopic,
     pub resets: ByTopic,
+    pub truncations: ByTopic,
     failures: ByTopic,
     lag: Family<[Label; 2], Gauge>,
     committed: Family<[Label; 2], Gauge>,
@@ -73,6 +74,11 @@ impl KafkaMetrics {
                     "quorate_kafka_offset_resets",
                     "Times that an offset was reset because Kafka no longer had its message",
                     &metrics.resets,
+                ),
+                (
+                    "quorate_kafka_log_truncations",
+                    "Times that an offset moved back because Kafka had lost messages that were already read",
+                    &metrics.truncations,
                 ),
                 (
                     "quorate_kafka_failures",

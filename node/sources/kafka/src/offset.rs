@@ -4,32 +4,46 @@ use std::io;
 
 use quorate_cluster::framed;
 use quorate_cluster::meta::DocumentBody;
-use serde::{Deserialize, Serialize};
+
+use crate::client::TopicId;
 
 const MAGIC: &[u8; 4] = b"QKOF";
 const VERSION: u8 = 1;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Offset {
     /// The id of the Kafka cluster. An offset means nothing in another one.
     pub cluster_id: String,
     pub generation: u32,
     /// All messages before this offset are stored, or were refused permanently.
     pub next: i64,
+    /// The leader epoch of the message before `next`. Any message there with a higher one has replaced what was read.
+    pub epoch: Option<i32>,
+    pub topic_id: Option<TopicId>,
 }
 
 impl Offset {
     pub(crate) fn decode(body: &DocumentBody) -> io::Result<Offset> {
-        framed::decode(MAGIC, VERSION, &body.0)
-            .map_err(|why| io::Error::other(format!("the stored offset can't be read: {why}")))
+        let ((cluster_id, generation, next), (epoch, topic_id)) = framed::decode(MAGIC, VERSION, &body.0)
+            .or_else(|_| framed::decode(MAGIC, VERSION, &body.0).map(|fields| (fields, (None, None))))
+            .map_err(|why| io::Error::other(format!("the stored offset can't be read: {why}")))?;
+        Ok(Offset {
+            cluster_id,
+            generation,
+            next,
+            epoch,
+            topic_id,
+        })
     }
 
+    /// The epoch and the topic id come last, where releases that don't know them ignore them.
     pub(crate) fn encode(&self) -> io::Result<DocumentBody> {
-        Ok(DocumentBody(
-            framed::encode(MAGIC, VERSION, self)
-                .map_err(io::Error::other)?
-                .into(),
-        ))
+        let fields = (&self.cluster_id, self.generation, self.next);
+        let bytes = match (self.epoch, self.topic_id) {
+            (None, None) => framed::encode(MAGIC, VERSION, &fields),
+            optional => framed::encode(MAGIC, VERSION, &(fields, optional)),
+        };
+        Ok(DocumentBody(bytes.map_err(io::Error::other)?.into()))
     }
 
     /// Whether the offset applies. One of a higher generation does too, because nodes get a new configuration one by one.
@@ -55,5 +69,24 @@ mod tests {
         let counts = [("c", 1), ("c", 2), ("c", 3), ("d", 2)]
             .map(|(id, generation)| offset.counts_for(id, generation));
         assert_eq!(counts, [true, true, false, false]);
+    }
+
+    #[test]
+    fn earlier_releases_read_an_offset_with_an_epoch() {
+        let offset = Offset {
+            cluster_id: "c".into(),
+            generation: 2,
+            next: 300,
+            epoch: Some(7),
+            topic_id: Some(*b"0123456789abcdef"),
+        };
+        let stored = offset.encode().unwrap();
+        assert_eq!(
+            stored.0[9..],
+            b"\x01c\x02\xd8\x04\x01\x0e\x010123456789abcdef"[..]
+        );
+        assert_eq!(Offset::decode(&stored).unwrap(), offset);
+        let earlier: (String, u32, i64) = framed::decode(MAGIC, 1, &stored.0).unwrap();
+        assert_eq!(earlier, ("c".into(), 2, 300));
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_api::{Caller, WriteApi};
+use quorate_backoff::{Backoff, Retries};
 use quorate_cluster::DocumentStore;
 use quorate_cluster::meta::{DocumentChange, DocumentKind, DocumentOutcome};
 use quorate_config::{Config, KafkaStart, KafkaTopic, MessageFormat};
@@ -16,29 +17,30 @@ use quorate_ingest::spans::SpanFormat;
 use quorate_metrics::Metrics;
 use quorate_records_api::TraceApi;
 use quorate_runtime::{Clock, off_worker};
-use tokio::sync::Semaphore;
-use tokio::time::sleep;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{sleep, timeout};
 
-use crate::client::{Brokers, Connection, Fetched, Records};
+use crate::client::{BrokerError, Fetched, Log, Records, connect, throttled};
 use crate::messages::{Batcher, Tally};
 use crate::metrics::KafkaMetrics;
 use crate::offset::Offset;
+use crate::position::{self, Cause, Reset};
 use crate::spans::SpanMessages;
+use crate::topology::{Route, Topic};
 
 /// The label under which writes are counted.
 const PROTOCOL: &str = "kafka";
-/// The pause after a failure.
+/// The pause after a failure that leaves the connection open.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The pause doubles up to this while connections fail.
-const LONGEST_PAUSE: Duration = Duration::from_secs(8);
+/// The pauses while connections fail.
+const BACKOFF: Backoff = Backoff::new(PAUSE, Duration::from_secs(8));
 
 /// What the partitions of a node share.
 pub(crate) struct Shared {
     pub config: Arc<Config>,
     pub naming: Naming,
-    pub brokers: Brokers,
-    /// The same brokers, whose responses count towards the bytes in flight of spans.
-    pub span_brokers: Brokers,
+    /// The topics of the configuration, in its order.
+    pub topics: watch::Sender<Vec<Topic>>,
     pub documents: DocumentStore,
     pub write: Arc<dyn WriteApi>,
     pub traces: Arc<dyn TraceApi>,
@@ -54,97 +56,166 @@ pub(crate) struct Shared {
 pub(crate) struct Partition {
     shared: Arc<Shared>,
     topic: KafkaTopic,
+    /// The position of the topic in the configuration.
+    topic_index: usize,
     number: i32,
     offset: Offset,
     /// The revision of the offset's document. `None` means that the document has to be read again.
     revision: Option<u64>,
     /// The last offset that was stored, and when.
-    committed: (i64, Instant),
-    pause: Duration,
+    committed: (Offset, Instant),
+    retries: Retries,
+    /// A leader epoch that the leader has refused as too old.
+    fenced_epoch: Option<i32>,
 }
 
 impl Partition {
-    pub(crate) fn new(shared: Arc<Shared>, topic: KafkaTopic, number: i32) -> Partition {
+    pub(crate) fn new(shared: Arc<Shared>, topic_index: usize, number: i32) -> Partition {
         Partition {
+            topic: shared.config.kafka.topics.0[topic_index].clone(),
             shared,
-            topic,
+            topic_index,
             number,
             offset: Offset::default(),
             revision: None,
-            committed: (0, Instant::now()),
-            pause: PAUSE,
+            committed: (Offset::default(), Instant::now()),
+            retries: BACKOFF.retries(),
+            fenced_epoch: None,
         }
     }
 
     /// Reads until it is dropped, which is safe at any point.
     pub(crate) async fn run(mut self) {
+        let (mut topics, index, number) = (self.shared.topics.subscribe(), self.topic_index, self.number);
         loop {
+            let route = topics.borrow()[index].route(number);
+            let has_moved = |topics: &Vec<Topic>| topics[index].route(number) != route;
             let mut has_fetched = false;
-            let Err(error) = self.read(&mut has_fetched).await;
+            // A former leader may go on responding without an error, so only the metadata tells when to leave it.
+            let error = tokio::select! {
+                Err(error) = self.read(route.as_ref(), &mut has_fetched) => error,
+                _ = topics.wait_for(has_moved), if !mutant!("former_kafka_leader_kept") => continue,
+            };
             // This is how a broker ends an expired session (KIP-368). If something else is wrong, the next connection fails.
             if has_fetched && error.kind() == io::ErrorKind::ConnectionAborted {
                 continue;
             }
-            self.shared
-                .metrics
-                .failed(&self.topic.name, Some(self.number), error);
-            sleep(self.pause).await;
-            self.pause = LONGEST_PAUSE.min(self.pause * 2);
+            if BrokerError::of(&error) == Some(BrokerError::FENCED_LEADER_EPOCH) {
+                self.fenced_epoch = route.as_ref().and_then(|route| route.leader.epoch);
+            }
+            self.shared.metrics.failed(&self.topic.name, Some(number), error);
+            let _ = timeout(self.retries.next_pause(), topics.wait_for(has_moved)).await;
         }
     }
 
-    /// Reads over one connection until that fails.
-    async fn read(&mut self, has_fetched: &mut bool) -> io::Result<Infallible> {
-        let (shared, topic, number) = (self.shared.clone(), self.topic.name.clone(), self.number);
-        let brokers = match self.topic.format {
-            MessageFormat::Spans(_) => &shared.span_brokers,
-            MessageFormat::RemoteWrite | MessageFormat::Push(_) => &shared.brokers,
+    async fn open(&self, route: &Route) -> io::Result<Log> {
+        let budget = match self.topic.format {
+            MessageFormat::Spans(_) => self.shared.node_metrics.span_bytes_in_flight(),
+            MessageFormat::RemoteWrite | MessageFormat::Push(_) => self.shared.node_metrics.bytes_in_flight(),
         };
-        let mut layout = brokers.layout(&topic).await?;
-        let leader = layout
-            .leaders
-            .remove(&number)
-            .flatten()
-            .ok_or_else(|| io::Error::other("the partition has no leader"))?;
-        let mut connection = brokers.connect(&leader).await?;
+        let leader = route.leader.address.as_ref().ok_or_else(no_leader)?;
+        Ok(Log {
+            connection: connect(leader, &self.shared.config.kafka, budget).await?,
+            topic: self.topic.name.clone(),
+            partition: self.number,
+            // Before Kafka 2.4, metadata has an old epoch for as long as a partition is being reassigned.
+            leader_epoch: route
+                .leader
+                .epoch
+                .filter(|epoch| Some(*epoch) != self.fenced_epoch),
+        })
+    }
+
+    /// Reads over one connection until that fails.
+    async fn read(&mut self, route: Option<&Route>, has_fetched: &mut bool) -> io::Result<Infallible> {
+        let route = route.ok_or_else(no_leader)?;
+        let (log, mut is_validated) = (&mut self.open(route).await?, false);
         loop {
-            if self.revision.is_none() || self.offset.cluster_id != layout.cluster_id {
-                self.find_offset(&mut connection, &layout.cluster_id).await?;
+            if self.revision.is_none() || self.offset.cluster_id != route.cluster_id {
+                self.find_offset(log, route).await?;
+                is_validated = false;
                 continue;
             }
-            let stored = match connection.fetch(&topic, number, self.offset.next).await? {
-                Fetched::Records {
-                    records,
-                    end,
-                    charge: _charge,
-                } => self.store_all(&records, end).await,
-                Fetched::Throttled => Err(io::Error::other("the broker's quota for this client is used up")),
-                Fetched::OutOfRange => {
-                    let earliest = connection.offset(&topic, number, KafkaStart::Earliest).await?;
-                    let missing = std::mem::replace(&mut self.offset.next, earliest);
-                    shared.metrics.resets.add(&topic, 1);
-                    self.log(
-                        "Kafka doesn't have the next message",
-                        format!("going on at offset {earliest}, not {missing}"),
-                    );
-                    sleep(PAUSE).await;
-                    Ok(())
-                }
-            };
-            let (committed, since) = self.committed;
-            if self.offset.next != committed && since.elapsed() >= shared.config.kafka.commit_interval {
+            if !is_validated {
+                let is_confirmed = self.shared.topics.borrow()[self.topic_index].is_confirmed;
+                let reset = position::validate(log, &self.offset, route, is_confirmed).await?;
+                self.offset.topic_id = route.topic_id.or(self.offset.topic_id);
+                self.reset(reset).await?;
+                is_validated = true;
+                continue;
+            }
+            let stored = self.read_once(log).await?;
+            let (committed, since) = &self.committed;
+            if self.revision.is_some()
+                && self.offset != *committed
+                && since.elapsed() >= self.shared.config.kafka.commit_interval
+            {
                 self.commit(self.revision).await?;
             }
-            (self.pause, *has_fetched) = (PAUSE, true);
+            self.retries.reset();
+            *has_fetched = true;
             // The messages wait in Kafka, not in our memory.
             if let Err(error) = stored {
-                shared.metrics.failed(&topic, Some(number), error);
+                self.shared
+                    .metrics
+                    .failed(&self.topic.name, Some(self.number), error);
                 sleep(PAUSE).await;
             }
         }
     }
 
-    async fn find_offset(&mut self, connection: &mut Connection, cluster_id: &str) -> io::Result<()> {
+    /// Fetches and stores. After the inner error, the connection can still be used.
+    async fn read_once(&mut self, log: &mut Log) -> io::Result<io::Result<()>> {
+        let reset = match log.fetch(self.offset.next).await? {
+            Fetched::Records {
+                records,
+                end,
+                charge: _charge,
+            } => {
+                // Messages of a new epoch may come before the metadata of their election.
+                let mut reset = None;
+                if records.epoch_at(i64::MAX) > self.offset.epoch {
+                    reset = position::find_truncation(log, &self.offset).await?;
+                }
+                if reset.is_none() {
+                    return Ok(self.store_all(&records, end).await);
+                }
+                reset
+            }
+            Fetched::Throttled => return Ok(Err(throttled())),
+            Fetched::OutOfRange => position::bring_into_range(log, &self.offset).await?,
+        };
+        self.reset(reset).await?;
+        // A broker that refuses every offset must not be asked without a pause.
+        sleep(PAUSE).await;
+        Ok(Ok(()))
+    }
+
+    /// Moves the offset, if there is a reason. It is committed at once, because the next reader may not see that reason.
+    async fn reset(&mut self, reset: Option<Reset>) -> io::Result<()> {
+        let Some(Reset { cause, next }) = reset else {
+            return Ok(());
+        };
+        let (metrics, former) = (
+            &self.shared.metrics,
+            std::mem::replace(&mut self.offset.next, next),
+        );
+        match cause {
+            // The epoch stays: no message before the new offset has a higher one.
+            Cause::Truncated => metrics.truncations.add(&self.topic.name, 1),
+            Cause::Expired | Cause::Recreated => {
+                self.offset.epoch = None;
+                metrics.resets.add(&self.topic.name, 1);
+            }
+        }
+        self.log(
+            cause.message(),
+            format!("reading continues at offset {next}, not {former}"),
+        );
+        self.commit(self.revision).await
+    }
+
+    async fn find_offset(&mut self, log: &mut Log, route: &Route) -> io::Result<()> {
         let config = &self.shared.config.kafka;
         let documents = self.shared.documents.latest().await.map_err(io::Error::other)?;
         let document = documents.get(
@@ -156,17 +227,17 @@ impl Partition {
         let stored = document
             .map(|document| Offset::decode(&document.body))
             .transpose()?;
-        if let Some(offset) = stored.filter(|offset| offset.counts_for(cluster_id, config.generation)) {
-            (self.committed.0, self.offset, self.revision) = (offset.next, offset, revision);
+        if let Some(offset) = stored.filter(|offset| offset.counts_for(&route.cluster_id, config.generation))
+        {
+            (self.committed.0, self.offset, self.revision) = (offset.clone(), offset, revision);
             return Ok(());
         }
-        let next = connection
-            .offset(&self.topic.name, self.number, config.start)
-            .await?;
         self.offset = Offset {
-            cluster_id: cluster_id.into(),
+            cluster_id: route.cluster_id.clone(),
             generation: config.generation,
-            next,
+            next: log.offset(config.start).await?,
+            epoch: log.leader_epoch.filter(|_| config.start == KafkaStart::Latest),
+            topic_id: route.topic_id,
         };
         // Commit at once: for the next reader, `start: latest` would give a later offset and skip messages.
         self.revision = None;
@@ -193,7 +264,7 @@ impl Partition {
             DocumentOutcome::Conflict(_) => None,
             DocumentOutcome::Full(why) => return Err(io::Error::other(why)),
         };
-        self.committed = (self.offset.next, Instant::now());
+        self.committed = (self.offset.clone(), Instant::now());
         Ok(())
     }
 
@@ -204,7 +275,7 @@ impl Partition {
                 &self.topic.name,
                 self.number,
                 end.saturating_sub(self.offset.next),
-                self.committed.0,
+                self.committed.0.next,
             );
             if !are_left {
                 return Ok(());
@@ -260,7 +331,7 @@ impl Partition {
         if let Some(failure) = outcome.failure {
             return Err(io::Error::other(failure));
         }
-        self.offset.next = next;
+        self.advance(records, next);
         shared.node_metrics.count_skipped(PROTOCOL, tally.skipped_values);
         self.count(tally, outcome.report.refusals());
         are_left
@@ -292,11 +363,18 @@ impl Partition {
             .map_err(io::Error::other)?;
         self.count(stored.tally, stored.first_rejection);
         if let Some((offset, failure)) = stored.failure {
-            self.offset.next = offset;
+            self.advance(records, offset);
             return Err(io::Error::other(failure));
         }
-        self.offset.next = next;
+        self.advance(records, next);
         are_left
+    }
+
+    /// Moves the offset past the records before `next`.
+    fn advance(&mut self, records: &Records, next: i64) {
+        if next > self.offset.next {
+            (self.offset.next, self.offset.epoch) = (next, records.epoch_at(next - 1));
+        }
     }
 
     fn caller(&self) -> Caller {
@@ -325,6 +403,10 @@ impl Partition {
             .metrics
             .log(&self.topic.name, Some(self.number), what, why);
     }
+}
+
+fn no_leader() -> io::Error {
+    io::Error::other("the partition has no leader")
 }
 
 fn no_whole_batch(offset: i64) -> io::Error {

@@ -14,11 +14,10 @@ use tokio::time::{Instant, timeout_at};
 use crate::connection::Connection;
 use crate::copier::{Copier, Outcome, Wanted};
 use crate::monitors::Monitors;
-use crate::reflector::{Scope, Update};
 use crate::report::{Report, Reporter};
 use crate::rules::Rules;
 use crate::secrets::{Fetched, Secrets};
-use crate::store::Store;
+use crate::store::{Scope, Store, Update};
 use crate::targets::Targets;
 
 /// For how long further changes are collected after the first. A rollout changes many objects at once.
@@ -56,12 +55,14 @@ impl Operator {
             watch::Sender::<Outcome>::default(),
         );
         let connection = Arc::new(Connection::new(&config));
+        let health = parts.scraper.discovery_health();
         let controller = Controller {
-            store: Store::new(config.clone(), connection.clone(), update_sender),
+            store: Store::new(config.clone(), connection.clone(), update_sender, health.clone()),
             secrets: Secrets::new(
                 connection.clone(),
                 config.operator.secret_refresh_interval,
                 fetched_sender,
+                health.clone(),
             ),
             config,
             scraper: parts.scraper,

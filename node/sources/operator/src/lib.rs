@@ -13,7 +13,6 @@ mod monitor;
 mod monitors;
 mod object;
 mod read_only;
-mod reflector;
 mod report;
 mod rules;
 mod secrets;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use quorate_scrape::kubernetes::ApiError;
+use quorate_scrape::{DiscoveryHealth, ProviderHealth};
 use serde_json::Value;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::task::AbortOnDropHandle;
@@ -96,6 +97,8 @@ struct Entry {
     error: Option<String>,
     /// Whether the last read had a [definite](is_definite) outcome.
     is_definite: bool,
+    /// It counts as unread until the first definite outcome, because the monitors have no jobs until then.
+    unread: Option<ProviderHealth>,
     _task: AbortOnDropHandle<()>,
 }
 
@@ -107,6 +110,7 @@ pub(crate) struct Secrets {
     fetched: mpsc::Sender<Fetched>,
     entries: BTreeMap<Source, Entry>,
     changes: BTreeSet<Source>,
+    health: DiscoveryHealth,
 }
 
 impl Secrets {
@@ -115,6 +119,7 @@ impl Secrets {
         connection: Arc<Connection>,
         interval: Duration,
         fetched: mpsc::Sender<Fetched>,
+        health: DiscoveryHealth,
     ) -> Secrets {
         Secrets {
             connection,
@@ -123,6 +128,7 @@ impl Secrets {
             fetched,
             entries: BTreeMap::new(),
             changes: BTreeSet::new(),
+            health,
         }
     }
 
@@ -141,6 +147,7 @@ impl Secrets {
                         data: None,
                         error: None,
                         is_definite: false,
+                        unread: Some(self.health.add_provider()),
                         _task: self.spawn(source.clone(), reads.clone()),
                     };
                     self.entries.insert(source.clone(), entry);
@@ -182,6 +189,7 @@ impl Secrets {
         });
         let mut has_changed = entry.error != error;
         (entry.error, entry.is_definite) = (error, is_definite(&read));
+        entry.unread.take_if(|_| entry.is_definite);
         // After any other failure, the last data stays in use.
         if matches!(read, Ok(_) | Err(RequestError::Api(ApiError::NotFound))) {
             let data = read.ok();

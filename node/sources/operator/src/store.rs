@@ -4,15 +4,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_config::Config;
-use quorate_scrape::kubernetes::{ApiError, Resource};
+use quorate_scrape::kubernetes::{self, ApiError, Collection, Reflector, Resource};
+use quorate_scrape::{DiscoveryHealth, ProviderHealth};
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::connection::{Connection, RequestError};
 use crate::kubelet;
 use crate::object::{Kind, Name, Object};
-use crate::reflector::{Reflector, Scope, Update};
 use crate::report::Report;
+
+/// The kinds that the targets of monitors can be made of: pods, services, endpoints, endpoint slices and nodes.
+const CORE_KINDS: usize = 5;
+
+/// What one watch covers.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Scope {
+    pub kind: Kind,
+    /// It is empty for the whole cluster.
+    pub namespace: String,
+}
+
+pub(crate) type Update = kubernetes::Update<(Name, Object), RequestError>;
 
 /// The objects that were added, changed or deleted.
 pub(crate) type Changes = BTreeSet<(Kind, Name)>;
@@ -24,6 +37,10 @@ pub(crate) struct Store {
     watches: BTreeMap<Scope, Watch>,
     objects: BTreeMap<Kind, BTreeMap<Name, Object>>,
     changes: Changes,
+    health: DiscoveryHealth,
+    /// Until the monitors are listed, it is unknown which watches they need. These count as unread in their place, so that this
+    /// node doesn't seem better than one that knows the monitors and fails at some of those watches.
+    unknown_watches: Vec<ProviderHealth>,
     /// The name of the kubelets' Service, if there is one.
     pub kubelets: Option<Name>,
 }
@@ -35,6 +52,7 @@ pub(crate) struct Watch {
     /// Whether the objects are those that the API server has now. Otherwise they are the last that were known.
     pub is_current: bool,
     error: Option<RequestError>,
+    health: ProviderHealth,
     _task: AbortOnDropHandle<()>,
 }
 
@@ -44,7 +62,9 @@ impl Store {
         config: Arc<Config>,
         connection: Arc<Connection>,
         updates: mpsc::Sender<(Scope, Update)>,
+        health: DiscoveryHealth,
     ) -> Store {
+        let namespaces = config.operator.watched_namespaces.0.len().max(1);
         let kubelets = config.operator.kubelet_service.split_once('/');
         let mut store = Store {
             kubelets: kubelets.map(|(namespace, name)| Name::new(namespace, name)),
@@ -54,6 +74,10 @@ impl Store {
             watches: BTreeMap::new(),
             objects: BTreeMap::new(),
             changes: Changes::new(),
+            unknown_watches: (0..CORE_KINDS * namespaces)
+                .map(|_| health.add_provider())
+                .collect(),
+            health,
         };
         store.derive_kubelets();
         store
@@ -81,35 +105,63 @@ impl Store {
         }
         scopes.retain(|scope| !self.watches.contains_key(scope));
         for scope in scopes {
-            let reflector = Reflector {
-                scope: scope.clone(),
-                label_selector: match scope.kind {
-                    Kind::Core(_) => String::new(),
-                    _ => self.config.operator.selector.clone(),
-                },
-                connection: self.connection.clone(),
-                updates: self.updates.clone(),
-            };
             let watch = Watch {
                 has_answered: false,
                 is_current: false,
                 error: None,
-                _task: AbortOnDropHandle::new(tokio::spawn(reflector.run())),
+                health: self.health.add_provider(),
+                _task: self.spawn_reflector(scope.clone()),
             };
             self.watches.insert(scope, watch);
         }
+        let knows_monitors = [Kind::ServiceMonitor, Kind::PodMonitor]
+            .into_iter()
+            .flat_map(|kind| self.watches(kind))
+            .all(|(_, watch)| watch.has_answered || watch.health.is_read());
+        if knows_monitors {
+            self.unknown_watches.clear();
+        }
+    }
+
+    fn spawn_reflector(&self, scope: Scope) -> AbortOnDropHandle<()> {
+        let (kind, connection) = (scope.kind, self.connection.clone());
+        let label_selector = match kind {
+            Kind::Core(_) => String::new(),
+            _ => self.config.operator.selector.clone(),
+        };
+        let reflector = Reflector {
+            collection: Collection {
+                path: kind.path(&scope.namespace),
+                selector: vec![("labelSelector", label_selector)],
+                max_bytes: connection.max_bytes,
+            },
+            key: scope,
+            updates: self.updates.clone(),
+        };
+        let connect = move || {
+            let connection = connection.clone();
+            async move { connection.api().await }
+        };
+        AbortOnDropHandle::new(tokio::spawn(
+            reflector.run(connect, move |value| Object::new(kind, value)),
+        ))
     }
 
     pub(crate) fn apply(&mut self, scope: &Scope, update: Update) {
+        let may_be_undefined = self.may_be_undefined(scope.kind);
         let Some(watch) = self.watches.get_mut(scope) else {
             return;
         };
         match update {
             Update::Listed(objects) => {
                 watch.has_answered = true;
+                watch.health.note_success();
                 self.replace(scope, objects);
             }
-            Update::Watching => (watch.is_current, watch.error) = (true, None),
+            Update::Watching => {
+                (watch.is_current, watch.error) = (true, None);
+                watch.health.note_success();
+            }
             Update::Changed(events) => {
                 for event in events {
                     let (name, object) = event.object;
@@ -117,10 +169,19 @@ impl Store {
                 }
             }
             Update::Failed(error) => {
+                match error {
+                    RequestError::Api(ApiError::NotFound) if may_be_undefined => watch.health.note_success(),
+                    _ => watch.health.note_failure(),
+                }
                 watch.has_answered |= matches!(error, RequestError::Api(ApiError::Forbidden));
                 (watch.is_current, watch.error) = (false, Some(error));
             }
         }
+    }
+
+    /// Kubernetes deletes the objects before their definition. While some are known, a 404 has another cause.
+    fn may_be_undefined(&self, kind: Kind) -> bool {
+        Kind::CUSTOM.contains(&kind) && self.all(kind).next().is_none()
     }
 
     fn replace(&mut self, scope: &Scope, objects: Vec<(Name, Object)>) {
@@ -223,11 +284,8 @@ impl Store {
             }
         }
         for (scope, watch) in &self.watches {
-            // Kubernetes deletes the objects before their definition. While some are known, a 404 has another cause.
-            let may_be_undefined =
-                Kind::CUSTOM.contains(&scope.kind) && self.all(scope.kind).next().is_none();
             match &watch.error {
-                Some(RequestError::Api(ApiError::NotFound)) if may_be_undefined => {
+                Some(RequestError::Api(ApiError::NotFound)) if self.may_be_undefined(scope.kind) => {
                     report.missing_kind(scope.kind)
                 }
                 Some(error) => report.failed_watch(scope.kind, &scope.namespace, error),

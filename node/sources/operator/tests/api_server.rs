@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
+use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
 use serde_json::{Value, json};
@@ -27,6 +28,12 @@ struct State {
     /// The path of each open watch.
     watches: Vec<String>,
     requests: usize,
+    /// The header `Retry-After` of failures.
+    retry_after_s: Option<u64>,
+    /// The plurals whose watches end at once, after this body.
+    short_watches: BTreeMap<String, String>,
+    /// The time, plural and resource version of each request for a watch.
+    watch_requests: Vec<(Instant, String, usize)>,
 }
 
 #[derive(Clone)]
@@ -91,6 +98,26 @@ impl ApiServer {
         self.shared.1.notify_all();
     }
 
+    pub(crate) fn set_retry_after(&self, seconds: u64) {
+        self.shared.0.lock().retry_after_s = Some(seconds);
+    }
+
+    /// New watches of a plural get this body, and end.
+    pub(crate) fn shorten_watches(&self, plural: &str, body: &str) {
+        self.shared
+            .0
+            .lock()
+            .short_watches
+            .insert(plural.to_owned(), body.to_owned());
+    }
+
+    /// The time and the resource version of each request for a watch.
+    pub(crate) fn watch_requests(&self, plural: &str) -> Vec<(Instant, usize)> {
+        let state = self.shared.0.lock();
+        let own = state.watch_requests.iter().filter(|request| request.1 == plural);
+        own.map(|(time, _, version)| (*time, *version)).collect()
+    }
+
     /// From now on, ends all watches of a plural with an error event.
     pub(crate) fn end_watches(&self, plural: &str, code: u16) {
         self.shared.0.lock().errors.insert(plural.to_owned(), code);
@@ -136,10 +163,21 @@ impl ApiServer {
             _ => return None,
         };
         let is_meant = |key: &Key| key.0 == plural && (namespace.is_empty() || key.1 == namespace);
-        let mut respond = |status: u16, body: &str| {
-            write!(stream, "HTTP/1.1 {status} \r\nconnection: close\r\n\r\n{body}").ok()
-        };
         let mut state = self.shared.0.lock();
+        let header = state
+            .retry_after_s
+            .map_or(String::new(), |seconds| format!("retry-after: {seconds}\r\n"));
+        let mut respond = |status: u16, body: &str| {
+            write!(
+                stream,
+                "HTTP/1.1 {status} \r\n{header}connection: close\r\n\r\n{body}"
+            )
+            .ok()
+        };
+        if query.contains_key("watch") {
+            let request = (Instant::now(), plural.to_owned(), number("resourceVersion"));
+            state.watch_requests.push(request);
+        }
         state.requests += 1;
         if let Some(status) = state.failures.get(plural) {
             return respond(*status, "");
@@ -166,6 +204,9 @@ impl ApiServer {
             state.lists.extend((skip == 0).then(|| path.to_owned()));
             drop(state);
             return respond(200, &body);
+        }
+        if let Some(body) = state.short_watches.get(plural) {
+            return respond(200, body);
         }
         respond(200, "")?;
         state.watches.push(path.to_owned());

@@ -40,14 +40,92 @@ fn a_watch_goes_on_after_a_passing_failure_without_a_list() {
 }
 
 #[test]
+fn a_busy_server_gets_the_same_watch_again_after_its_retry_after() {
+    let run = |status| {
+        let (server, _node) = start();
+        server.set_retry_after(2);
+        server.answer("pods", status);
+        await_eq(|| server.watch_requests("pods").len() >= 3, true);
+        let requests = server.watch_requests("pods");
+        assert!(
+            requests[2].0 - requests[1].0 >= Duration::from_secs(2),
+            "{status}"
+        );
+        assert_eq!(
+            (requests[2].1, lists_of_pods(&server)),
+            (requests[0].1, 1),
+            "{status}"
+        );
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| run(429));
+        scope.spawn(|| run(500));
+    });
+}
+
+/// A node whose watches of pods end at once, after this body.
+fn start_with_short_watches(body: &str) -> (ApiServer, Node) {
+    let server = ApiServer::start();
+    server.shorten_watches("pods", body);
+    server.put(&pod_monitor("shop/all", json!({}), json!({})));
+    let node = Node::start(&server, &[("*", "default")], |_| {});
+    await_eq(|| server.watch_requests("pods").len() >= 2, true);
+    (server, node)
+}
+
+#[test]
+fn a_watch_resumes_at_its_last_bookmark() {
+    let bookmark = json!({"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": "77"}}});
+    let (server, _node) = start_with_short_watches(&format!("{bookmark}\n"));
+    assert_eq!(
+        (server.watch_requests("pods")[1].1, lists_of_pods(&server)),
+        (77, 1)
+    );
+}
+
+#[test]
+fn watches_that_end_at_once_are_repeated_ever_more_slowly_and_then_replaced_by_a_list() {
+    let (server, node) = start_with_short_watches("");
+    server.put(&pod("shop/a", &json!({}), "192.0.2.1"));
+    await_eq(|| node.pods("default", ""), ["a"]);
+    let requests = server.watch_requests("pods");
+    assert!(requests[2].0 - requests[1].0 >= Duration::from_millis(1_600));
+    assert_eq!(lists_of_pods(&server), 2);
+}
+
+/// SCR-3.
+#[test]
+fn a_node_that_has_never_listed_the_monitors_counts_as_worse_than_one_that_has() {
+    let failing = |node: &Node| node.scraper.discovery_health().failing();
+    let (server, running) = start();
+    server.answer("servicemonitors", 404);
+    await_eq(|| failing(&running).weight(), 0);
+    for plural in ["pods", "podmonitors", "prometheusrules"] {
+        server.answer(plural, 503);
+    }
+    let restarted = Node::start(&server, &[("*", "default")], |_| {});
+    assert!(failing(&restarted).unread > 0);
+    await_eq(|| failing(&running).stale, 3);
+    assert!(failing(&restarted).weight() > failing(&running).weight());
+    for plural in ["pods", "podmonitors", "prometheusrules"] {
+        server.answer(plural, 200);
+    }
+    await_eq(
+        || [&running, &restarted].map(|node| failing(node).weight()),
+        [0, 0],
+    );
+    await_eq(|| restarted.pods("default", ""), ["a"]);
+}
+
+#[test]
 fn watches_that_keep_ending_in_errors_are_reported_and_listed_ever_more_slowly() {
     let run = |code, words| {
         let ((server, node), began) = (start(), Instant::now());
         server.end_watches("pods", code);
         node.await_problem("default", words);
         await_eq(|| lists_of_pods(&server) >= 4, true);
-        // The pauses are at least half of one, two and four seconds.
-        assert!(began.elapsed() >= Duration::from_millis(3_500));
+        // The pauses are at least 0.8, 1.6 and 3.2 seconds.
+        assert!(began.elapsed() >= Duration::from_millis(5_600));
         assert_eq!(node.pods("default", ""), ["a"]);
     };
     std::thread::scope(|scope| {

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use crate::backend::ScrapeOptions;
 use crate::config::AlertmanagerSet;
-use crate::discovery::{ADDRESS, Discovered, Discovery, check_address};
+use crate::discovery::{ADDRESS, Discovered, Discovery, DiscoveryHealth, check_address};
 use crate::http_client::{HttpError, escape_path};
 use crate::target::{SCHEME, TargetError, checked_scheme};
 
@@ -44,8 +44,14 @@ pub struct AlertmanagerDiscovery {
 
 impl AlertmanagerDiscovery {
     /// `failures` counts the attempts that fail.
-    pub fn start(set: Arc<AlertmanagerSet>, options: &ScrapeOptions, failures: &Counter) -> Self {
-        let start = |source: &Arc<_>| Discovery::start(Arc::clone(source), options.clone(), failures.clone());
+    pub fn start(
+        set: Arc<AlertmanagerSet>,
+        options: &ScrapeOptions,
+        failures: &Counter,
+        health: &DiscoveryHealth,
+    ) -> Self {
+        let start =
+            |source: &Arc<_>| Discovery::start(Arc::clone(source), options.clone(), failures.clone(), health);
         let running: Vec<_> = set.sources.iter().map(start).collect();
         let mut updates: Vec<_> = running.iter().map(|discovery| discovery.updates()).collect();
         // A source may have answered already on another thread, and a static one never does again.

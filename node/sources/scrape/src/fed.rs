@@ -57,7 +57,7 @@ impl TargetFeed {
     pub fn publish(&self, targets: Vec<Labels>) {
         self.updates.send_replace(Some(Arc::new(Discovered {
             targets,
-            problem: None,
+            ..Discovered::default()
         })));
     }
 }

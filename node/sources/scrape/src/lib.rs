@@ -31,7 +31,7 @@ mod tests;
 pub use alertmanagers::{AlertmanagerDiscovery, FoundAlertmanagers};
 pub use backend::{Backend, BackendError, Refusal, ScrapeOptions, Stored, TargetKey};
 pub use config::{AlertingConfig, AlertmanagerSet, ScrapeConfig, hide_secrets, newer_feature};
-pub use discovery::kubernetes;
+pub use discovery::{DiscoveryHealth, FailingProviders, ProviderHealth, kubernetes};
 pub use fed::{FedJob, TargetFeed};
 pub use http_client::HttpError;
 pub use keys::Reading;

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use quorate_proto::v1::{LastScrape, ScrapeJob, ScrapeTarget};
 use quorate_series::Labels;
 use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::config::Job;
@@ -156,7 +157,11 @@ async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members
             .iter_mut()
             .filter_map(|source| source.borrow_and_update().clone())
             .collect();
-        if !awaits_all || updates.len() == sources.len() {
+        // They also stay for a while if a new source fails, because other nodes may be able to read it (SCR-2).
+        let has_targets = awaits_all && !members.lock().active.is_empty();
+        let kept_until = updates.iter().filter_map(|update| update.incomplete_until).max();
+        let kept_until = kept_until.filter(|until| has_targets && *until > Instant::now());
+        if !awaits_all || (updates.len() == sources.len() && kept_until.is_none()) {
             let (old, starter, job) = (members.lock().clone(), starter.clone(), plan.job.clone());
             let new = blocking(move || starter.members(&job, &updates, &old)).await;
             *members.lock() = Arc::new(new);
@@ -164,6 +169,7 @@ async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members
         let mut changes: FuturesUnordered<_> = sources.iter_mut().map(watch::Receiver::changed).collect();
         tokio::select! {
             Some(Ok(())) = changes.next() => {}
+            () = sleep_until(kept_until.unwrap_or_else(Instant::now)), if kept_until.is_some() => {}
             changed = plans.changed() => match changed {
                 Ok(()) => awaits_all = true,
                 Err(_) => return,

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::backend::{Backend, ScrapeOptions};
 use crate::config::ScrapeConfig;
-use crate::discovery::Discovery;
+use crate::discovery::{Discovery, DiscoveryHealth};
 use crate::fed::{FedJob, TargetFeed};
 use crate::metrics::ScrapeMetrics;
 use crate::pool::{LoopStarter, Plan, Pool};
@@ -36,6 +36,7 @@ struct Tenant {
 pub struct Scraper {
     shared: Arc<Shared>,
     tenants: Mutex<HashMap<String, Tenant>>,
+    health: DiscoveryHealth,
     stop: CancellationToken,
 }
 
@@ -45,6 +46,7 @@ impl Scraper {
         Scraper {
             shared: Arc::new(Shared::new(backend, options)),
             tenants: Mutex::default(),
+            health: DiscoveryHealth::default(),
             stop: CancellationToken::new(),
         }
     }
@@ -63,7 +65,14 @@ impl Scraper {
         let plans = config.jobs.iter().map(|job| {
             let discoveries = job.sources.iter().map(|source| {
                 let failures = self.shared.metrics.discovery_failures.clone();
-                let start = || Discovery::start(source.clone(), self.shared.options.clone(), failures);
+                let start = || {
+                    Discovery::start(
+                        source.clone(),
+                        self.shared.options.clone(),
+                        failures,
+                        &self.health,
+                    )
+                };
                 running.entry(source.text.clone()).or_insert_with(start).clone()
             });
             Plan {
@@ -145,6 +154,11 @@ impl Scraper {
             );
         }
         all
+    }
+
+    /// The state of its service discovery. Callers that find targets themselves add their providers to it.
+    pub fn discovery_health(&self) -> &DiscoveryHealth {
+        &self.health
     }
 
     /// The scraper's own metrics.

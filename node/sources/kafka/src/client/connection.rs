@@ -1,6 +1,8 @@
 //! A connection to one broker, with one request at a time. After an error it must not be used again.
 
+use std::collections::BTreeMap;
 use std::io;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes};
@@ -11,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::wire::put_text;
+use super::wire::{Reader, check, put_text};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -21,7 +23,10 @@ const HINT: &str =
     "if this stays, check kafka.tls and kafka.sasl_mechanism, and that it is Kafka 2.1 or newer";
 
 /// Key and version of a request.
+#[derive(Clone, Copy, PartialEq)]
 pub(super) struct Api(pub i16, pub i16);
+
+const API_VERSIONS: Api = Api(18, 0);
 
 trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for S {}
@@ -30,6 +35,8 @@ pub(crate) struct Connection {
     stream: Box<dyn Stream>,
     requests: u32,
     budget: BytesInFlight,
+    /// The versions that the broker supports, by the key of the request.
+    versions: BTreeMap<i16, RangeInclusive<i16>>,
 }
 
 impl Connection {
@@ -66,7 +73,23 @@ impl Connection {
             stream,
             requests: 0,
             budget,
+            versions: BTreeMap::new(),
         })
+    }
+
+    /// Asks the broker which requests it [supports](Self::supports).
+    pub(super) async fn learn_versions(&mut self) -> io::Result<()> {
+        let (response, _charge) = self.ask(API_VERSIONS, &[]).await?;
+        let mut response = Reader(&response);
+        check(response.i16()?)?;
+        self.versions = BTreeMap::from_iter(response.list(|it| Ok((it.i16()?, it.i16()?..=it.i16()?)))?);
+        Ok(())
+    }
+
+    pub(super) fn supports(&self, Api(key, version): Api) -> bool {
+        self.versions
+            .get(&key)
+            .is_some_and(|versions| versions.contains(&version))
     }
 
     /// Returns the body of the response, and the charge for its memory. [`io::ErrorKind::ConnectionAborted`] if the broker hangs up.

@@ -10,7 +10,7 @@ use quorate_ingest::decompress_snappy;
 use quorate_proto::ErrorCode;
 use quorate_runtime::Encoding;
 
-use super::wire::{Reader, malformed};
+use super::wire::{Reader, known_epoch, malformed};
 
 /// Bits of a batch's attributes.
 const CODEC: i16 = 7;
@@ -56,6 +56,22 @@ impl Records {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.bytes.is_empty()
+    }
+
+    /// The leader epoch of the last batch that begins at or before `offset`.
+    pub(crate) fn epoch_at(&self, offset: i64) -> Option<i32> {
+        let (mut rest, mut epoch) = (Reader(&self.bytes), None);
+        while let Ok(first_offset) = rest.i64()
+            && first_offset <= offset
+            && let Ok(mut body) = rest.bytes(Reader::i32).map(Reader)
+        {
+            // The formats before version 2 have a checksum in this place.
+            epoch = match (body.i32(), body.array()) {
+                (Ok(epoch), Ok([2])) => known_epoch(epoch),
+                _ => None,
+            };
+        }
+        epoch
     }
 
     /// Gives `reader` the messages from `next` on, and moves that past them, also before an error. Says whether some are

@@ -35,17 +35,23 @@ impl<'a> Reader<'a> {
         self.array().map(i64::from_be_bytes)
     }
 
-    /// Reads a zigzag-coded number.
-    pub(super) fn varint(&mut self) -> io::Result<i64> {
+    /// Reads a number with seven bits in each byte.
+    pub(super) fn unsigned(&mut self) -> io::Result<u64> {
         let mut number = 0;
         for shift in (0..64).step_by(7) {
             let [byte] = self.array()?;
             number |= u64::from(byte & 0x7f) << shift;
             if byte < 0x80 {
-                return Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed());
+                return Ok(number);
             }
         }
         Err(malformed())
+    }
+
+    /// Reads a zigzag-coded number.
+    pub(super) fn varint(&mut self) -> io::Result<i64> {
+        let number = self.unsigned()?;
+        Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed())
     }
 
     /// Reads bytes with a length prefix. A negative length means null, which is read as empty.
@@ -71,18 +77,54 @@ pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
     out.put_slice(text.as_bytes());
 }
 
-/// Fails unless the error code of an answer is 0.
+pub(super) fn put_unsigned(out: &mut Vec<u8>, mut number: usize) {
+    while number >= 0x80 {
+        out.put_u8(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.put_u8(number as u8);
+}
+
+/// The protocol has -1 for a leader epoch that is unknown.
+pub(super) fn known_epoch(epoch: i32) -> Option<i32> {
+    (epoch >= 0).then_some(epoch)
+}
+
+/// The error code of a response.
+#[derive(Debug, Clone, Copy, PartialEq, thiserror::Error)]
+#[error("{} (Kafka's error {code})", self.meaning())]
+pub(crate) struct BrokerError {
+    code: i16,
+}
+
+impl BrokerError {
+    /// The broker knows a newer leader epoch than the request has.
+    pub(crate) const FENCED_LEADER_EPOCH: BrokerError = BrokerError { code: 74 };
+
+    /// The code, if the broker has refused the request.
+    pub(crate) fn of(error: &io::Error) -> Option<BrokerError> {
+        error.get_ref()?.downcast_ref().copied()
+    }
+
+    fn meaning(self) -> &'static str {
+        match self.code {
+            3 => "the topic or partition doesn't exist",
+            5 | 6 | 74 | 78 => "the partition is changing its leader",
+            29 => "this user may not read the topic; allow Describe and Read",
+            33 => "the broker doesn't offer this kafka.sasl_mechanism",
+            34 => "the broker expects no login at this port",
+            35 => "the broker is older than Kafka 2.1",
+            58 => "the login failed; check kafka.sasl_username and kafka.sasl_password_file",
+            75 => "the broker doesn't know yet that it leads the partition",
+            _ => "the broker refuses",
+        }
+    }
+}
+
+/// Fails unless the error code of a response is 0.
 pub(super) fn check(code: i16) -> io::Result<()> {
-    let what = match code {
-        0 => return Ok(()),
-        3 => "the topic or partition doesn't exist",
-        5 | 6 => "the partition is changing its leader",
-        29 => "this user may not read the topic; allow Describe and Read",
-        33 => "the broker doesn't offer this kafka.sasl_mechanism",
-        34 => "the broker expects no login at this port",
-        35 => "the broker is older than Kafka 2.1",
-        58 => "the login failed; check kafka.sasl_username and kafka.sasl_password_file",
-        _ => "the broker refuses",
-    };
-    Err(io::Error::other(format!("{what} (Kafka's error {code})")))
+    match code {
+        0 => Ok(()),
+        code => Err(io::Error::other(BrokerError { code })),
+    }
 }

@@ -73,9 +73,14 @@ impl Scraping {
         let options = ScrapeOptions::new(config, Descriptors::of(config).tables);
         let folders = config.scrape.folders();
         let max_alerts = config.alerting.max_alerts as usize;
+        let scraper = Arc::new(Scraper::new(
+            Arc::new(ClusterBackend(context.clone())),
+            options.clone(),
+        ));
+        let health = scraper.discovery_health().clone();
         Scraping {
-            alertmanagers: Alertmanagers::new(context.clock.clone(), options.clone(), max_alerts),
-            scraper: Arc::new(Scraper::new(Arc::new(ClusterBackend(context.clone())), options)),
+            alertmanagers: Alertmanagers::new(context.clock.clone(), options, health, max_alerts),
+            scraper,
             operator_tenants: config.operator.tenants().into_iter().map(str::to_owned).collect(),
             documents: context.documents.clone(),
             peers: context.peers.clone(),
@@ -107,9 +112,23 @@ impl Scraping {
     }
 
     async fn run(self: Arc<Self>) {
+        tokio::join!(self.follow_configs(), self.report_discovery());
+    }
+
+    async fn follow_configs(&self) {
         loop {
             let applied = self.reload();
             self.documents.scrape_configs_changed(&applied).await;
+        }
+    }
+
+    /// Passes the failures of discovery to the choice of leaders, so that targets go to nodes that know them (SCR-3).
+    async fn report_discovery(&self) {
+        let health = self.scraper.discovery_health();
+        loop {
+            let failing = health.failing();
+            self.peers.note_failing_sources("discovery", failing.weight());
+            health.changed(failing).await;
         }
     }
 

@@ -2,13 +2,16 @@
 
 use std::fmt::Display;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use quorate_series::Labels;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
+use super::health::{DiscoveryHealth, ProviderHealth};
 use super::json::JsonError;
 use crate::backend::ScrapeOptions;
 use crate::http_client::{HttpClient, HttpError, blocking};
@@ -18,12 +21,18 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest wait after a failure. A node that has just started has no targets until an attempt succeeds.
 pub(super) const RETRY: Duration = Duration::from_secs(5);
 
+/// How long a new source may fail before the targets of the source that it replaces are removed. By then a node that can read
+/// it has taken them over, so this one writes no stale markers for targets that still exist.
+pub(super) const HANDOVER: Duration = Duration::from_secs(10);
+
 /// The targets of a source. After a failure, they are those of the last success.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Discovered {
     pub targets: Vec<Labels>,
     /// The message of the last error, which users see beside the targets.
     pub problem: Option<String>,
+    /// Set while the source has never been read. Until this time, a job keeps the targets of its former sources.
+    pub incomplete_until: Option<Instant>,
 }
 
 /// Why a request to a JSON API failed.
@@ -42,15 +51,31 @@ pub(super) struct Discoverer {
     pub options: ScrapeOptions,
     pub updates: watch::Sender<Option<Arc<Discovered>>>,
     pub failures: Counter,
+    pub health: DiscoveryHealth,
+    pub provider: Mutex<ProviderHealth>,
+    pub started: Instant,
+    /// A hash of the source, which spreads the refreshes of different sources over their interval.
+    pub phase: u64,
 }
 
 impl Discoverer {
-    /// Counts the error, and wakes the subscribers if the targets or the error have changed.
+    /// Counts the error, and [shows](Self::show) the result.
     pub(super) fn publish(&self, targets: Vec<Labels>, error: Option<impl Display>) {
         self.failures.inc_by(u64::from(error.is_some()));
+        self.show(targets, error);
+    }
+
+    /// Wakes the subscribers if the targets or the error have changed.
+    pub(super) fn show(&self, targets: Vec<Labels>, error: Option<impl Display>) {
+        let mut provider = self.provider.lock();
+        match error {
+            Some(_) => provider.note_failure(),
+            None => provider.note_success(),
+        }
         let new = Discovered {
             targets,
             problem: error.map(|error| format!("{}: {error}", self.key)),
+            incomplete_until: (!provider.is_read()).then(|| self.started + HANDOVER),
         };
         if self.updates.borrow().as_deref() == Some(&new) {
             return;
@@ -81,13 +106,14 @@ impl Discoverer {
         error: Option<impl Display>,
         interval: Duration,
     ) {
-        let pause = if error.is_some() {
+        let interval = if error.is_some() {
             interval.min(RETRY)
         } else {
             interval
         };
         self.publish(targets, error);
-        tokio::time::sleep(pause).await;
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        tokio::time::sleep(until_refresh(now, interval, self.phase)).await;
     }
 
     /// Gets a URL and parses the response as JSON.
@@ -102,5 +128,35 @@ impl Discoverer {
             .get(url, &headers, TIMEOUT, self.options.max_body_bytes)
             .await?;
         Ok(blocking(move || serde_json::from_slice(&response.body).map_err(JsonError::from)).await?)
+    }
+}
+
+/// The time from `now`, since the Unix epoch, to the next refresh. All nodes refresh a source at the same times, so they notice
+/// its failure together and none of them seems better than the others.
+fn until_refresh(now: Duration, interval: Duration, phase: u64) -> Duration {
+    let into_ns = (now.as_nanos() + u128::from(phase)).checked_rem(interval.as_nanos());
+    let left = interval - Duration::from_nanos(into_ns.and_then(|ns| ns.try_into().ok()).unwrap_or(0));
+    // A timer that is slightly ahead of the wall clock must not cause a second refresh.
+    if left < interval / 100 {
+        left.saturating_add(interval)
+    } else {
+        left
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_that_started_at_different_times_refresh_together() {
+        let next_s = |now_ms| {
+            let now = Duration::from_millis(now_ms);
+            (now + until_refresh(now, Duration::from_secs(60), 7_000_000_000)).as_secs_f64()
+        };
+        assert_eq!(
+            [0, 31_500, 52_999, 53_001].map(next_s),
+            [53.0, 53.0, 113.0, 113.0]
+        );
     }
 }

@@ -6,6 +6,7 @@ mod discoverer;
 mod dns;
 mod docker;
 mod ec2;
+mod health;
 mod inventory;
 mod json;
 pub mod kubernetes;
@@ -19,11 +20,14 @@ use quorate_series::Labels;
 use quorate_yaml::{Diagnostic, Fields};
 
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
+use xxhash_rust::xxh3::xxh3_64;
 
 pub(crate) use self::address::{ADDRESS, AddressError, check_address};
 pub(crate) use self::discoverer::Discovered;
 use self::discoverer::Discoverer;
+pub use self::health::{DiscoveryHealth, FailingProviders, ProviderHealth};
 use crate::backend::ScrapeOptions;
 
 use crate::keys::{Reading, plain_text};
@@ -141,13 +145,22 @@ pub(crate) struct Discovery {
 }
 
 impl Discovery {
-    pub(crate) fn start(source: Arc<Source>, options: ScrapeOptions, failures: Counter) -> Arc<Discovery> {
+    pub(crate) fn start(
+        source: Arc<Source>,
+        options: ScrapeOptions,
+        failures: Counter,
+        health: &DiscoveryHealth,
+    ) -> Arc<Discovery> {
         let (updates, text) = (watch::Sender::default(), source.text.clone());
         let discoverer = Discoverer {
             key: source.key,
             options,
             updates: updates.clone(),
             failures,
+            health: health.clone(),
+            provider: health.add_provider().into(),
+            started: Instant::now(),
+            phase: xxh3_64(text.as_bytes()),
         };
         let task = tokio::spawn(async move {
             match &source.kind {

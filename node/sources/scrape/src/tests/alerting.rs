@@ -16,7 +16,7 @@ async fn found(keys: &str) -> FoundAlertmanagers {
     let config =
         ScrapeConfig::read(&format!("alerting: {{alertmanagers: [{{{keys}}}]}}"), &reading()).unwrap();
     let set = config.alerting.sets[0].clone();
-    let mut discovery = AlertmanagerDiscovery::start(set, &OPTIONS, &Default::default());
+    let mut discovery = AlertmanagerDiscovery::start(set, &OPTIONS, &Default::default(), &Default::default());
     discovery.changed().await;
     discovery.found()
 }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use http::StatusCode;
+use bytes::Bytes;
+use http::header::RETRY_AFTER;
+use http::{HeaderMap, Method, StatusCode};
 use quorate_outgoing::{Error, StreamedResponse};
 use serde_json::Value;
 
@@ -22,7 +24,15 @@ pub type Selector = Vec<(&'static str, String)>;
 pub enum ApiError {
     /// There is no response, or it has a status that no other variant stands for.
     #[error(transparent)]
-    Http(HttpError),
+    Http(#[from] HttpError),
+    /// The server is overloaded or broken: the status is 429 or 5xx.
+    #[error("{}", HttpError::Status(*status))]
+    Unavailable {
+        /// The status of the response.
+        status: StatusCode,
+        /// Its header `Retry-After`.
+        retry_after: Option<Duration>,
+    },
     /// The account may not do this.
     #[error(
         "{}; the account needs `list` and `watch` there",
@@ -45,29 +55,64 @@ pub enum ApiError {
     #[error("the watch has expired")]
     Expired,
     /// The server has ended a watch with an event that is neither a change nor an expiry.
-    #[error("the watch has ended with the error code {0}")]
-    Ended(u64),
+    #[error("the watch has ended with the error code {code}")]
+    Ended {
+        /// The HTTP status in the event.
+        code: u64,
+        /// Its `retryAfterSeconds`, if the code is 429.
+        retry_after: Option<Duration>,
+    },
 }
 
 impl ApiError {
-    /// Whether a watch that failed so can go on at its last version. Otherwise it could fail there for ever.
-    pub fn is_passing(&self) -> bool {
+    fn of_response(status: StatusCode, headers: &HeaderMap) -> ApiError {
+        match status {
+            StatusCode::FORBIDDEN => ApiError::Forbidden,
+            StatusCode::NOT_FOUND => ApiError::NotFound,
+            _ if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() => {
+                let seconds = headers
+                    .get(RETRY_AFTER)
+                    .and_then(|value| value.to_str().ok()?.parse().ok());
+                ApiError::Unavailable {
+                    status,
+                    retry_after: seconds.map(Duration::from_secs),
+                }
+            }
+            _ => ApiError::Http(HttpError::Status(status)),
+        }
+    }
+
+    fn of_event(status: &Value) -> ApiError {
+        match status["code"].as_u64().unwrap_or_default() {
+            410 => ApiError::Expired,
+            code => {
+                let seconds = status["details"]["retryAfterSeconds"].as_u64();
+                ApiError::Ended {
+                    code,
+                    retry_after: seconds.filter(|_| code == 429).map(Duration::from_secs),
+                }
+            }
+        }
+    }
+
+    /// Whether a watch that has failed this way can resume at its last version. Otherwise it could fail there for ever.
+    pub(super) fn is_transient(&self) -> bool {
         matches!(
             self,
-            ApiError::Http(
-                HttpError::Client(_)
-                    | HttpError::Status(StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE)
-            ) | ApiError::Ended(429)
+            ApiError::Http(HttpError::Client(_))
+                | ApiError::Unavailable {
+                    status: StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE,
+                    ..
+                }
+                | ApiError::Ended { code: 429, .. }
         )
     }
-}
 
-impl From<HttpError> for ApiError {
-    fn from(error: HttpError) -> ApiError {
-        match error {
-            HttpError::Status(StatusCode::FORBIDDEN) => ApiError::Forbidden,
-            HttpError::Status(StatusCode::NOT_FOUND) => ApiError::NotFound,
-            error => ApiError::Http(error),
+    /// How long the server has asked the client to wait.
+    pub(super) fn retry_after(&self) -> Option<Duration> {
+        match self {
+            ApiError::Unavailable { retry_after, .. } | ApiError::Ended { retry_after, .. } => *retry_after,
+            _ => None,
         }
     }
 }
@@ -92,8 +137,12 @@ impl Api {
     /// The object at a path, whose parts are escaped already.
     pub async fn get(&self, path: &str, max_bytes: usize) -> Result<Value, ApiError> {
         let (url, headers) = (format!("{}{path}", self.url), [("accept", "application/json")]);
-        let answer = self.client.get(&url, &headers, TIMEOUT, max_bytes).await?;
-        Ok(blocking(move || serde_json::from_slice(&answer.body).map_err(JsonError::from)).await?)
+        let get = (Method::GET, Bytes::new());
+        let response = self.client.send(get, &url, &headers, TIMEOUT, max_bytes).await?;
+        if response.status != StatusCode::OK {
+            return Err(ApiError::of_response(response.status, &response.headers));
+        }
+        Ok(blocking(move || serde_json::from_slice(&response.body).map_err(JsonError::from)).await?)
     }
 
     /// All objects, and the version at which a watch continues. `convert` runs on a blocking thread, page by page.
@@ -124,7 +173,7 @@ impl Api {
     }
 
     /// Begins a watch for the changes after a version. The server is asked to end it after `duration`.
-    pub async fn watch(
+    pub(super) async fn watch(
         &self,
         collection: &Collection,
         version: String,
@@ -148,7 +197,7 @@ impl Api {
                 max_bytes: collection.max_bytes,
             }),
             StatusCode::GONE => Err(ApiError::Expired),
-            status => Err(HttpError::Status(status).into()),
+            status => Err(ApiError::of_response(status, &response.headers)),
         }
     }
 }
@@ -170,7 +219,7 @@ pub struct Event<T> {
 }
 
 /// A running watch.
-pub struct Watch {
+pub(super) struct Watch {
     /// The version of the last event, at which the next watch continues.
     pub version: String,
     /// `None` after its end.
@@ -183,7 +232,7 @@ pub struct Watch {
 impl Watch {
     /// Waits for the next events, or returns `None` if the server has ended the watch. `convert` runs on a blocking
     /// thread.
-    pub async fn events<T: Send + 'static>(
+    pub(super) async fn events<T: Send + 'static>(
         &mut self,
         convert: impl Fn(Value) -> T + Send + 'static,
     ) -> Result<Option<Vec<Event<T>>>, ApiError> {
@@ -196,13 +245,14 @@ impl Watch {
             for event in serde_json::Deserializer::from_slice(&lines).into_iter::<Value>() {
                 let mut event = event.map_err(JsonError::from)?;
                 let object = event.get_mut("object").map(Value::take).unwrap_or_default();
-                version = text(&object, VERSION).into();
+                if !text(&object, VERSION).is_empty() {
+                    version = text(&object, VERSION).into();
+                }
                 let is_deleted = match event["type"].as_str() {
                     Some("BOOKMARK") => continue,
                     Some("ADDED" | "MODIFIED") => false,
                     Some("DELETED") => true,
-                    _ if object["code"] == 410 => return Err(ApiError::Expired),
-                    _ => return Err(ApiError::Ended(object["code"].as_u64().unwrap_or_default())),
+                    _ => return Err(ApiError::of_event(&object)),
                 };
                 events.push(Event {
                     is_deleted,

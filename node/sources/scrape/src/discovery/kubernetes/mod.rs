@@ -4,6 +4,7 @@
 //! [`TargetFeed`](crate::TargetFeed).
 
 mod api;
+mod cache;
 mod kubeconfig;
 mod objects;
 mod reflector;
@@ -11,18 +12,17 @@ mod server;
 mod targets;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use quorate_outgoing::HttpConfig;
 use quorate_yaml::Fields;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, timeout_at};
 
-pub use self::api::{Api, ApiError, Collection, Event, Selector, Watch};
+pub use self::api::{Api, ApiError, Collection, Event, Selector};
+use self::cache::{Cache, Reflectors};
 use self::kubeconfig::Kubeconfig;
 pub use self::objects::{Objects, Resource, related, trim};
-use self::reflector::Reflector;
+pub use self::reflector::{Reflector, Update};
 pub use self::server::{ACCOUNT, ApiServer, SetupError};
 pub use self::targets::targets_of;
 use super::discoverer::{Discoverer, RETRY};
@@ -31,8 +31,12 @@ pub use super::meta::sanitized;
 use crate::http_client::{HttpClient, blocking};
 use crate::keys::{Keys as _, Reading, named};
 
-/// Shortest time between two watches, if the server ends them at once.
-const PAUSE: Duration = Duration::from_secs(1);
+/// Changes are collected for this multiple of the time that the targets last took to compute, because a rollout changes
+/// many objects at once.
+const COLLECT_FACTOR: u32 = 20;
+const MIN_COLLECT: Duration = Duration::from_millis(250);
+/// Prometheus collects changes for this long.
+const MAX_COLLECT: Duration = Duration::from_secs(5);
 
 const ROLES: [(&str, Resource); 6] = [
     ("node", Resource::Node),
@@ -165,59 +169,59 @@ impl Kubernetes {
     }
 
     pub(super) async fn follow(&self, discoverer: &Discoverer) {
-        let mut reflectors = match self.reflectors().await {
-            Ok(reflectors) => reflectors,
-            Err(why) => return discoverer.publish(Vec::new(), Some(why)),
+        let mut caches = match self.caches(discoverer).await {
+            Ok(caches) => caches,
+            Err(error) => {
+                discoverer.publish(Vec::new(), Some(error));
+                // The provider counts as unread only while this task lives.
+                return std::future::pending().await;
+            }
         };
-        let (mut found, mut api) = (Vec::new(), None);
+        let mut api = None;
+        while let Err(error) = self.server.renew(&mut api).await {
+            discoverer.publish_and_wait(Vec::new(), Some(error), RETRY).await;
+        }
+        let max_bytes = discoverer.options.max_body_bytes;
+        let start = |caches: &[Cache], api: &Option<_>| {
+            let api = api.as_ref().expect("a renewal that succeeds leaves an API");
+            Reflectors::start(caches, api, max_bytes)
+        };
+        let (mut reflectors, mut renew_at) = (start(&caches, &api), Instant::now() + RETRY);
+        let (mut found, mut collect_for, mut setup_error) = (Vec::new(), MIN_COLLECT, None);
+        let (mut has_changed, mut shown) = (false, None);
         loop {
-            let began = Instant::now();
-            let renewed = self.renew(&mut api, &mut reflectors).await;
-            let Some(api) = &api else {
-                discoverer
-                    .publish_and_wait(Vec::new(), renewed.err(), RETRY)
-                    .await;
+            has_changed |= collect(&mut reflectors, &mut caches, discoverer, renew_at, collect_for).await;
+            if Instant::now() >= renew_at {
+                // While the kubeconfig is broken, the last valid one stays in use.
+                let renewed = self.server.renew(&mut api).await;
+                if matches!(renewed, Ok(true)) {
+                    reflectors = start(&caches, &api);
+                }
+                setup_error = renewed.err().map(|error| error.to_string());
+                discoverer.failures.inc_by(u64::from(setup_error.is_some()));
+                renew_at = Instant::now() + RETRY;
+            }
+            // An incomplete list would end the targets that a job had before its configuration changed.
+            if caches.iter().any(Cache::is_pending) {
                 continue;
-            };
-            let max_bytes = discoverer.options.max_body_bytes;
-            let changes = join_all(
-                reflectors
-                    .iter_mut()
-                    .map(|reflector| reflector.refresh(api, max_bytes)),
-            )
-            .await;
-            if changes.contains(&true) {
-                let (role, objects) = (self.role, reflector::usable(&reflectors, self.role));
+            }
+            let problem = setup_error.clone().or_else(|| cache::problems(&caches));
+            if std::mem::take(&mut has_changed) {
+                let (began, role, objects) = (Instant::now(), self.role, cache::usable(&caches, self.role));
                 let selects_nodes =
                     self.resources.contains(&Resource::Node) && self.selectors.contains_key(&Resource::Node);
                 found = blocking(move || targets_of(role, &objects, selects_nodes)).await;
+                collect_for = (began.elapsed() * COLLECT_FACTOR).clamp(MIN_COLLECT, MAX_COLLECT);
+            } else if shown.as_ref() == Some(&problem) {
+                continue;
             }
-            let problem = renewed
-                .err()
-                .map(|error| error.to_string())
-                .or_else(|| reflector::problems(&reflectors));
-            let pause = if problem.is_some() { RETRY } else { PAUSE };
-            discoverer.publish(found.clone(), problem);
-            sleep_until(began + pause).await;
+            discoverer.show(found.clone(), problem.as_ref());
+            shown = Some(problem);
         }
     }
 
-    /// Reloads the kubeconfig. While it is broken, the last valid one stays in use.
-    async fn renew(
-        &self,
-        api: &mut Option<Arc<Api>>,
-        reflectors: &mut [Reflector],
-    ) -> Result<(), SetupError> {
-        if self.server.renew(api).await? {
-            // Versions mean nothing in another cluster.
-            for reflector in reflectors {
-                reflector.version = None;
-            }
-        }
-        Ok(())
-    }
-
-    async fn reflectors(&self) -> Result<Vec<Reflector>, SetupError> {
+    /// Each cache is a provider of its own, so that a path which fails on all nodes doesn't hide one that fails only here.
+    async fn caches(&self, discoverer: &Discoverer) -> Result<Vec<Cache>, SetupError> {
         let mut namespaces = self.namespaces.clone();
         if self.own_namespace {
             let own = tokio::fs::read_to_string(format!("{ACCOUNT}/namespace")).await;
@@ -237,10 +241,35 @@ impl Kubernetes {
                 _ => places.extend(namespaces.iter().map(|namespace| (namespace.as_str(), resource))),
             }
         }
-        let reflectors = places.into_iter().map(|(namespace, resource)| {
+        let caches = places.into_iter().map(|(namespace, resource)| {
             let selector = self.selectors.get(&resource).cloned().unwrap_or_default();
-            Reflector::new(resource, namespace, selector)
+            Cache::new(resource, namespace, selector, discoverer.health.add_provider())
         });
-        Ok(reflectors.collect())
+        Ok(caches.collect())
     }
+}
+
+/// Waits for an update until `deadline`, and applies it and those of the next `collect_for`. Returns whether objects have changed.
+async fn collect(
+    reflectors: &mut Reflectors,
+    caches: &mut [Cache],
+    discoverer: &Discoverer,
+    mut deadline: Instant,
+    collect_for: Duration,
+) -> bool {
+    let (mut has_changed, mut is_first) = (false, true);
+    while let Ok((at, update)) = timeout_at(deadline, reflectors.next()).await {
+        if std::mem::take(&mut is_first) {
+            deadline = Instant::now() + collect_for;
+        }
+        discoverer
+            .failures
+            .inc_by(u64::from(matches!(update, Update::Failed(_))));
+        has_changed |= caches[at].apply(update);
+        // A timeout alone would never pass while updates are waiting.
+        if Instant::now() >= deadline {
+            break;
+        }
+    }
+    has_changed
 }

@@ -47,7 +47,9 @@ impl Resource {
 pub type Objects = BTreeMap<(Resource, String, String), Arc<Value>>;
 
 /// A [trimmed](trim) object with its key.
-pub(super) fn entry(resource: Resource, mut object: Value) -> ((Resource, String, String), Arc<Value>) {
+pub(super) type Entry = ((Resource, String, String), Arc<Value>);
+
+pub(super) fn entry(resource: Resource, mut object: Value) -> Entry {
     trim(resource, &mut object);
     let key = (
         resource,

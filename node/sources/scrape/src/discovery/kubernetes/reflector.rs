@@ -1,136 +1,152 @@
-//! A reflector: it lists the objects of one kind in one namespace, and then watches them to keep its copy current.
-//!
-//! A watch is asked to end after a few seconds, and the next one goes on where it ended. Prometheus collects changes
-//! for as long.
+//! The list/watch loop, for `kubernetes_sd_configs` and for the operator's objects. It backs off and resumes as the
+//! reflector of client-go does, because every node would otherwise send full lists to an API server that is overloaded.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::api::{Api, ApiError, Collection, Selector};
-use super::objects::{Objects, Resource, entry};
+use quorate_backoff::Backoff;
+use quorate_fault::mutant;
+use serde_json::Value;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, sleep_until};
 
-const WATCH_FOR: Duration = Duration::from_secs(5);
-/// Most paths that a warning names for one cause.
-const PATHS_NAMED: usize = 30;
+use super::api::{Api, ApiError, Collection, Event};
 
-/// The cached objects of one API path.
-pub(super) struct Reflector {
-    resource: Resource,
-    /// The namespace, or empty for the whole cluster.
-    namespace: String,
-    selector: Selector,
-    /// `None` until they were listed or forbidden.
-    objects: Option<Objects>,
-    /// The resource version at which a watch resumes, or `None` if the objects have to be listed.
-    pub version: Option<String>,
-    /// Why the last list failed.
-    problem: Option<ApiError>,
+/// A connection that has died without an error is noticed when its watch doesn't end.
+const WATCH_FOR: Duration = Duration::from_secs(30);
+/// The first pause is client-go's, 0.8 to 1.6 s.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1_600), Duration::from_secs(30));
+/// The longest `Retry-After` that is honoured.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(300);
+/// A watch that ends sooner, and without an event, hasn't worked. No two watches begin within this time.
+const MIN_WATCH: Duration = Duration::from_secs(1);
+/// After this many short watches in a row the objects are listed, since a proxy may let no watch through.
+const MAX_SHORT_WATCHES: u32 = 3;
+/// How often a watch is resumed after a server error with a `Retry-After`. "Too large resource version" is such an error, and
+/// only a list ends it.
+const MAX_RETRIES_AFTER: u32 = 10;
+/// A watch that has lasted this long resets the back-off, however it ends.
+const STABLE: Duration = Duration::from_secs(10);
+
+/// What a reflector has learned.
+pub enum Update<T, E> {
+    /// These are all objects of the collection.
+    Listed(Vec<T>),
+    /// A watch has begun where the list or the last watch ended, so the objects are current.
+    Watching,
+    /// These objects have changed.
+    Changed(Vec<Event<T>>),
+    /// A request has failed, and is repeated after a pause.
+    Failed(E),
 }
 
-/// The objects that targets of `role` can be made of.
-///
-/// A namespace waits until what its labels come from has answered once: else a passing failure would give its targets
-/// other labels here than on other nodes. What is forbidden is so for every node, and counts as empty.
-pub(super) fn usable(reflectors: &[Reflector], role: Resource) -> Objects {
-    let missing: Vec<&str> = reflectors
-        .iter()
-        .filter(|reflector| reflector.objects.is_none())
-        .map(|reflector| reflector.namespace.as_str())
-        .collect();
-    let waits =
-        |reflector: &Reflector| missing.contains(&"") || missing.contains(&reflector.namespace.as_str());
-    let usable = reflectors
-        .iter()
-        .filter(|reflector| reflector.resource != role || !waits(reflector));
-    usable
-        .filter_map(|reflector| reflector.objects.clone())
-        .flatten()
-        .collect()
+/// Follows the objects of one collection.
+pub struct Reflector<K, T, E> {
+    /// It is sent with each update, so that reflectors can share a channel.
+    pub key: K,
+    /// The objects to follow.
+    pub collection: Collection,
+    /// The reflector waits while this channel is full.
+    pub updates: mpsc::Sender<(K, Update<T, E>)>,
 }
 
-/// One message with each distinct error and the paths that have it.
-pub(super) fn problems(reflectors: &[Reflector]) -> Option<String> {
-    let mut paths = BTreeMap::<String, Vec<String>>::new();
-    for reflector in reflectors {
-        if let Some(why) = &reflector.problem {
-            paths.entry(why.to_string()).or_default().push(reflector.path());
-        }
-    }
-    let messages = paths.into_iter().map(|(why, mut paths)| {
-        if paths.len() > PATHS_NAMED {
-            let more = paths.split_off(PATHS_NAMED).len();
-            paths.push(format!("and {more} more"));
-        }
-        format!("{}: {why}", paths.join(", "))
-    });
-    messages.reduce(|all, next| format!("{all}; {next}"))
+/// What one attempt leaves to the next.
+#[derive(Default)]
+struct Progress {
+    /// Where a watch continues. A version means nothing to another server.
+    position: Option<(Arc<Api>, String)>,
+    /// When the attempt's watch was requested, if the server accepted it.
+    watching_since: Option<Instant>,
+    /// Whether that watch had an event or a bookmark.
+    has_events: bool,
+    short_watches: u32,
 }
 
-impl Reflector {
-    pub(super) fn new(resource: Resource, namespace: &str, selector: Selector) -> Reflector {
-        Reflector {
-            resource,
-            namespace: namespace.to_owned(),
-            selector,
-            objects: None,
-            version: None,
-            problem: None,
+impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
+    /// Never returns. `connect` gives the server for each attempt, and `convert` runs on a blocking thread.
+    pub async fn run<F: Future<Output = Result<Arc<Api>, E>>>(
+        self,
+        connect: impl Fn() -> F,
+        convert: impl Fn(Value) -> T + Copy + Send + 'static,
+    ) {
+        let (mut progress, mut retries) = (Progress::default(), BACKOFF.retries());
+        loop {
+            let api = match connect().await {
+                Ok(api) => api,
+                Err(error) => {
+                    self.send(Update::Failed(error)).await;
+                    sleep(retries.next_pause()).await;
+                    continue;
+                }
+            };
+            progress.position.take_if(|(known, _)| !Arc::ptr_eq(known, &api));
+            let (began, is_resumed) = (Instant::now(), progress.position.is_some());
+            let result = self.watch(&api, &mut progress, convert).await;
+            let lasted = progress.watching_since.take().map(|since| since.elapsed());
+            let has_worked = std::mem::take(&mut progress.has_events) || lasted >= Some(MIN_WATCH);
+            if lasted >= Some(STABLE) || (has_worked && result.is_ok()) {
+                retries.reset();
+                progress.short_watches = 0;
+            }
+            match result {
+                Ok(()) if has_worked => sleep_until(began + MIN_WATCH).await,
+                Ok(()) => {
+                    progress.short_watches += 1;
+                    if progress.short_watches == MAX_SHORT_WATCHES {
+                        (progress.position, progress.short_watches) = (None, 0);
+                    }
+                    sleep(retries.next_pause()).await;
+                }
+                Err(error) => {
+                    let retry_after = error.retry_after().map(|pause| pause.min(MAX_RETRY_AFTER));
+                    let may_resume = error.is_transient()
+                        || (retry_after.is_some() && retries.failures() < MAX_RETRIES_AFTER);
+                    if !may_resume || mutant!("list_after_every_watch_error") {
+                        progress.position = None;
+                    }
+                    // Versions expire now and then. It is a problem only if new lists don't help.
+                    if !(matches!(error, ApiError::Expired) && (is_resumed || retries.failures() == 0)) {
+                        self.send(Update::Failed(error.into())).await;
+                    }
+                    sleep(retries.next_pause().max(retry_after.unwrap_or_default())).await;
+                }
+            }
         }
     }
 
-    fn path(&self) -> String {
-        self.resource.path(&self.namespace)
-    }
-
-    /// Watches or lists once, and returns whether the objects have changed.
-    pub(super) async fn refresh(&mut self, api: &Api, max_bytes: usize) -> bool {
-        // The error of a watch is dropped, because the list that follows either recovers or reports its own error.
-        if let Some(version) = self.version.take()
-            && let Ok(has_changed) = self.watch(api, version, max_bytes).await
-        {
-            return has_changed;
+    /// Follows one watch to its end, after a list if there is no position.
+    async fn watch(
+        &self,
+        api: &Arc<Api>,
+        progress: &mut Progress,
+        convert: impl Fn(Value) -> T + Copy + Send + 'static,
+    ) -> Result<(), ApiError> {
+        let version = match &progress.position {
+            Some((_, version)) => version.clone(),
+            None => {
+                let (objects, version) = api.list(&self.collection, convert).await?;
+                self.send(Update::Listed(objects)).await;
+                progress.position = Some((api.clone(), version.clone()));
+                version
+            }
+        };
+        // Some proxies hold the response's head back until the first event.
+        let requested = Instant::now();
+        let mut watch = api.watch(&self.collection, version.clone(), WATCH_FOR).await?;
+        progress.watching_since = Some(requested);
+        self.send(Update::Watching).await;
+        while let Some(events) = watch.events(convert).await? {
+            progress.position = Some((api.clone(), watch.version.clone()));
+            progress.has_events |= !events.is_empty() || watch.version != version;
+            if !events.is_empty() {
+                self.send(Update::Changed(events)).await;
+            }
         }
-        let was_missing = self.objects.is_none();
-        self.problem = self.list(api, max_bytes).await.err();
-        self.problem.is_none() || (was_missing && self.objects.is_some())
-    }
-
-    async fn list(&mut self, api: &Api, max_bytes: usize) -> Result<(), ApiError> {
-        let resource = self.resource;
-        let listed = api
-            .list(&self.collection(max_bytes), move |object| entry(resource, object))
-            .await;
-        if matches!(listed, Err(ApiError::Forbidden)) {
-            self.objects.get_or_insert_default();
-        }
-        let (objects, version) = listed?;
-        (self.objects, self.version) = (Some(objects.into_iter().collect()), Some(version));
         Ok(())
     }
 
-    async fn watch(&mut self, api: &Api, version: String, max_bytes: usize) -> Result<bool, ApiError> {
-        let mut watch = api.watch(&self.collection(max_bytes), version, WATCH_FOR).await?;
-        let (resource, objects, mut has_changed) =
-            (self.resource, self.objects.get_or_insert_default(), false);
-        while let Some(events) = watch.events(move |object| entry(resource, object)).await? {
-            for event in events {
-                let (key, object) = event.object;
-                match event.is_deleted {
-                    true => objects.remove(&key),
-                    false => objects.insert(key, object),
-                };
-                has_changed = true;
-            }
-        }
-        self.version = Some(watch.version);
-        Ok(has_changed)
-    }
-
-    fn collection(&self, max_bytes: usize) -> Collection {
-        Collection {
-            path: self.path(),
-            selector: self.selector.clone(),
-            max_bytes,
-        }
+    async fn send(&self, update: Update<T, E>) {
+        // Whoever drops the receiver also ends this task.
+        let _ = self.updates.send((self.key.clone(), update)).await;
     }
 }

@@ -1,0 +1,249 @@
+//! Requests metadata from the brokers, on every node. It finds the partitions and their leaders, and whether this node can
+//! reach them, even while it owns none.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_api::BytesInFlight;
+use quorate_backoff::{Backoff, Retries};
+use quorate_cluster::Peers;
+use quorate_config::{Config, HostPort, KafkaConfig};
+use quorate_fault::mutant;
+use quorate_runtime::next_round;
+use tokio::sync::{mpsc, watch};
+use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::client::{BrokerError, Layout, connect};
+use crate::metrics::KafkaMetrics;
+use crate::topology::{Report, Topic};
+
+/// How often each broker is asked. All nodes ask at the same times, so they notice a dead broker together.
+const REFRESH: Duration = Duration::from_secs(2);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(4));
+/// A broker that hasn't responded for this long is unreachable.
+const UNREACHABLE_AFTER: Duration = Duration::from_secs(5);
+/// Metadata has a budget of its own, so that a node which is busy with writes doesn't take the brokers for unreachable.
+const MAX_METADATA_BYTES: u64 = 64 << 20;
+
+/// What the task of a broker reports.
+enum Event {
+    /// The response for the topic at this position in the configuration.
+    Metadata(usize, io::Result<Layout>),
+    Disconnected(io::Error),
+}
+
+struct Broker {
+    /// For each topic, the last response or why there is none. It is `None` before the first attempt has ended.
+    layouts: Vec<Option<Result<Layout, String>>>,
+    added: Instant,
+    responded: Option<Instant>,
+    _task: AbortOnDropHandle<()>,
+}
+
+struct Monitor<'a> {
+    config: &'a Arc<Config>,
+    /// The topics, in the order of the configuration.
+    topics: &'a watch::Sender<Vec<Topic>>,
+    brokers: BTreeMap<HostPort, Broker>,
+    events: mpsc::Sender<(HostPort, Event)>,
+    budget: BytesInFlight,
+}
+
+/// Keeps `topics` up to date. It never returns.
+pub(crate) async fn run(
+    config: &Arc<Config>,
+    topics: &watch::Sender<Vec<Topic>>,
+    metrics: &KafkaMetrics,
+    peers: &Peers,
+) {
+    let (events, mut received) = mpsc::channel(KafkaConfig::MAX_DISCOVERED_BROKERS);
+    let mut monitor = Monitor {
+        config,
+        topics,
+        brokers: BTreeMap::new(),
+        events,
+        budget: BytesInFlight::new(MAX_METADATA_BYTES),
+    };
+    monitor.choose_brokers();
+    let (mut round, mut failures) = (Box::pin(next_round(REFRESH)), None);
+    loop {
+        let new = monitor.failures();
+        if failures.replace(new) != Some(new) && !mutant!("unreachable_kafka_not_reported") {
+            peers.note_failing_sources("kafka", new);
+        }
+        tokio::select! {
+            Some((broker, event)) = received.recv() => monitor.apply(&broker, event),
+            () = &mut round => {
+                monitor.count_missing_topics(metrics);
+                round.set(next_round(REFRESH));
+            }
+        }
+    }
+}
+
+impl Monitor<'_> {
+    fn apply(&mut self, address: &HostPort, event: Event) {
+        let Some(broker) = self.brokers.get_mut(address) else {
+            return;
+        };
+        let (positions, new) = match event {
+            Event::Metadata(position, layout) => {
+                broker.responded = Some(Instant::now());
+                (position..position + 1, layout)
+            }
+            Event::Disconnected(error) => (0..broker.layouts.len(), Err(error)),
+        };
+        let new = Some(new.map_err(|error| error.to_string()));
+        let changed: Vec<usize> = positions
+            .filter(|position| broker.layouts[*position] != new)
+            .collect();
+        for position in &changed {
+            broker.layouts[*position].clone_from(&new);
+        }
+        if changed.is_empty() {
+            return;
+        }
+        for position in changed {
+            let merged = self.topics.borrow()[position].merged(self.reports(position));
+            self.topics.send_if_modified(|topics| {
+                let has_changed = topics[position] != merged;
+                topics[position] = merged;
+                has_changed
+            });
+        }
+        self.choose_brokers();
+    }
+
+    /// The reports of the configured brokers come first.
+    fn reports(&self, position: usize) -> Vec<Report<'_>> {
+        let reports = self.brokers.iter().filter_map(|(address, broker)| {
+            Some(Report {
+                broker: address,
+                is_bootstrap: self.config.kafka.brokers.0.contains(address),
+                layout: broker.layouts[position].as_ref()?.as_ref().ok()?,
+            })
+        });
+        let mut reports: Vec<_> = reports.collect();
+        reports.sort_by_key(|report| !report.is_bootstrap);
+        reports
+    }
+
+    fn leaders(&self) -> BTreeSet<HostPort> {
+        let topics = self.topics.borrow();
+        let leaders = topics.iter().flat_map(|topic| topic.layout.leaders.values());
+        let addresses: BTreeSet<&HostPort> = leaders.filter_map(|leader| leader.address.as_ref()).collect();
+        addresses.into_iter().cloned().collect()
+    }
+
+    /// Follows the configured brokers, and some of those that they name. The configured ones alone might all be stale.
+    fn choose_brokers(&mut self) {
+        let (bootstrap, leaders) = (&self.config.kafka.brokers.0, self.leaders());
+        let named: BTreeSet<HostPort> = (self.topics.borrow().iter())
+            .flat_map(|topic| topic.layout.brokers.iter().cloned())
+            .collect();
+        let discovered = (leaders.iter().chain(named.difference(&leaders)))
+            .filter(|broker| !bootstrap.contains(broker))
+            .take(KafkaConfig::MAX_DISCOVERED_BROKERS);
+        let chosen: BTreeSet<&HostPort> = bootstrap.iter().chain(discovered).collect();
+        self.brokers.retain(|address, _| chosen.contains(address));
+        for address in chosen {
+            self.brokers.entry(address.clone()).or_insert_with(|| {
+                let poller = Poller {
+                    config: self.config.clone(),
+                    address: address.clone(),
+                    budget: self.budget.clone(),
+                    events: self.events.clone(),
+                };
+                Broker {
+                    layouts: vec![None; self.config.kafka.topics.0.len()],
+                    added: Instant::now(),
+                    responded: None,
+                    _task: AbortOnDropHandle::new(tokio::spawn(poller.run())),
+                }
+            });
+        }
+    }
+
+    /// 2 if no broker is reachable, 1 if some leader isn't, and otherwise 0 (KFK-3). The leaders are not counted, because a node that
+    /// starts during an outage knows none, and would seem better than the others.
+    fn failures(&self) -> u32 {
+        let is_recent = |time: Instant| time.elapsed() < UNREACHABLE_AFTER;
+        if !self
+            .brokers
+            .values()
+            .any(|broker| broker.responded.is_some_and(is_recent))
+        {
+            return 2;
+        }
+        let mut unreachable =
+            (self.brokers.iter()).filter(|(_, broker)| !is_recent(broker.responded.unwrap_or(broker.added)));
+        unreachable
+            .any(|(address, _)| self.leaders().contains(address))
+            .into()
+    }
+
+    /// Counts a failure for each topic that no broker describes.
+    fn count_missing_topics(&self, metrics: &KafkaMetrics) {
+        for (position, topic) in self.config.kafka.topics.0.iter().enumerate() {
+            let errors: Option<BTreeSet<&str>> = (self.brokers.values())
+                .map(|broker| {
+                    broker.layouts[position]
+                        .as_ref()?
+                        .as_ref()
+                        .err()
+                        .map(String::as_str)
+                })
+                .collect();
+            if let Some(errors) = errors {
+                metrics.failed(&topic.name, None, Vec::from_iter(errors).join("; "));
+            }
+        }
+    }
+}
+
+/// Requests the metadata of all topics from one broker.
+struct Poller {
+    config: Arc<Config>,
+    address: HostPort,
+    budget: BytesInFlight,
+    events: mpsc::Sender<(HostPort, Event)>,
+}
+
+impl Poller {
+    async fn run(self) {
+        let mut retries = BACKOFF.retries();
+        loop {
+            let Err(error) = self.poll(&mut retries).await;
+            // A broker ends an expired session this way (KIP-368), so the first such error is no failure.
+            if retries.failures() > 0 || error.kind() != io::ErrorKind::ConnectionAborted {
+                self.send(Event::Disconnected(error)).await;
+            }
+            sleep(retries.next_pause()).await;
+        }
+    }
+
+    /// Polls over one connection until that fails.
+    async fn poll(&self, retries: &mut Retries) -> io::Result<Infallible> {
+        let config = &self.config.kafka;
+        let mut connection = connect(&self.address, config, &self.budget).await?;
+        loop {
+            for (position, topic) in config.topics.0.iter().enumerate() {
+                match connection.layout(&topic.name).await {
+                    Err(error) if BrokerError::of(&error).is_none() => return Err(error),
+                    layout => self.send(Event::Metadata(position, layout)).await,
+                }
+            }
+            retries.reset();
+            next_round(REFRESH).await;
+        }
+    }
+
+    async fn send(&self, event: Event) {
+        // The receiver lives longer than this task.
+        let _ = self.events.send((self.address.clone(), event)).await;
+    }
+}

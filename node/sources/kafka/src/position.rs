@@ -1,0 +1,123 @@
+//! Finds where reading continues when a leader's log is no longer the one that was read (KFK-2).
+
+use std::io;
+
+use quorate_config::KafkaStart;
+use quorate_fault::mutant;
+
+use crate::client::Log;
+use crate::offset::Offset;
+use crate::topology::Route;
+
+/// Why an offset has to move.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Cause {
+    /// The next message is older than the log's beginning.
+    Expired,
+    /// The log has lost messages that were read, and new ones reuse their offsets.
+    Truncated,
+    /// The topic was deleted and created again.
+    Recreated,
+}
+
+impl Cause {
+    pub(crate) fn message(self) -> &'static str {
+        match self {
+            Cause::Expired => "Kafka doesn't have the next message",
+            Cause::Truncated => "Kafka has lost messages that were already read",
+            Cause::Recreated => "a Kafka topic was deleted and created again",
+        }
+    }
+}
+
+/// The offset at which reading continues.
+pub(crate) struct Reset {
+    pub cause: Cause,
+    pub next: i64,
+}
+
+/// Checks an offset against the log of a new leader. `is_confirmed` says that no broker knows a newer one.
+pub(crate) async fn validate(
+    log: &mut Log,
+    offset: &Offset,
+    route: &Route,
+    is_confirmed: bool,
+) -> io::Result<Option<Reset>> {
+    let topic_ids = offset.topic_id.zip(route.topic_id);
+    if topic_ids.is_some_and(|(stored, current)| stored != current) {
+        return recreated(log).await;
+    }
+    if let Some((read, current)) = offset.epoch.zip(route.leader.epoch)
+        && current < read
+        && log.offset(KafkaStart::Earliest).await? < offset.next
+        // If the log has a newer epoch too, only the metadata is behind.
+        && log.epoch_at(offset.next - 1).await? <= Some(current)
+    {
+        if is_confirmed && topic_ids.is_none() {
+            return recreated(log).await;
+        }
+        return Err(io::Error::other(format!(
+            "the brokers name the leader of epoch {current}, but messages of epoch {read} were read; make all brokers reachable, \
+             or increase kafka.generation if the topic was recreated or restored"
+        )));
+    }
+    // One leader never truncates its log.
+    if offset.epoch == log.leader_epoch {
+        return Ok(None);
+    }
+    find_truncation(log, offset).await
+}
+
+async fn recreated(log: &mut Log) -> io::Result<Option<Reset>> {
+    // All its messages are newer than those that were read, so `kafka.start` doesn't apply.
+    Ok(Some(Reset {
+        cause: Cause::Recreated,
+        next: log.offset(KafkaStart::Earliest).await?,
+    }))
+}
+
+/// Checks whether a later leader has written to offsets that were already read.
+pub(crate) async fn find_truncation(log: &mut Log, offset: &Offset) -> io::Result<Option<Reset>> {
+    let next = common_end(log, offset.epoch, offset.next).await?;
+    let cause = Cause::Truncated;
+    Ok((next < offset.next).then_some(Reset { cause, next }))
+}
+
+/// Finds the offset to use after the leader has refused this one as out of range.
+pub(crate) async fn bring_into_range(log: &mut Log, offset: &Offset) -> io::Result<Option<Reset>> {
+    let earliest = log.offset(KafkaStart::Earliest).await?;
+    if offset.next < earliest || mutant!("truncated_log_read_from_start") {
+        return Ok(Some(Reset {
+            cause: Cause::Expired,
+            next: earliest,
+        }));
+    }
+    let end = log.offset(KafkaStart::Latest).await?.min(offset.next);
+    let (next, cause) = (common_end(log, offset.epoch, end).await?, Cause::Truncated);
+    Ok((next < offset.next).then_some(Reset { cause, next }))
+}
+
+/// The first offset that was written after `epoch`, or `end` if that is less or there are no epochs.
+async fn common_end(log: &mut Log, epoch: Option<i32>, end: i64) -> io::Result<i64> {
+    if epoch.is_none() || end <= 0 || mutant!("kafka_divergence_ignored") {
+        return Ok(end);
+    }
+    if let Some(epoch) = epoch
+        && let Some(end_of_epoch) = log.end_of_epoch(epoch).await?
+    {
+        return Ok(end_of_epoch.min(end));
+    }
+    // Older brokers can't be asked, but each batch has its epoch, and epochs only grow. The search goes back in growing steps,
+    // because usually little or nothing is lost.
+    let (mut low, mut high, mut step) = (0_i64, end, 1_i64);
+    while low < high {
+        let probe = high.saturating_sub(step).max(low.midpoint(high));
+        if log.epoch_at(probe).await? > epoch {
+            high = probe;
+        } else {
+            low = probe + 1;
+        }
+        step = step.saturating_add(step);
+    }
+    Ok(high)
+}
