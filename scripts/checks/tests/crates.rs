@@ -465,6 +465,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
 const NESTED: &[(&str, &str)] = &[
     ("yaml", "lib/yaml"),
     ("fault", "lib/fault"),
+    ("backoff", "lib/backoff"),
     ("packing", "lib/packing"),
     ("statistics", "lib/statistics"),
     ("analysis", "node/analysis"),
