@@ -14,6 +14,9 @@ use serde::Serialize;
 pub(crate) const INTERVAL: Duration = Duration::from_secs(15);
 pub(crate) const INTERVAL_MS: i64 = INTERVAL.as_millis() as i64;
 
+/// The intervals in the default `flush.interval` of 15 minutes, within which each shard is flushed once.
+pub(crate) const FLUSH_INTERVALS: u32 = 60;
+
 /// What most loads measure unless `--products` is given.
 pub(crate) const USUAL_PRODUCTS: [Product; 3] =
     [Product::Quorate, Product::VictoriaMetrics, Product::Prometheus];
@@ -26,6 +29,8 @@ pub(crate) enum Kind {
     Paced,
     /// The same with 1,000,000 series, in requests of 2,000.
     PacedMany,
+    /// A real Prometheus writes 1,000,000 series to all products at once for 15 minutes. Quorate evaluates its standard rules.
+    Sender,
     /// The server scrapes 200 targets with a real node_exporter's pages every 15 s.
     Scrape,
     /// A new cluster gets no requests.
@@ -53,7 +58,7 @@ pub(crate) struct Args {
         default_value = "paced,paced-many,scrape,idle,disk,steady,stamps,many,churn"
     )]
     pub(crate) loads: Vec<Kind>,
-    /// What to measure, in this order. Default: quorate, victoria-metrics and, except for idle, prometheus. The loads at
+    /// What to measure, in this order. Default: quorate, victoria-metrics and, except for idle and sender, prometheus. The loads at
     /// full speed add quorate-tls.
     #[arg(long, value_enum, value_delimiter = ',')]
     products: Vec<Product>,
@@ -67,7 +72,8 @@ pub(crate) struct Args {
     /// at half of the rate.
     #[arg(long)]
     pub(crate) quick: bool,
-    /// How long the paced, scrape and idle loads are measured, rounded up to intervals of 15 s. Default: 60.
+    /// How long the paced, sender, scrape and idle loads are measured, rounded up to intervals of 15 s. Default: 60, and
+    /// 900 for sender.
     #[arg(long)]
     seconds: Option<NonZero<u32>>,
     /// Active series of remote write, instead of the load's default.
@@ -86,6 +92,9 @@ pub(crate) struct Args {
     /// connections send at the same moments.
     #[arg(long)]
     pub(crate) staggered: bool,
+    /// Let Quorate evaluate its standard rules under the paced loads. The other products evaluate none.
+    #[arg(long)]
+    pub(crate) rules: bool,
     /// Hosts of scrape and disk, instead of the load's default.
     #[arg(long)]
     pub(crate) hosts: Option<NonZero<usize>>,
@@ -124,10 +133,15 @@ impl Args {
 
     /// How many intervals the paced, scrape and idle loads are measured.
     pub(crate) fn intervals(&self) -> u32 {
+        self.intervals_or(4)
+    }
+
+    /// The same for a load with another default.
+    pub(crate) fn intervals_or(&self, default: u32) -> u32 {
         match self.seconds {
             Some(seconds) => seconds.get().div_ceil(INTERVAL.as_secs() as u32),
             None if self.quick => 1,
-            None => 4,
+            None => default,
         }
     }
 }

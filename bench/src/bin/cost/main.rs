@@ -9,6 +9,7 @@ mod report;
 mod runs;
 mod saturated;
 mod scrape;
+mod sender;
 mod server;
 mod usage;
 
@@ -26,6 +27,7 @@ fn main() -> Result<()> {
     for &kind in &args.loads {
         let outcome = match kind {
             Kind::Paced | Kind::PacedMany => paced::run(&args, kind),
+            Kind::Sender => sender::run(&args),
             Kind::Scrape => scrape::run(&args),
             Kind::Idle => idle::run(&args),
             Kind::Disk => disk::run(&args),

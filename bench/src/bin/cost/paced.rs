@@ -12,17 +12,13 @@ use serde_json::json;
 
 use crate::args::{Args, INTERVAL, INTERVAL_MS, Kind, USUAL_PRODUCTS};
 use crate::runs::{Runs, in_parallel};
-use crate::server::Server;
+use crate::server::{Server, with_standard_rules};
 use crate::usage::{Usage, Window};
 
 /// The first scrape creates the series, and the second fills the caches that only known series get into.
 const WARM_UP_SCRAPES: u32 = 2;
 /// VictoriaMetrics writes what it has in memory to disk within this time.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
-/// A server has done the work of the warm-up when it uses less than this share of a core.
-const QUIET_CORES: f64 = 0.05;
-/// After this many periods, what a server still uses counts as its normal cost.
-const MAX_QUIET_PERIODS: u32 = 12;
 
 pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
     let load = options(args, kind);
@@ -42,6 +38,7 @@ pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
             "batch": load.batch,
             "connections": load.connections,
             "staggered": args.staggered,
+            "rules": args.rules,
         }),
         count: args.runs.get(),
         together: args.together,
@@ -72,7 +69,9 @@ fn options(args: &Args, kind: Kind) -> LoadOptions {
 }
 
 fn measure(args: &Args, kind: Kind, products: &[Product]) -> Result<Vec<Usage>> {
-    let start = |product: &Product| Server::start(args, *product, args.data.directory()?, |_| {});
+    let start = |product: &Product| Server::start(args, *product, args.data.directory()?, |command| {
+ if args.rules { with_standard_rules(command); }
+ });
     let servers = products.iter().map(start).collect::<Result<Vec<Server>>>()?;
     let load = options(args, kind);
     let warm_up = LoadOptions {
@@ -93,7 +92,10 @@ fn measure(args: &Args, kind: Kind, products: &[Product]) -> Result<Vec<Usage>> 
         sent.with_context(|| format!("warming up {}", server.product.name()))?;
         fleets.push(hosts);
     }
-    in_parallel(&servers, settle)?;
+    in_parallel(&servers, |server| {
+        server.running.await_quiet(QUIET_PERIOD)?;
+        server.await_leaders()
+    })?;
 
     eprintln!("measuring for {:?} ...", INTERVAL * load.scrapes);
     let usages = in_parallel(
@@ -126,20 +128,4 @@ fn measure(args: &Args, kind: Kind, products: &[Product]) -> Result<Vec<Usage>> 
         server.stop()
     })?;
     Ok(usages)
-}
-
-/// Waits until a server has done the work that the warm-up has left.
-fn settle(server: &Server) -> Result<()> {
-    for _ in 0..MAX_QUIET_PERIODS {
-        let before_s = server.running.cpu_seconds()?;
-        std::thread::sleep(QUIET_PERIOD);
-        if server.running.cpu_seconds()? - before_s <= QUIET_CORES * QUIET_PERIOD.as_secs_f64() {
-            return server.await_leaders();
-        }
-    }
-    eprintln!(
-        "{} stays busy without requests, and is measured so",
-        server.product.name()
-    );
-    server.await_leaders()
 }

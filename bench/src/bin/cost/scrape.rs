@@ -20,7 +20,7 @@ use crate::usage::{Usage, Window};
 const PAGES: usize = 8;
 const BETWEEN_PAGES: Duration = Duration::from_millis(250);
 /// Prometheus reads this file in the directory that it is started below. The others are given the same one.
-const CONFIG_FILE: &str = "prometheus.yml";
+pub(crate) const CONFIG_FILE: &str = "prometheus.yml";
 const ALL_UP: Duration = Duration::from_secs(120);
 /// Quorate stores the first two scrapes of a target in two writes each, so the third is the first like all later ones.
 const WARM_UP_SCRAPES: u32 = 3;
@@ -30,16 +30,18 @@ const TOLERANCE: f64 = 0.03;
 /// Each target has a listener, and a connection from each node of each product.
 const FILES_PER_TARGET: u64 = 16;
 
-struct Targets {
-    count: usize,
+/// Targets on loopback, which serve until the process ends.
+pub(crate) struct Targets {
+    pub(crate) count: usize,
     /// The mean number of samples on a page. Those that scrapers add, such as `up`, are not counted.
-    samples: f64,
-    config: String,
+    pub(crate) samples: f64,
+    /// The configuration of a Prometheus that scrapes them.
+    pub(crate) config: serde_json::Value,
 }
 
 pub(crate) fn run(args: &Args) -> Result<()> {
     let products = args.products(&USUAL_PRODUCTS)?;
-    let targets = open_targets(args)?;
+    let targets = Targets::open(args, |_| args.hosts.map_or(200, NonZero::get))?;
     let runs = Runs {
         kind: Kind::Scrape,
         title: format!(
@@ -59,8 +61,9 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     runs.repeat(args, &products, |products| measure(args, &targets, products))
 }
 
-fn open_targets(args: &Args) -> Result<Targets> {
-    let count = args.hosts.map_or(200, NonZero::get);
+impl Targets {
+/// Opens as many targets as `count` returns for the samples on a page.
+pub(crate) fn open(args: &Args, count: impl FnOnce(f64) -> usize) -> Result<Targets> {
     let exporter = Server::start(args, Product::NodeExporter, args.data.directory()?, |_| {})?;
     let pages = record_pages(&exporter.running.targets[0], PAGES, BETWEEN_PAGES)?;
     drop(exporter);
@@ -68,6 +71,8 @@ fn open_targets(args: &Args) -> Result<Targets> {
     let samples = lines
         .filter(|line| !line.is_empty() && !line.starts_with('#'))
         .count();
+    let samples = samples as f64 / PAGES as f64;
+    let count = count(samples);
 
     let mut files = getrlimit(Resource::Nofile);
     if files
@@ -89,9 +94,44 @@ fn open_targets(args: &Args) -> Result<Targets> {
     });
     Ok(Targets {
         count,
-        samples: samples as f64 / PAGES as f64,
-        config: serde_json::to_string_pretty(&config)?,
+        samples,
+        config,
     })
+}
+
+/// Returns when all targets are up and have been scraped [`WARM_UP_SCRAPES`] times, or once if the run is quick.
+pub(crate) fn await_scrapes(&self, args: &Args, server: &Server, begun: Instant) -> Result<()> {
+    let scrapes = if args.quick { 1 } else { WARM_UP_SCRAPES };
+    let window = ALL_UP.as_secs();
+    let query =
+        format!(r#"sum(up{{job="node"}} and count_over_time(up{{job="node"}}[{window}s]) >= {scrapes})"#);
+    std::thread::sleep((INTERVAL * scrapes).saturating_sub(begun.elapsed()));
+    loop {
+        let up = server.running.query(&query, now_ms())?;
+        if up == [self.count as f64] {
+            return Ok(());
+        }
+        ensure!(
+            begun.elapsed() < ALL_UP,
+            "{up:?} of {} targets are up with {scrapes} scrapes after {ALL_UP:?}",
+            self.count
+        );
+        std::thread::sleep(POLL);
+    }
+}
+
+/// Measures all servers while each gets `samples` of each target in each interval, and checks that they stored them.
+pub(crate) fn measure(&self, servers: &[Server], intervals: u32, samples: f64) -> Result<Vec<Usage>> {
+    eprintln!("measuring for {:?} ...", INTERVAL * intervals);
+    let samples = (samples * self.count as f64 * f64::from(intervals)) as u64;
+    let usages = in_parallel(servers, |server| Window::open(server, intervals)?.close(samples, None))?;
+    let end_ms = now_ms();
+    in_parallel(servers, |server| {
+        let stored = until(VISIBLE, || check(server, self, intervals, end_ms));
+        stored.with_context(|| format!("{} has not stored all scrapes", server.product.name()))
+    })?;
+    Ok(usages)
+}
 }
 
 fn measure(args: &Args, targets: &Targets, products: &[Product]) -> Result<Vec<Usage>> {
@@ -99,7 +139,7 @@ fn measure(args: &Args, targets: &Targets, products: &[Product]) -> Result<Vec<U
     for &product in products {
         let directory = args.data.directory()?;
         let config = directory.path().join(CONFIG_FILE);
-        std::fs::write(&config, &targets.config)?;
+        std::fs::write(&config, targets.config.to_string())?;
         servers.push(Server::start(args, product, directory, |command| {
             if product == Product::VictoriaMetrics {
                 command.arg(format!("-promscrape.config={}", config.display()));
@@ -110,22 +150,11 @@ fn measure(args: &Args, targets: &Targets, products: &[Product]) -> Result<Vec<U
         warm_up(args, server, targets).with_context(|| format!("warming up {}", server.product.name()))
     })?;
 
-    let intervals = args.intervals();
-    eprintln!("measuring for {:?} ...", INTERVAL * intervals);
-    let samples = (targets.samples * targets.count as f64 * f64::from(intervals)) as u64;
-    let usages = in_parallel(&servers, |server| {
-        Window::open(server, intervals)?.close(samples, None)
-    })?;
-    let end_ms = now_ms();
-    in_parallel(servers, |server| {
-        let stored = until(VISIBLE, || check(&server, targets, intervals, end_ms));
-        stored.with_context(|| format!("{} has not stored all scrapes", server.product.name()))?;
-        server.stop()
-    })?;
+    let usages = targets.measure(&servers, args.intervals(), targets.samples)?;
+    in_parallel(servers, Server::stop)?;
     Ok(usages)
 }
 
-/// Returns when all targets are up and have been scraped [`WARM_UP_SCRAPES`] times, or once if the run is quick.
 fn warm_up(args: &Args, server: &Server, targets: &Targets) -> Result<()> {
     let mut begun = server.started;
     if is_quorate(server.product) {
@@ -134,23 +163,7 @@ fn warm_up(args: &Args, server: &Server, targets: &Targets) -> Result<()> {
         apply(server, &server.directory.path().join(CONFIG_FILE))?;
         begun = Instant::now();
     }
-    let scrapes = if args.quick { 1 } else { WARM_UP_SCRAPES };
-    let window = ALL_UP.as_secs();
-    let query =
-        format!(r#"sum(up{{job="node"}} and count_over_time(up{{job="node"}}[{window}s]) >= {scrapes})"#);
-    std::thread::sleep((INTERVAL * scrapes).saturating_sub(begun.elapsed()));
-    loop {
-        let up = server.running.query(&query, now_ms())?;
-        if up == [targets.count as f64] {
-            return Ok(());
-        }
-        ensure!(
-            begun.elapsed() < ALL_UP,
-            "{up:?} of {} targets are up with {scrapes} scrapes after {ALL_UP:?}",
-            targets.count
-        );
-        std::thread::sleep(POLL);
-    }
+    targets.await_scrapes(args, server, begun)
 }
 
 fn apply(server: &Server, config: &Path) -> Result<()> {

@@ -73,6 +73,11 @@ impl Server {
     }
 }
 
+/// Lets `quorate dev` evaluate the rules that it ships with. Other products ignore this.
+pub(crate) fn with_standard_rules(command: &mut Command) {
+    command.env_remove(RULE_FILES);
+}
+
 /// Whether a product that can be named on the command line is a cluster of ours.
 pub(crate) fn is_quorate(product: Product) -> bool {
     product.copies() > 1

@@ -1,15 +1,18 @@
 //! What a server uses while samples arrive at their own pace.
 
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use quorate_bench::load::Sent;
 use quorate_bench::measure;
+use quorate_bench::servers::Running;
 use serde::Serialize;
 
 use crate::args::INTERVAL;
 use crate::report::{Column, Figures};
-use crate::server::Server;
+use crate::server::{POLL, Server};
 
 /// All figures are sums over the processes that serve. `quorate dev` itself is not one of them.
 #[derive(Debug, Serialize)]
@@ -25,10 +28,14 @@ pub(crate) struct Usage {
     p50_ms: Option<f64>,
     p99_ms: Option<f64>,
     retries: Option<u64>,
+    /// Resident memory with mapped files, as the mean of a reading each second.
+    mean_memory_bytes: u64,
     /// The most resident memory since the start, with mapped files.
     peak_memory_bytes: u64,
     /// Resident memory at the end, without mapped files.
     anonymous_memory_bytes: u64,
+    /// What was written to disk for all copies: logs, flushes and compactions.
+    written_bytes_per_sample: f64,
 }
 
 /// A measurement under way.
@@ -37,6 +44,41 @@ pub(crate) struct Window<'s> {
     pub(crate) begin: Instant,
     length: Duration,
     cpu_before_s: f64,
+    written_before_bytes: u64,
+    memory: MeanMemory,
+}
+
+/// Reads the memory of processes until it is finished or dropped.
+struct MeanMemory {
+    stop: mpsc::Sender<()>,
+    thread: JoinHandle<Result<u64>>,
+}
+
+impl MeanMemory {
+    fn start(pids: Vec<u32>) -> MeanMemory {
+        let (stop, stopped) = mpsc::channel();
+        let thread = std::thread::spawn(move || {
+            let (mut sum, mut readings) = (0, 0);
+            loop {
+                sum += pids.iter().map(|pid| measure::memory_bytes(*pid)).sum::<Result<u64>>()?;
+                readings += 1;
+                if stopped.recv_timeout(POLL) != Err(RecvTimeoutError::Timeout) {
+                    return Ok(sum / readings);
+                }
+            }
+        });
+        MeanMemory { stop, thread }
+    }
+
+    fn finish(self) -> Result<u64> {
+        drop(self.stop);
+        let ended = self.thread.join();
+        ended.map_err(|_| anyhow!("the thread that reads the memory panicked"))?
+    }
+}
+
+fn written_bytes(running: &Running) -> Result<u64> {
+    running.pids.iter().map(|pid| measure::written_bytes(*pid)).sum()
 }
 
 impl<'s> Window<'s> {
@@ -47,6 +89,8 @@ impl<'s> Window<'s> {
             begin: Instant::now(),
             length: INTERVAL * intervals,
             cpu_before_s: server.running.cpu_seconds()?,
+            written_before_bytes: written_bytes(&server.running)?,
+            memory: MeanMemory::start(server.running.pids.clone()),
         })
     }
 
@@ -65,8 +109,10 @@ impl<'s> Window<'s> {
             p50_ms: sent.map(|sent| sent.latency_ms(0.5)),
             p99_ms: sent.map(|sent| sent.latency_ms(0.99)),
             retries: sent.map(|sent| sent.retries),
+            mean_memory_bytes: self.memory.finish()?,
             peak_memory_bytes: peaks.sum::<Result<u64>>()?,
             anonymous_memory_bytes: running.anonymous_memory_bytes()?,
+            written_bytes_per_sample: (written_bytes(running)? - self.written_before_bytes) as f64 / samples as f64,
         })
     }
 }
@@ -84,6 +130,7 @@ impl Figures for Usage {
         ];
         columns.extend(self.p50_ms.map(|ms| Column::plain("p50 ms", ms, 1)));
         columns.extend(self.p99_ms.map(|ms| Column::plain("p99 ms", ms, 1)));
+        columns.push(Column::compared("mean MB", self.mean_memory_bytes as f64 / 1e6, 0));
         columns.push(Column::compared(
             "peak MB",
             self.peak_memory_bytes as f64 / 1e6,
@@ -94,6 +141,7 @@ impl Figures for Usage {
             self.anonymous_memory_bytes as f64 / 1e6,
             0,
         ));
+        columns.push(Column::compared("written B/sample", self.written_bytes_per_sample, 1));
         columns
     }
 }
