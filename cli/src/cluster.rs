@@ -1,7 +1,8 @@
 //! `quorate cluster`: inspects and administers the cluster.
 
 use clap::{Args, Subcommand};
-use quorate_client::{GroupStatus, StatusResponse};
+use quorate_api::health_json;
+use quorate_client::{ClusterHealth, GroupStatus, StatusResponse};
 use serde_json::{Value, json};
 
 use super::connect::{ConnectArgs, NodesArgs};
@@ -10,7 +11,8 @@ use super::limits::{self, LimitsCommand};
 use super::membership::{self, MembershipCommand, StatusPart};
 use super::recover::{self, RecoverArgs};
 use super::table;
-use crate::{backup, checksums, print};
+use crate::time::now_ms;
+use crate::{backup, checksums, health, print};
 
 const LEGEND: &str = "Numbered groups are shards; meta keeps the cluster's settings. Last, committed, applied and flushed\n\
                       are Raft log indexes. Committed entries are durable on a majority, even before they are flushed.";
@@ -24,8 +26,11 @@ pub struct ClusterArgs {
 
 #[derive(Debug, Subcommand)]
 enum ClusterCommand {
-    /// Show nodes, shards, leaders and moves, as one node sees them.
+    /// Show nodes, shards, leaders, moves and links that are down or slow, as one node sees them.
     Status {
+        /// Print only the problems, and fail if anything is wrong. With --json, print the whole status.
+        #[arg(long)]
+        check: bool,
         /// Print JSON.
         #[arg(long)]
         json: bool,
@@ -79,7 +84,7 @@ enum ClusterCommand {
 /// Runs `quorate cluster`.
 pub async fn run(args: ClusterArgs) -> anyhow::Result<()> {
     match args.command {
-        ClusterCommand::Status { json, connect } => status(&connect, json).await,
+        ClusterCommand::Status { check, json, connect } => status(&connect, check, json).await,
         ClusterCommand::Checksums { json, connect } => checksums::run(&connect, json).await,
         ClusterCommand::Invite(args) => invite::run(args).await,
         ClusterCommand::Membership(command) => membership::run(command).await,
@@ -102,21 +107,33 @@ pub async fn run(args: ClusterArgs) -> anyhow::Result<()> {
     }
 }
 
-async fn status(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
+async fn status(connect: &ConnectArgs, check: bool, json: bool) -> anyhow::Result<()> {
     let client = connect.client().await?;
     let status = client.status().await?;
-    let members = StatusPart::fetch(&client, &status).await;
+    let (members, health) = tokio::join!(StatusPart::fetch(&client, &status), health::fetch(&client, check));
+    let health = health?;
+    let checked = health.as_ref().filter(|_| check);
     if json {
-        return print::line(members.add_to(status_json(&status)));
+        let mut value = members.add_to(status_json(&status));
+        value["health"] = health.as_ref().map_or(Value::Null, health_json);
+        print::line(value)?;
+        return checked.map_or(Ok(()), health::verdict);
     }
-    print::text(describe(&status) + &members.text())?;
+    if let Some(health) = checked {
+        print::text(health::report(health, now_ms()))?;
+        return health::verdict(health);
+    }
+    let health = health.unwrap_or_default();
+    print::text(describe(&status, &health) + &members.text(&health.up_nodes))?;
     match client.backup_status(0).await {
         Err(error) if error.is_unknown_method() => Ok(()),
         backups => print::line(backup::summary(&backups?).join("\n")),
     }
 }
 
-fn describe(status: &StatusResponse) -> String {
+/// `health` is empty if it is unknown.
+fn describe(status: &StatusResponse, health: &ClusterHealth) -> String {
+    let status = &with_known_leaders(status, health);
     let mut nodes = table::table(
         [
             "node", "HTTP", "gRPC", "zone", "weight", "version", "state", "leads",
@@ -131,6 +148,8 @@ fn describe(status: &StatusResponse) -> String {
             .count();
         let state = if node.reachable {
             "reachable"
+        } else if health.up_nodes.contains(&node.id) {
+            "up, no direct link"
         } else {
             "unreachable"
         };
@@ -159,7 +178,7 @@ fn describe(status: &StatusResponse) -> String {
     ];
     let mut groups = table::table(header, &[2, 4, 5, 6, 7, 8]);
     for group in &status.groups {
-        groups.add_row(group_row(status, group));
+        groups.add_row(group_row(status, health, group));
     }
     let StatusResponse {
         cluster_id,
@@ -170,7 +189,7 @@ fn describe(status: &StatusResponse) -> String {
     let leaderless = status
         .groups
         .iter()
-        .filter(|group| !group.leader_node.is_some_and(|node| is_reachable(status, node)))
+        .filter(|group| !group.leader_node.is_some_and(|node| is_up(status, health, node)))
         .count();
     let outage = match leaderless {
         0 => "",
@@ -179,7 +198,12 @@ fn describe(status: &StatusResponse) -> String {
              If their disks are gone for good, stop those nodes and run `quorate cluster recover --lost NODES`.\n"
         }
     };
-    let unreachable = status.nodes.iter().filter(|node| !node.reachable).count();
+    let unreachable = status
+        .nodes
+        .iter()
+        .filter(|node| !is_up(status, health, node.id))
+        .count();
+    let remarks = health::remarks(health, now_ms());
     let unfinished = if status.format_level < status.highest_format_level {
         "The last upgrade isn't finalized. When you no longer need to roll back, run `quorate cluster finalize`\n"
     } else {
@@ -187,14 +211,25 @@ fn describe(status: &StatusResponse) -> String {
     };
     format!(
         "cluster {cluster_id}, version {version}, as node {node} sees it\n{nodes}\n{groups}\n{LEGEND}\n\
-         {unreachable} of {} nodes unreachable, {leaderless} of {} groups without a leader\n{outage}{unfinished}",
+         {unreachable} of {} nodes unreachable, {leaderless} of {} groups without a leader\n{outage}{remarks}{unfinished}",
         status.nodes.len(),
         status.groups.len()
     )
 }
 
+/// A node that is cut off from a group's leader knows none, although the group works.
+fn with_known_leaders(status: &StatusResponse, health: &ClusterHealth) -> StatusResponse {
+    let mut status = status.clone();
+    for group in &mut status.groups {
+        group.leader_node = group
+            .leader_node
+            .or_else(|| health.leaders.get(&group.group).copied());
+    }
+    status
+}
+
 /// A node knows the indexes only of the groups that it has a replica of.
-fn group_row(status: &StatusResponse, group: &GroupStatus) -> [String; 10] {
+fn group_row(status: &StatusResponse, health: &ClusterHealth, group: &GroupStatus) -> [String; 10] {
     let is_here = !group.state.is_empty();
     let own = |figure: u64| {
         if is_here {
@@ -211,7 +246,7 @@ fn group_row(status: &StatusResponse, group: &GroupStatus) -> [String; 10] {
         },
         match group.leader_node {
             None => "none".to_owned(),
-            Some(node) if is_reachable(status, node) => format!("node {node}"),
+            Some(node) if is_up(status, health, node) => format!("node {node}"),
             Some(node) => format!("node {node} (unreachable)"),
         },
         own(group.term),
@@ -225,11 +260,12 @@ fn group_row(status: &StatusResponse, group: &GroupStatus) -> [String; 10] {
     ]
 }
 
-fn is_reachable(status: &StatusResponse, node: u64) -> bool {
-    status
-        .nodes
-        .iter()
-        .any(|known| known.id == node && known.reachable)
+fn is_up(status: &StatusResponse, health: &ClusterHealth, node: u64) -> bool {
+    health.up_nodes.contains(&node)
+        || status
+            .nodes
+            .iter()
+            .any(|known| known.id == node && known.reachable)
 }
 
 /// The nodes of a group's replicas, with non-voters in parentheses.
@@ -304,7 +340,7 @@ mod tests {
             groups: vec![group(0, Some(1)), group(1, None), group(2, Some(2))],
             ..Default::default()
         };
-        let text = describe(&status);
+        let text = describe(&status, &ClusterHealth::default());
         for part in [
             "cluster c1",
             "unreachable",
@@ -320,5 +356,17 @@ mod tests {
         }
         assert_eq!(status_json(&status)["groups"][1]["leader"], Value::Null);
         assert_eq!(status_json(&status)["nodes"][1]["grpc"], "h:2");
+
+        let behind_a_broken_link = ClusterHealth {
+            up_nodes: vec![1, 2],
+            leaders: [(1, 2)].into(),
+            ..ClusterHealth::default()
+        };
+        let text = describe(&status, &behind_a_broken_link);
+        assert!(text.contains("0 of 2 nodes unreachable, 0 of 3 groups"), "{text}");
+        assert!(
+            text.contains("no direct link") && !text.contains("recover"),
+            "{text}"
+        );
     }
 }

@@ -22,6 +22,7 @@ pub mod dev;
 mod dev_cluster;
 pub mod export;
 mod families;
+mod health;
 pub mod import;
 mod invite;
 mod json;

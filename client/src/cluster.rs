@@ -37,6 +37,17 @@ impl Client {
         .await
     }
 
+    /// What is wrong with the cluster, as one of its nodes sees it. With nodes up to 0.6.0, the error
+    /// [is an unknown method](ClientError::is_unknown_method).
+    pub async fn health(&self) -> Result<v1::ClusterHealth, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let request = self.request(v1::GetHealthRequest {}, Some(attempt.timeout));
+            let reply = attempt.cluster().get_health(request).await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
+        })
+        .await
+    }
+
     /// Checksums of the answering node's replicas, rescanned from storage. With several endpoints any of
     /// them answers: use a client per node to compare replicas. No groups means all shards; span groups have to be named.
     pub async fn checksum(&self, groups: &[u32]) -> Result<v1::ChecksumResponse, ClientError> {

@@ -24,6 +24,35 @@ groups:
           description: The node has stored no metrics for a minute. Restart or replace it before another node fails.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateNodeSilent.md
 
+      - alert: QuorateLinkDown
+        # Both ends must have reported in the last minute. `for` is longer, so a dead node raises only QuorateNodeSilent.
+        expr: |
+          max by (from, to) (
+            last_over_time(quorate_link_last_change_timestamp_seconds[1m]) and last_over_time(quorate_link_up[1m]) == 0
+          )
+            and on (to) count_values("to", last_over_time(quorate_node_id[1m]))
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The link from node {{ $labels.from }} to node {{ $labels.to }} has been down since {{ $value | humanizeTimestamp }}
+          description: Both nodes are running. Check the firewall and the route to the gRPC port of the node that the link leads to.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinkDown.md
+
+      - alert: QuorateLinkSlow
+        expr: |
+          max by (from, to) (
+            last_over_time(quorate_link_last_change_timestamp_seconds[1m]) and last_over_time(quorate_link_slow[1m]) == 1
+          )
+            and on (to) count_values("to", last_over_time(quorate_node_id[1m]))
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The link from node {{ $labels.from }} to node {{ $labels.to }} has been slow since {{ $value | humanizeTimestamp }}
+          description: Leaders move away from slow links. `quorate cluster status` shows the round trip.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinkSlow.md
+
       - alert: QuorateHealingBlocked
         # Only the leader of the meta group reports more than 0. `max` keeps the alert when the leader changes.
         expr: max(last_over_time(quorate_healing_blocked_nodes[1m])) > 0

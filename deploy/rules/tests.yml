@@ -38,6 +38,79 @@ tests:
       - {eval_time: 20m, alertname: QuorateNodeSilent}
       - {eval_time: 27m, alertname: QuorateNodeSilent, exp_alerts: *silent}
 
+  - name: one direction of a link is down and the other is slow, until both recover
+    interval: 15s
+    input_series:
+      - series: quorate_node_id{instance="a:7400"}
+        values: 1x50
+      - series: quorate_node_id{instance="b:7400"}
+        values: 2x50
+      - series: quorate_link_up{instance="a:7400", from="1", to="2"}
+        values: 1x3 0x31 1x14
+      - series: quorate_link_slow{instance="a:7400", from="1", to="2"}
+        values: 0x50
+      - series: quorate_link_last_change_timestamp_seconds{instance="a:7400", from="1", to="2"}
+        values: 0x3 60x31 540x14
+      - series: quorate_link_up{instance="b:7400", from="2", to="1"}
+        values: 1x50
+      - series: quorate_link_slow{instance="b:7400", from="2", to="1"}
+        values: 0x3 1x31 0x14
+      - series: quorate_link_last_change_timestamp_seconds{instance="b:7400", from="2", to="1"}
+        values: 0x3 60x31 540x14
+    alert_rule_test:
+      - {eval_time: 2m45s, alertname: QuorateLinkDown}
+      - eval_time: 3m15s
+        alertname: QuorateLinkDown
+        exp_alerts:
+          - exp_labels: {severity: warning, from: "1", to: "2"}
+            exp_annotations:
+              summary: The link from node 1 to node 2 has been down since 1970-01-01 00:01:00 +0000 UTC
+              description: Both nodes are running. Check the firewall and the route to the gRPC port of the node that the link leads to.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinkDown.md
+      - {eval_time: 5m45s, alertname: QuorateLinkSlow}
+      - eval_time: 6m15s
+        alertname: QuorateLinkSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, from: "2", to: "1"}
+            exp_annotations:
+              summary: The link from node 2 to node 1 has been slow since 1970-01-01 00:01:00 +0000 UTC
+              description: Leaders move away from slow links. `quorate cluster status` shows the round trip.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinkSlow.md
+      - {eval_time: 9m15s, alertname: QuorateLinkDown}
+      - {eval_time: 9m15s, alertname: QuorateLinkSlow}
+
+  - name: the links from and to a dead node raise no alert
+    interval: 15s
+    input_series:
+      - series: quorate_node_id{instance="a:7400"}
+        values: 1x50
+      - series: quorate_node_id{instance="b:7400"}
+        values: 2x4
+      - series: quorate_node_id{instance="c:7400"}
+        values: 3x50
+      - series: quorate_link_up{instance="a:7400", from="1", to="2"}
+        values: 1x4 0x45
+      - series: quorate_link_slow{instance="c:7400", from="3", to="2"}
+        values: 1x50
+      - series: quorate_link_up{instance="b:7400", from="2", to="1"}
+        values: 1x3 0
+      - series: quorate_link_slow{instance="b:7400", from="2", to="3"}
+        values: 1x4
+      - series: quorate_link_last_change_timestamp_seconds{instance="a:7400", from="1", to="2"}
+        values: 0x4 63x45
+      - series: quorate_link_last_change_timestamp_seconds{instance="c:7400", from="3", to="2"}
+        values: 0x50
+      - series: quorate_link_last_change_timestamp_seconds{instance="b:7400", from="2", to="1"}
+        values: 0x3 60
+      - series: quorate_link_last_change_timestamp_seconds{instance="b:7400", from="2", to="3"}
+        values: 0x4
+    alert_rule_test:
+      - {eval_time: 1m45s, alertname: QuorateLinkDown}
+      - {eval_time: 3m30s, alertname: QuorateLinkDown}
+      - {eval_time: 10m, alertname: QuorateLinkDown}
+      - {eval_time: 5m15s, alertname: QuorateLinkSlow}
+      - {eval_time: 10m, alertname: QuorateLinkSlow}
+
   - name: a certificate can't be renewed for over an hour
     interval: 1m
     input_series:

@@ -18,6 +18,7 @@ mod disk_space;
 mod escalation;
 mod extras;
 mod grpc;
+mod health;
 mod histograms;
 mod hostile;
 mod image;

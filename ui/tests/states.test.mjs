@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -19,10 +20,38 @@ after(() => browser?.close());
 /** Nothing else listens at this address of loopback, so that ports stay free until their nodes start. */
 const HOST = '127.0.0.18';
 
-/** Three nodes in three zones, which are started one by one and end with the test. */
-async function zoned(t) {
+/** Forwards the connections to a node's port until the test ends. It can delay their bytes, or close the port. */
+async function proxy(t, address, target) {
+  const [sockets, state] = [new Set(), { delayMs: 0 }];
+  const server = createServer({ noDelay: true }, (near) => {
+    const far = connect({ host: HOST, port: Number(target.split(':')[1]), noDelay: true });
+    for (const [from, to] of [
+      [near, far],
+      [far, near],
+    ]) {
+      sockets.add(from);
+      from.on('data', (bytes) =>
+        state.delayMs ? setTimeout(() => to.write(bytes), state.delayMs) : to.write(bytes),
+      );
+      from.on('error', () => to.destroy()).on('close', () => to.destroy());
+    }
+  });
+  await new Promise((resolve) => server.listen(Number(address.split(':')[1]), HOST, resolve));
+  const close = () => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  };
+  t.after(close);
+  return Object.assign(state, { close });
+}
+
+/** Three nodes in three zones, which are started one by one and end with the test. Peers may reach each by a proxy. */
+async function zoned(t, { hasProxies = false } = {}) {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-ui-'));
-  const addresses = await freeAddresses(HOST, 6);
+  const addresses = await freeAddresses(HOST, 9);
+  const proxies = hasProxies
+    ? await Promise.all([0, 1, 2].map((at) => proxy(t, addresses[6 + at], addresses[3 + at])))
+    : [];
   const [nodes, ends] = [[], []];
   const start = (at) => {
     const settings = {
@@ -31,7 +60,7 @@ async function zoned(t) {
       'data-dir': join(dir, String(at)),
       'http-listen': addresses[at],
       'grpc-listen': addresses[3 + at],
-      peers: [1, 2, 3].map((id) => `${id}=${addresses[2 + id]}`).join(','),
+      peers: [1, 2, 3].map((id) => `${id}=${addresses[(hasProxies ? 5 : 2) + id]}`).join(','),
       shards: 8,
       'own-metrics-interval': '1s',
       'disk-reserve-bytes': '1MiB',
@@ -45,7 +74,7 @@ async function zoned(t) {
     await Promise.all(ends);
     await rm(dir, { recursive: true, force: true });
   });
-  return { url: `http://${addresses[0]}`, start, kill: (at) => nodes[at].kill('SIGKILL') };
+  return { url: `http://${addresses[0]}`, proxies, start, kill: (at) => nodes[at].kill('SIGKILL') };
 }
 
 test('an empty database says what to do next', async () => {
@@ -73,6 +102,27 @@ test('an empty database says what to do next', async () => {
   } finally {
     await cluster.stop();
   }
+});
+
+test('broken and slow links are named, and their nodes are not taken for dead', async (t) => {
+  const { url, proxies, start } = await zoned(t, { hasProxies: true });
+  const { page, errors } = await open(browser);
+  for (const at of [0, 1, 2]) start(at);
+  await until('a ready node', async () => (await fetch(`${url}/-/ready`)).ok);
+  await page.goto(url);
+  await page.getByRole('heading', { name: /^The cluster is healthy/ }).waitFor();
+  proxies[2].close();
+  proxies[1].delayMs = 150;
+  const name = /The links from node 1 to node 3 and from node 2 to node 3 are down\. .*slow\./;
+  await page.getByRole('heading', { name }).first().waitFor();
+  const advice = page.getByRole('region', { name: 'What to do' });
+  await advice
+    .getByText(/from node 1 to node 2 is slow\. Its round trip is \d{3} ms\..* Since 2\d{3}-/)
+    .waitFor();
+  assert.doesNotMatch(await advice.innerText(), /is unreachable/);
+  await page.locator('.card', { hasText: /^Node 3\s*broken link/ }).waitFor();
+  await assertAccessible(page, 'links');
+  assert.deepEqual(errors, []);
 });
 
 test('a cluster forms, and loses one node after the other', async (t) => {
@@ -109,7 +159,9 @@ test('a cluster forms, and loses one node after the other', async (t) => {
   await t.test('the unreachable node is named without a click, and the map has its zone', async () => {
     kill(2);
     await says(/^Node 3 is unreachable\. The cluster is still available/);
-    await page.getByRole('region', { name: 'Membership' }).getByText('Node 3 is down.').waitFor();
+    const advice = await page.getByRole('region', { name: 'What to do' }).innerText();
+    assert.match(advice, /Node 3 .*is unreachable\. It counts as lost in/);
+    assert.doesNotMatch(advice, /link/);
     await goToView(page, 'Map');
     await page
       .getByRole('row', { name: /paris \d+ unreachable/ })
@@ -119,31 +171,15 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     await page.goBack();
   });
 
-  await t.test('a damaged replica and a warning of the cluster have their notices', async () => {
-    const repair = { state: 'blocked', message: 'it can’t be repaired <now>' };
-    await page.route('**/status/membership*', async (route) => {
-      const json = await (await route.fetch()).json();
-      assert.deepEqual([json.data.scrubs[0].repair, json.data.warnings], [null, []]);
-      Object.assign(json.data.scrubs[0], { group: 5, node: 2, repair });
-      await route.fulfill({ json: { ...json, data: { ...json.data, warnings: ['Nodes differ.'] } } });
-    });
-    const notices = page.getByRole('region', { name: 'Membership' });
-    await notices.getByText('The replica of shard 5 on node 2 is damaged.').waitFor();
-    assert.match(await notices.innerText(), /It can’t be repaired <now>\.[\s\S]*Nodes differ\./);
-    await page.unrouteAll({ behavior: 'wait' });
-  });
-
-  await t.test('a failed backup and a quiet cluster say what to do', async () => {
-    let backups = { error: 'the store is <full>', warnings: [], quietSince: null };
+  await t.test('the texts of a problem stay text', async () => {
+    const texts = { summary: 'A <b> has failed.', detail: 'It is <full>.', advice: 'Run:', command: 'a <c>' };
     await page.route('**/status/cluster*', async (route) => {
       const json = await (await route.fetch()).json();
-      assert.deepEqual([json.data.backups.error, json.data.backups.quietSince], [null, null]);
-      await route.fulfill({ json: { ...json, data: { ...json.data, backups } } });
+      json.data.health.problems.push({ ...json.data.health.problems[0], ...texts });
+      await route.fulfill({ json });
     });
     const advice = page.getByRole('region', { name: 'What to do' });
-    await advice.getByText('the store is <full>').waitFor();
-    backups = { ...backups, quietSince: '20260101T000000.000Z' };
-    await advice.getByText('quorate cluster resume').waitFor();
+    for (const text of Object.values(texts)) await advice.getByText(text).waitFor();
     await page.unrouteAll({ behavior: 'wait' });
   });
 

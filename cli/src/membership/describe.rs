@@ -33,7 +33,7 @@ pub(crate) fn show_bytes(bytes: u64) -> String {
 }
 
 /// A duration, rounded up to seconds.
-pub(super) fn show_seconds(ms: u64) -> String {
+pub(crate) fn show_seconds(ms: u64) -> String {
     duration::format_ms(ms.div_ceil(1_000).saturating_mul(1_000))
 }
 

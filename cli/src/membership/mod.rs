@@ -8,7 +8,7 @@ mod scrub;
 mod settings;
 mod wait;
 
-pub(crate) use self::describe::{FIRST_SPAN_GROUP, show_bytes};
+pub(crate) use self::describe::{FIRST_SPAN_GROUP, show_bytes, show_seconds};
 pub use self::hooks::{HookCommand, ID_STEP, MAX_PODS, pod_of, read_replicas, write_admin_certificate};
 
 use std::time::Duration;
@@ -357,8 +357,22 @@ impl StatusPart {
         StatusPart(found.ok())
     }
 
-    pub(crate) fn text(&self) -> String {
-        self.0.as_ref().map(describe::status).unwrap_or_default()
+    /// `up_nodes` are running, also if the responding node can't connect to them and so takes them for down.
+    pub(crate) fn text(&self, up_nodes: &[u64]) -> String {
+        let Some(mut status) = self.0.clone() else {
+            return String::new();
+        };
+        for member in &mut status.members {
+            if !member.up && up_nodes.contains(&member.id) {
+                (member.up, member.healing) = (true, None);
+                status.blocked.retain(|blocked| blocked.node != Some(member.id));
+            }
+        }
+        // The node counts the replicas behind a broken link as missing.
+        if status.members.iter().all(|member| member.up) && Some(&status) != self.0.as_ref() {
+            status.under_replicated.clear();
+        }
+        describe::status(&status)
     }
 
     /// Adds the field `membership` to the JSON of the status.

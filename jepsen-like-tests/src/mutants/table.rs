@@ -285,6 +285,16 @@ pub const TESTED: &[Tested] = &[
         "no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do",
     ),
     (
+        "broken_link_taken_for_dead_node",
+        "node/admin/src/health/tests.rs",
+        "a_node_behind_a_broken_link_is_up_and_still_leads",
+    ),
+    (
+        "dead_node_shown_as_links",
+        "node/admin/src/health/tests.rs",
+        "a_dead_node_is_one_problem_and_no_broken_link",
+    ),
+    (
         "manifest_before_objects",
         "node/backup/store/src/tests.rs",
         "whichever_request_fails_every_finished_backup_is_whole",

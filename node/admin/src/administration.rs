@@ -7,17 +7,20 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_api::{
-    ApiError, Cardinality, Change, ClusterApi, ClusterStatus, GroupChecksum, GroupStatus, HeadStats,
-    LimitChanges, LimitsInForce, NodeStatus, Overview, ReplicaStatus,
+    ApiError, BackupApi, Cardinality, Change, ClusterApi, ClusterStatus, GroupChecksum, GroupStatus,
+    HeadStats, LimitChanges, LimitsInForce, MembershipApi, NodeStatus, Overview, ReplicaStatus,
 };
 use quorate_cluster::groups::Replicas;
 use quorate_cluster::meta::{is_scrubbed, is_shard};
 use quorate_cluster::{Audit, CurrentView, Leaders, LevelKeeper, Peers, View, level};
 use quorate_proto::ErrorCode;
+use quorate_proto::v1::ClusterHealth;
 use quorate_replica::{Group, Shards};
+use quorate_runtime::{Clock as _, SystemClock};
 use quorate_storage::Shard;
 use quorate_write::ShardCommands;
 
+use crate::health::{self, Facts};
 use crate::{Reports, cardinality, limits};
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -42,6 +45,10 @@ pub struct Administration {
     pub level: Arc<LevelKeeper>,
     /// Gathers the reports of all nodes.
     pub reports: Arc<Reports>,
+    /// The source of damaged replicas and blocked moves.
+    pub membership: Arc<dyn MembershipApi>,
+    /// The source of failed backups.
+    pub backups: Arc<dyn BackupApi>,
     /// How long shards may take to apply new limits.
     pub timeout: Duration,
 }
@@ -88,6 +95,36 @@ impl Administration {
             answer.flushed_index = replica.storage().durable().position.map_or(0, |p| p.index);
         }
         answer
+    }
+
+    async fn health(&self) -> Result<ClusterHealth, ApiError> {
+        let view = self.view.known()?;
+        let membership = async {
+            if view.level < level::MEMBERS {
+                return None;
+            }
+            Some(self.membership.status().await.map_err(|error| error.to_string()))
+        };
+        let (overview, membership) = tokio::join!(self.overview(), membership);
+        let overview = overview?;
+        let voters = view
+            .groups
+            .iter()
+            .map(|(&group, info)| (group, info.replicas.iter().map(|voter| voter.node).collect()));
+        let failing_sources = view
+            .nodes
+            .keys()
+            .filter_map(|&node| Some((node, self.peers.failing_sources(node)?)));
+        Ok(health::assess(&Facts {
+            own: self.peers.own(),
+            now_ms: SystemClock.now_ms(),
+            overview: &overview,
+            voters: voters.collect(),
+            links: self.peers.links(),
+            failing_sources: failing_sources.collect(),
+            membership,
+            backups: self.backups.status(0).map_err(|error| error.to_string()),
+        }))
     }
 
     /// The error for a replica without a checksum. Clients don't repeat the request, which wouldn't help.
@@ -221,6 +258,10 @@ impl ClusterApi for Administration {
             }))
         }
         .boxed()
+    }
+
+    fn health(&self) -> BoxFuture<'_, Result<ClusterHealth, ApiError>> {
+        self.health().boxed()
     }
 
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>> {

@@ -4,6 +4,7 @@
 mod administration;
 mod cardinality;
 mod credentials;
+mod health;
 mod invitations;
 mod limits;
 mod membership;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use quorate_api::{NodeReport, ReplicaReport};
+use quorate_api::{NoReport, NodeReport, ReplicaReport};
 use quorate_cluster::groups::Replicas;
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::{CurrentView, Gate, Peers, Purpose};
@@ -22,7 +22,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 const FRESH: Duration = Duration::from_secs(1);
 
 /// By node; an error says why there is none.
-type ByNode = BTreeMap<u64, Result<NodeReport, String>>;
+type ByNode = BTreeMap<u64, Result<NodeReport, NoReport>>;
 
 /// Builds this node's report, and asks the peers for theirs.
 pub struct Reports {
@@ -61,7 +61,6 @@ impl Reports {
         };
         let cpu = clock_gettime(ClockId::ProcessCPUTime);
         let replicas = self.replicas.with_successors();
-        let replicas = replicas.iter().filter(|replica| replica.spec().is_in_status);
         NodeReport {
             waits_for: (self.pending)(),
             cpu_seconds: cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9,
@@ -71,7 +70,10 @@ impl Reports {
             disk_bytes,
             disk_reserve_bytes: self.disk_reserve_bytes,
             clock_skew_ms: self.gate.skew_ms(),
-            replicas: replicas.map(|replica| self.replica(replica.group())).collect(),
+            replicas: replicas
+                .iter()
+                .map(|replica| self.replica(replica.group()))
+                .collect(),
         }
     }
 
@@ -115,7 +117,7 @@ impl Reports {
         reports
     }
 
-    async fn ask(&self, node: u64) -> Result<NodeReport, String> {
+    async fn ask(&self, node: u64) -> Result<NodeReport, NoReport> {
         let answer = self.peers.call(
             node,
             Purpose::Read,
@@ -130,16 +132,16 @@ impl Reports {
     }
 }
 
-fn describe_failure(status: &Status) -> String {
-    match status.code() {
-        Code::Unimplemented => "it runs an older version, which doesn't tell how it stands".into(),
-        Code::DeadlineExceeded | Code::Cancelled => format!("no answer within {REPORT_TIMEOUT:?}"),
+fn describe_failure(status: &Status) -> NoReport {
+    NoReport::Failed(match status.code() {
+        Code::Unimplemented => return NoReport::OlderVersion,
+        Code::DeadlineExceeded | Code::Cancelled => format!("no response within {REPORT_TIMEOUT:?}"),
         // Only a failed connection has a source error.
         _ => match std::error::Error::source(status) {
             Some(_) => "it can't be reached".into(),
             None => status.message().to_owned(),
         },
-    }
+    })
 }
 
 /// The message for a report.

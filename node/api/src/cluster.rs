@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use quorate_proto::v1::ClusterHealth;
 
-use crate::{ApiError, Cardinality, HeadStats, Limit, NodeReport};
+use crate::{ApiError, Cardinality, HeadStats, Limit, NoReport, NodeReport};
 
 /// What this node knows of the cluster, and what each node says of itself.
 #[derive(Debug, Clone, PartialEq)]
@@ -15,7 +16,7 @@ pub struct Overview {
     /// By shard, how many slots of the ring it owns.
     pub slots: BTreeMap<u32, usize>,
     /// The report of each node by its id, or the error of asking it.
-    pub reports: BTreeMap<u64, Result<NodeReport, String>>,
+    pub reports: BTreeMap<u64, Result<NodeReport, NoReport>>,
 }
 
 /// The cluster, as this node sees it.
@@ -142,6 +143,8 @@ pub trait ClusterApi: Send + Sync {
     fn status(&self) -> Result<ClusterStatus, ApiError>;
     /// The status with a recent report of every node. Nodes that don't answer in time are named.
     fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>>;
+    /// What is wrong with the cluster. It needs no quorum.
+    fn health(&self) -> BoxFuture<'_, Result<ClusterHealth, ApiError>>;
     /// Computes the checksums of the local replicas of these shards and span groups, or of all shards if none is named.
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>>;
     /// What the series of a tenant look like, in lists of at most `limit` entries. Looks at every series here.

@@ -10,6 +10,7 @@ mod cardinality;
 mod cleaning;
 mod cluster;
 mod error;
+mod health;
 pub mod histogram_message;
 mod inflight;
 pub mod limits;
@@ -40,11 +41,12 @@ pub use cluster::{
     NodeStatus, Overview, ReplicaStatus,
 };
 pub use error::ApiError;
+pub use health::health_json;
 pub use inflight::{BytesInFlight, Charge};
 pub use limits::{LIMITS, Limit, RETENTION};
 pub use matcher::{matcher_from_proto, matcher_to_proto};
 pub use membership::{EnumName, MembershipApi, MembershipChange, membership_json};
-pub use overview::{NodeReport, ReplicaReport};
+pub use overview::{NoReport, NodeReport, ReplicaReport};
 pub use pushgateway::{GroupPush, GroupingKey, PushedGroup, PushgatewayApi};
 pub use query::{
     Answer, ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, QueryCost, RangeParams,

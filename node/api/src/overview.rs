@@ -1,5 +1,16 @@
 //! What each node adds to the overview of the cluster.
 
+/// Why there is no report of a node.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NoReport {
+    /// The node is running, but its version has no reports.
+    #[error("it runs an older version, which doesn't report its state")]
+    OlderVersion,
+    /// The request has failed, for this reason.
+    #[error("{0}")]
+    Failed(String),
+}
+
 /// A node's report of its own state.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct NodeReport {
@@ -19,14 +30,14 @@ pub struct NodeReport {
     pub disk_reserve_bytes: u64,
     /// How far its clock is ahead of the cluster's median, in milliseconds.
     pub clock_skew_ms: i64,
-    /// Its replicas.
+    /// Its replicas of all groups. Older versions report only those of the meta group and the shards.
     pub replicas: Vec<ReplicaReport>,
 }
 
 /// A node's report of one of its replicas.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReplicaReport {
-    /// 0 is the meta group, the others are shards.
+    /// The id of its group.
     pub group: u32,
     /// Its Raft role: `leader`, `follower`.
     pub state: String,

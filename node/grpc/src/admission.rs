@@ -26,7 +26,9 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Query" | "quorate.v1.StreamingQuery", _)
         | ("quorate.v1.Cluster", "Cardinality" | "Advise") => Need::Tenant(Role::Read),
         ("quorate.v1.Cluster", "DeleteSeries") => Need::Tenant(Role::Admin),
-        ("quorate.v1.Cluster", "Status" | "Checksum" | "GetLimits") => Need::Cluster(Role::Read),
+        ("quorate.v1.Cluster", "Status" | "GetHealth" | "Checksum" | "GetLimits") => {
+            Need::Cluster(Role::Read)
+        }
         (
             "quorate.v1.Cluster",
             "SetLimits" | "TransferLeader" | "Finalize" | "CreateToken" | "ListTokens" | "RevokeToken"

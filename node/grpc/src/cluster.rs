@@ -12,13 +12,13 @@ use quorate_metrics::VERSION;
 use quorate_proto::v1::cluster_server::Cluster;
 use quorate_proto::v1::{
     AddUserRequest, AddUserResponse, AdviseRequest, AdviseResponse, CardinalityRequest, CardinalityResponse,
-    Change, ChecksumRequest, ChecksumResponse, CreateTokenRequest, CreateTokenResponse, DeleteSeriesRequest,
-    DeleteSeriesResponse, FinalizeRequest, FinalizeResponse, GetLimitsRequest, GroupChecksum, GroupStatus,
-    LimitValue, LimitsResponse, ListChangesRequest, ListChangesResponse, ListRefusalsRequest,
-    ListRefusalsResponse, ListTokensRequest, ListTokensResponse, ListUsersRequest, ListUsersResponse,
-    NodeRefusals, NodeStatus, Refusal, RemoveUserRequest, RemoveUserResponse, ReplicaStatus,
-    RevokeTokenRequest, RevokeTokenResponse, SetLimitsRequest, StatusRequest, StatusResponse, Token,
-    TransferLeaderRequest, TransferLeaderResponse, User,
+    Change, ChecksumRequest, ChecksumResponse, ClusterHealth, CreateTokenRequest, CreateTokenResponse,
+    DeleteSeriesRequest, DeleteSeriesResponse, FinalizeRequest, FinalizeResponse, GetHealthRequest,
+    GetLimitsRequest, GroupChecksum, GroupStatus, LimitValue, LimitsResponse, ListChangesRequest,
+    ListChangesResponse, ListRefusalsRequest, ListRefusalsResponse, ListTokensRequest, ListTokensResponse,
+    ListUsersRequest, ListUsersResponse, NodeRefusals, NodeStatus, Refusal, RemoveUserRequest,
+    RemoveUserResponse, ReplicaStatus, RevokeTokenRequest, RevokeTokenResponse, SetLimitsRequest,
+    StatusRequest, StatusResponse, Token, TransferLeaderRequest, TransferLeaderResponse, User,
 };
 use quorate_proto::{ErrorCode, NO_BACKUP_HEADER};
 use tonic::{Request, Response, Status};
@@ -87,6 +87,10 @@ impl Cluster for ClusterService {
             format_level: status.format_level,
             highest_format_level: status.highest_format_level,
         }))
+    }
+
+    async fn get_health(&self, _: Request<GetHealthRequest>) -> Result<Response<ClusterHealth>, Status> {
+        Ok(Response::new(self.0.apis()?.cluster.health().await?))
     }
 
     async fn checksum(

@@ -2,10 +2,10 @@
 
 use axum::extract::State;
 use axum::response::Response;
-use quorate_api::{GroupStatus, NodeReport, NodeStatus, Overview, ReplicaReport};
+use quorate_api::{GroupStatus, NodeReport, NodeStatus, Overview, ReplicaReport, health_json};
 use quorate_metrics::VERSION;
 use quorate_proto::ErrorCode;
-use quorate_proto::v1::BackupStatus;
+use quorate_proto::v1::{BackupStatus, ClusterHealth};
 use serde_json::{Value, json};
 
 use super::app::App;
@@ -24,9 +24,9 @@ pub(super) async fn cluster(State(app): State<App>) -> Response {
         }
         Err(error) => return query::failure(&error),
     };
-    match apis.cluster.overview().await {
-        Ok(found) => {
-            let mut data = overview(apis.cluster.node(), &found);
+    match tokio::try_join!(apis.cluster.overview(), apis.cluster.health()) {
+        Ok((found, health)) => {
+            let mut data = overview(apis.cluster.node(), &found, &health);
             data["isChanging"] = apis.membership.is_changing().into();
             if let Ok(status) = apis.backups.status(0) {
                 data["backups"] = backups(&status);
@@ -48,7 +48,7 @@ fn backups(status: &BackupStatus) -> Value {
     })
 }
 
-fn overview(own: u64, found: &Overview) -> Value {
+fn overview(own: u64, found: &Overview, health: &ClusterHealth) -> Value {
     let status = &found.status;
     let waits_for = found.reports.get(&own).and_then(|report| report.as_ref().ok());
     json!({
@@ -59,13 +59,14 @@ fn overview(own: u64, found: &Overview) -> Value {
         "ringEpoch": status.ring_epoch,
         "formatLevel": status.format_level,
         "highestFormatLevel": status.highest_format_level,
-        "nodes": status.nodes.iter().map(|n| node(n, found)).collect::<Vec<_>>(),
-        "groups": status.groups.iter().map(|g| group(g, found)).collect::<Vec<_>>(),
+        "nodes": status.nodes.iter().map(|n| node(n, found, health)).collect::<Vec<_>>(),
+        "groups": status.groups.iter().map(|g| group(g, found, health)).collect::<Vec<_>>(),
+        "health": health_json(health),
     })
 }
 
 /// A node as the cluster knows it. `report` is its own report, and `silent` the reason why there is none.
-fn node(node: &NodeStatus, found: &Overview) -> Value {
+fn node(node: &NodeStatus, found: &Overview, health: &ClusterHealth) -> Value {
     let mut value = json!({
         "id": node.id,
         "http": node.http,
@@ -73,11 +74,12 @@ fn node(node: &NodeStatus, found: &Overview) -> Value {
         "zone": node.zone,
         "weight": node.weight,
         "reachable": node.reachable,
+        "up": health.up_nodes.contains(&node.id),
         "version": node.version,
     });
     match found.reports.get(&node.id) {
         Some(Ok(said)) => value["report"] = report(said),
-        Some(Err(why)) => value["silent"] = why.as_str().into(),
+        Some(Err(why)) => value["silent"] = why.to_string().into(),
         None => value["silent"] = "it was not asked yet".into(),
     }
     value
@@ -97,7 +99,7 @@ fn report(said: &NodeReport) -> Value {
 }
 
 /// A group with all its replicas: where each is, and what its node says of it.
-fn group(group: &GroupStatus, found: &Overview) -> Value {
+fn group(group: &GroupStatus, found: &Overview, health: &ClusterHealth) -> Value {
     let replicas = group.replicas.iter().map(|placed| {
         let said = found
             .reports
@@ -113,6 +115,7 @@ fn group(group: &GroupStatus, found: &Overview) -> Value {
     json!({
         "group": group.group,
         "leaderNode": group.leader_node,
+        "workingLeaderNode": health.leaders.get(&group.group),
         "slots": found.slots.get(&group.group).copied().unwrap_or(0),
         "replicas": replicas.collect::<Vec<_>>(),
     })
@@ -134,7 +137,7 @@ fn replica(said: &ReplicaReport) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use quorate_api::{ClusterStatus, ReplicaStatus};
+    use quorate_api::{ClusterStatus, NoReport, ReplicaStatus};
 
     use super::*;
 
@@ -179,9 +182,16 @@ mod tests {
                 highest_format_level: 1,
             },
             slots: [(1, 65_536)].into(),
-            reports: [(1, Ok(answering)), (2, Err("no answer".into()))].into(),
+            reports: [(1, Ok(answering)), (2, Err(NoReport::Failed("no answer".into())))].into(),
         };
-        let value = overview(1, &found);
+        let health = ClusterHealth {
+            up_nodes: vec![1],
+            leaders: [(1, 1)].into(),
+            ..ClusterHealth::default()
+        };
+        let value = overview(1, &found, &health);
+        assert!(value["nodes"][0]["up"] == true && value["nodes"][1]["up"] == false);
+        assert_eq!(value["groups"][0]["workingLeaderNode"], 1);
         assert_eq!(value["waitsFor"], json!(["x"]));
         assert_eq!(value["nodes"][1]["silent"], "no answer");
         let replicas = &value["groups"][0]["replicas"];

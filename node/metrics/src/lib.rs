@@ -22,7 +22,9 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use quorate_api::{BytesInFlight, WriteObserver, WriteReport, limit_behind};
 
-pub use source::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons, TenantMetrics};
+pub use source::{
+    CoreMetrics, GroupMetrics, HistogramMetrics, LinkMetrics, MetricSource, Reasons, TenantMetrics,
+};
 
 use quorate_config::Config;
 

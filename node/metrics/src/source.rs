@@ -20,6 +20,8 @@ pub trait MetricSource: Send + Sync + Debug + 'static {
 pub struct CoreMetrics {
     /// Each group with a replica on this node.
     pub groups: Vec<GroupMetrics>,
+    /// The link from this node to each other node.
+    pub links: Vec<LinkMetrics>,
     /// Tenants that have a limit of series. Their number has to be bounded.
     pub tenants: Vec<TenantMetrics>,
     /// How long the log writer's synced writes took, in seconds.
@@ -30,6 +32,25 @@ pub struct CoreMetrics {
     pub counters: Vec<(&'static str, &'static str, u64)>,
     /// Counters of the whole node by reason: full name without `_total`, help, reasons and values.
     pub by_reason: Vec<(&'static str, &'static str, Reasons)>,
+}
+
+/// The connections that this node opens to another.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct LinkMetrics {
+    /// This node's id.
+    pub from: u64,
+    /// The other node's id.
+    pub to: u64,
+    /// Whether this node can connect directly, also if the link is slow.
+    pub is_up: bool,
+    /// Whether the round trip is too long.
+    pub is_slow: bool,
+    /// Whether requests go through a third node.
+    pub is_relayed: bool,
+    /// The round trip, if it was measured.
+    pub round_trip_seconds: Option<f64>,
+    /// When the link last became up, slow or down, in seconds since the Unix epoch.
+    pub changed_seconds: f64,
 }
 
 /// A tenant's series and their limit.
@@ -109,7 +130,7 @@ const GROUP_GAUGES: [GroupGauge; 16] = [
     ),
     (
         "quorate_group_leader_node",
-        "Node that leads the group; absent while unknown",
+        "Node that leads the group; absent while it is unknown or the group has no quorum",
         |group| group.leader_node,
     ),
     ("quorate_group_leads", "1 if this node leads the group", |group| {
@@ -197,6 +218,36 @@ const TENANT_GAUGES: [TenantGauge; 2] = [
     ),
 ];
 
+type LinkGauge = (&'static str, &'static str, fn(&LinkMetrics) -> Option<f64>);
+
+const LINK_GAUGES: [LinkGauge; 5] = [
+    (
+        "quorate_link_up",
+        "1 if this node can connect directly to the other node",
+        |link| Some(link.is_up.into()),
+    ),
+    (
+        "quorate_link_slow",
+        "1 while the round trip is above 200 ms, or far above what is usual for this link",
+        |link| Some(link.is_slow.into()),
+    ),
+    (
+        "quorate_link_relayed",
+        "1 while this node sends its requests to the other node through a third one",
+        |link| Some(link.is_relayed.into()),
+    ),
+    (
+        "quorate_link_round_trip_seconds",
+        "Round trip of probes to the other node; absent while the link is down",
+        |link| link.round_trip_seconds.filter(|_| link.is_up),
+    ),
+    (
+        "quorate_link_last_change_timestamp_seconds",
+        "When the link last became up, slow or down",
+        |link| Some(link.changed_seconds),
+    ),
+];
+
 impl Collector for MetricCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let metrics = self.0.metrics();
@@ -206,6 +257,14 @@ impl Collector for MetricCollector {
                 let Some(value) = read(group) else { continue };
                 let labels = [("group", group.group)];
                 ConstGauge::<u64>::new(value).encode(family.encode_family(&labels)?)?;
+            }
+        }
+        for (name, help, read) in LINK_GAUGES {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            for link in &metrics.links {
+                let Some(value) = read(link) else { continue };
+                let labels = [("from", link.from), ("to", link.to)];
+                ConstGauge::<f64>::new(value).encode(family.encode_family(&labels)?)?;
             }
         }
         for (name, help, read) in TENANT_GAUGES {
@@ -262,6 +321,14 @@ mod tests {
             };
             CoreMetrics {
                 groups: vec![GroupMetrics::default(), led],
+                links: vec![LinkMetrics {
+                    from: 1,
+                    to: 2,
+                    is_relayed: true,
+                    round_trip_seconds: Some(0.5),
+                    changed_seconds: 60.0,
+                    ..LinkMetrics::default()
+                }],
                 tenants: Vec::new(),
                 log_sync: HistogramMetrics {
                     buckets: vec![(0.001, 2), (f64::INFINITY, 1)],
@@ -287,6 +354,9 @@ mod tests {
             "quorate_group_term{group=\"3\"} 7",
             "quorate_group_leader_node{group=\"3\"} 2",
             "quorate_group_applied_index{group=\"0\"} 0",
+            "quorate_link_up{from=\"1\",to=\"2\"} 0.0",
+            "quorate_link_relayed{from=\"1\",to=\"2\"} 1.0",
+            "quorate_link_last_change_timestamp_seconds{from=\"1\",to=\"2\"} 60.0",
             "quorate_log_queue_bytes 12.0",
             "quorate_log_syncs_total 3",
             "quorate_drops_total{reason=\"late\"} 4",
@@ -297,6 +367,7 @@ mod tests {
         ] {
             assert!(text.lines().any(|found| found == line), "{line}\n{text}");
         }
+        assert!(!text.contains("quorate_link_round_trip_seconds{"));
         assert!(!text.contains("quorate_group_leader_node{group=\"0\"}"));
     }
 }

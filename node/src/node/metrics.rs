@@ -6,10 +6,14 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 
 use quorate_api::limits::MAX_SERIES;
+use quorate_cluster::LinkState;
 use quorate_cluster::meta::SHARD_GROUPS;
-use quorate_metrics::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons, TenantMetrics};
+use quorate_metrics::{
+    CoreMetrics, GroupMetrics, HistogramMetrics, LinkMetrics, MetricSource, Reasons, TenantMetrics,
+};
 use quorate_raft_log::{TransferStats, WriterStats};
 use quorate_replica::Group;
+use quorate_runtime::{Clock as _, SystemClock};
 use quorate_storage::{ExtraCounts, ShardStats, Urgency};
 use quorate_write::InvalidExtras;
 
@@ -75,6 +79,7 @@ impl MetricSource for NodeMetrics {
         });
         CoreMetrics {
             groups,
+            links: own_links(&node),
             tenants: limited_tenants(&node),
             log_sync: HistogramMetrics {
                 buckets: buckets.collect(),
@@ -134,6 +139,22 @@ fn rewrite_gauges(tombstones: u64, bytes: u64) -> [(&'static str, &'static str, 
             bytes as f64,
         ),
     ]
+}
+
+fn own_links(node: &Node) -> Vec<LinkMetrics> {
+    let (peers, now_seconds) = (&node.groups.peers, SystemClock.now_ms() as f64 / 1e3);
+    let own = peers.links().into_iter().filter(|link| link.from == peers.own());
+    own.map(|link| LinkMetrics {
+        from: link.from,
+        to: link.to,
+        is_up: link.state != LinkState::Down,
+        is_slow: link.state == LinkState::Slow,
+        is_relayed: link.relay.is_some(),
+        round_trip_seconds: link.round_trip.map(|time| time.as_secs_f64()),
+        // Whole seconds keep the value the same from one scrape to the next.
+        changed_seconds: (now_seconds - link.age.as_secs_f64()).floor(),
+    })
+    .collect()
 }
 
 fn limited_tenants(node: &Node) -> Vec<TenantMetrics> {
@@ -363,7 +384,9 @@ impl ExtraMetrics {
 
 fn group_metrics(node: &Node, group: &Group) -> GroupMetrics {
     let status = group.status();
-    let leader_node = status.leader.and_then(|leader| {
+    // Raft goes on naming the last leader after the majority is gone.
+    let leader = status.leader.filter(|_| group.quorum_lost().is_none());
+    let leader_node = leader.and_then(|leader| {
         let known = node.groups.view.get()?.node_of(group.group(), leader);
         known.or((leader == group.replica()).then(|| node.groups.peers.own()))
     });
@@ -371,7 +394,7 @@ fn group_metrics(node: &Node, group: &Group) -> GroupMetrics {
         group: group.group(),
         term: status.term,
         leader_node,
-        leads: status.leader == Some(group.replica()),
+        leads: leader == Some(group.replica()),
         last_log_index: status.last_log.unwrap_or(0),
         committed_index: status.committed.map_or(0, |p| p.index),
         // A replica that is joining or has left may hear of no leader while its group works.

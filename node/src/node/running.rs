@@ -135,6 +135,14 @@ impl Node {
 impl Core for Node {
     fn apis(&self) -> Apis {
         let audit = self.groups.audit();
+        let membership = Arc::new(Membership {
+            audit: audit.clone(),
+            peers: self.groups.peers.clone(),
+            view: self.groups.view.clone(),
+            meta: self.groups.meta.clone(),
+            leaders: self.groups.leaders.clone(),
+            planner: self.maintenance.planner.clone(),
+        });
         Apis {
             write: self.features.cleaner.clone(),
             cleaning: self.features.cleaner.clone(),
@@ -153,16 +161,11 @@ impl Core for Node {
                 commands: self.paths.commands.clone(),
                 level: self.maintenance.level.clone(),
                 reports: self.reports.clone(),
+                membership: membership.clone(),
+                backups: self.features.backups.clone(),
                 timeout: self.write_timeout,
             }),
-            membership: Arc::new(Membership {
-                audit: audit.clone(),
-                peers: self.groups.peers.clone(),
-                view: self.groups.view.clone(),
-                meta: self.groups.meta.clone(),
-                leaders: self.groups.leaders.clone(),
-                planner: self.maintenance.planner.clone(),
-            }),
+            membership,
             access: Arc::new(Credentials {
                 audit,
                 peers: self.groups.peers.clone(),

@@ -16,7 +16,7 @@ use super::agent_metrics;
 use super::exposition::{Metric, read};
 use super::generated::{NOTICE, check, repository, table_head};
 use crate::support::secured::{Node, certificates, free_address, output};
-use crate::support::{Cluster, agent, get, now_ms, quorate};
+use crate::support::{Cluster, agent, get, now_ms, quorate, wait_for};
 
 const INTRODUCTION: &str = "\
 # Metrics
@@ -26,7 +26,7 @@ the tenant `default`, with the labels `job=\"quorate\"` and `instance`.
 
 A metric with labels appears after its first use, and the metrics of Kafka, the operator's objects, sockets and OpenID Connect appear only if
 that feature is configured. The label `group` is the id of a Raft group: 0 is the meta group, 65536 is the rules group,
-those from 131072 on hold spans, and the others are shards. A histogram has the series `_bucket`, `_sum` and `_count`.
+those from 131072 on hold spans, and the others are shards. The labels `from` and `to` are node ids. A histogram has the series `_bucket`, `_sum` and `_count`.
 ";
 
 const AGENT_INTRODUCTION: &str = "\
@@ -79,6 +79,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ),
     ("Limits", &["limit", "tenant_", "max_"]),
     ("Queries", &["queries", "query_", "read_", "replica_reads"]),
+    ("Links between nodes", &["link_"]),
     ("Raft groups", &["group_", "format_level", "erased_"]),
     (
         "Moves and healing",
@@ -233,6 +234,15 @@ fn metrics_after_a_refusal(dir: &Path) -> String {
     response.body_mut().read_to_string().unwrap()
 }
 
+/// The metrics of a node that has measured the link to a peer.
+fn metrics_with_a_peer(dir: &Path) -> String {
+    let cluster = Cluster::start(dir, 2);
+    wait_for("a round trip", || {
+        let (_, text) = get(cluster.http(0), "/metrics", &[]);
+        text.contains("quorate_link_round_trip_seconds{").then_some(text)
+    })
+}
+
 /// Every metric of a node.
 fn node_metrics() -> BTreeMap<String, Metric> {
     let dir = tempfile::tempdir().unwrap();
@@ -241,6 +251,7 @@ fn node_metrics() -> BTreeMap<String, Metric> {
     optional.register(quorate_operator::register_example_metrics);
     let mut found = read(&optional.render_text().unwrap());
     found.extend(read(&metrics_after_a_refusal(&dir.path().join("refusing"))));
+    found.extend(read(&metrics_with_a_peer(&dir.path().join("pair"))));
 
     let mut missing = BTreeSet::new();
     for folder in ["node", "cli/agent"] {

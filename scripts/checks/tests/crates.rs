@@ -371,7 +371,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "admin",
         &[
-            "access", "api", "cluster", "config", "proto", "replica", "runtime", "storage", "write",
+            "access", "api", "cluster", "config", "fault", "proto", "replica", "runtime", "storage", "write",
         ],
     ),
     (

@@ -1,6 +1,6 @@
 // The Map view: zones with their nodes, the replication lag between them, and a world map.
 
-import { type Group, lagOf, leaderOf, type Node, nodesUpText, type Status } from '../cluster';
+import { lagOf, leaderOf, type Node, nodesUpText, type Status } from '../cluster';
 import { ErrorMessage, Placeholder, type State, StatusIcon } from '../components';
 import { useStatus } from '../polling';
 import { count } from '../units';
@@ -13,7 +13,8 @@ interface Link {
   to: string;
   shards: number;
   lag: number;
-  silent: boolean;
+  /** What keeps entries from arriving. */
+  fault?: 'unreachable' | 'link down' | 'link slow';
 }
 
 interface Site {
@@ -33,7 +34,7 @@ function sitesOf(status: Status): { sites: Site[]; byZone: boolean } {
   return { sites, byZone: true };
 }
 
-function linksOf(groups: Group[], sites: Site[]): Link[] {
+function linksOf({ groups, nodes, health }: Status, sites: Site[]): Link[] {
   const siteOf = (id: number | undefined) =>
     sites.find(({ nodes }) => nodes.some((node) => node.id === id))?.name;
   const links = new Map<string, Link>();
@@ -43,18 +44,21 @@ function linksOf(groups: Group[], sites: Site[]): Link[] {
     for (const replica of group.replicas) {
       const to = siteOf(replica.node);
       if (!to || to === from) continue;
-      const link = links.get(`${from} ${to}`) ?? { from, to, shards: 0, lag: 0, silent: false };
+      const link = links.get(`${from} ${to}`) ?? { from, to, shards: 0, lag: 0 };
       // The meta group is no shard.
       if (group.group !== 0) link.shards++;
       link.lag = Math.max(link.lag, lagOf(group, replica));
-      link.silent ||= !replica.report;
+      const impaired = health.links.find((one) => one.from === leaderOf(group) && one.to === replica.node);
+      if (!nodes.some(({ id, up }) => id === replica.node && up)) link.fault = 'unreachable';
+      else if (impaired) link.fault ??= `link ${impaired.state}`;
       links.set(`${from} ${to}`, link);
     }
   }
   return [...links].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, link]) => link);
 }
 
-const stateOf = ({ lag, silent }: Link): State => (silent ? 'bad' : lag > 5_000 ? 'warn' : 'good');
+const stateOf = ({ lag, fault }: Link): State =>
+  fault === 'unreachable' ? 'bad' : fault || lag > 5_000 ? 'warn' : 'good';
 
 /** The centre of a box, in percent of the diagram. Boxes form a circle, so that no line passes behind a third box. */
 function centreOf(index: number, of: number): [number, number] {
@@ -65,7 +69,17 @@ function centreOf(index: number, of: number): [number, number] {
 /** More boxes than this are laid out in rows, and only the table shows the links. */
 const MAX_IN_CIRCLE = 6;
 
-function Drawing({ sites, links, byZone }: { sites: Site[]; links: Link[]; byZone: boolean }) {
+function Drawing({
+  status,
+  sites,
+  links,
+  byZone,
+}: {
+  status: Status;
+  sites: Site[];
+  links: Link[];
+  byZone: boolean;
+}) {
   const centre = (name: string) =>
     centreOf(
       sites.findIndex((site) => site.name === name),
@@ -100,8 +114,8 @@ function Drawing({ sites, links, byZone }: { sites: Site[]; links: Link[]; byZon
             <h3>{name}</h3>
             {nodes.map((node) => (
               <p key={node.id} title={node.http}>
-                <StatusIcon state={nodeState(node).state} /> {byZone && `Node ${node.id} `}
-                <span class="word">{nodeState(node).word}</span>
+                <StatusIcon state={nodeState(node, status).state} /> {byZone && `Node ${node.id} `}
+                <span class="word">{nodeState(node, status).word}</span>
               </p>
             ))}
           </li>
@@ -123,7 +137,7 @@ function Zones() {
     );
   const { status } = seen;
   const { sites, byZone } = sitesOf(status);
-  const links = linksOf(status.groups, sites);
+  const links = linksOf(status, sites);
   return (
     <section class="result" aria-label="Zones">
       <h2>Zones</h2>
@@ -140,7 +154,7 @@ function Zones() {
         )}
       </p>
       <div class="zones">
-        <Drawing {...{ sites, links, byZone }} />
+        <Drawing {...{ status, sites, links, byZone }} />
         {links.length > 0 && (
           <div class="scroll ways" tabIndex={0} role="region" aria-label="Replication lag">
             <table>
@@ -160,7 +174,7 @@ function Zones() {
                     <td>{link.to}</td>
                     <td class="figures">{count(link.shards)}</td>
                     <td class="figures">
-                      {link.silent ? 'unreachable' : count(link.lag)} <StatusIcon state={stateOf(link)} />
+                      {link.fault ?? count(link.lag)} <StatusIcon state={stateOf(link)} />
                     </td>
                   </tr>
                 ))}

@@ -2,16 +2,7 @@
 
 import { useLayoutEffect } from 'preact/hooks';
 import { caller, isLimitedToTenants } from '../caller';
-import {
-  type Group,
-  type Health,
-  healthOf,
-  type Issue,
-  isUp,
-  leaderOf,
-  type Node,
-  type Starting,
-} from '../cluster';
+import { type Group, type Health, healthOf, leaderOf, type Node, type Starting } from '../cluster';
 import { styleColourOf } from '../colours';
 import { Empty, ErrorMessage, Placeholder, StatusIcon } from '../components';
 import { Lazy } from '../lazy';
@@ -25,6 +16,7 @@ import { urlOf } from '../url_state';
 import { Checks } from './overview/checks';
 import { NodeCards } from './overview/nodes';
 import { Shards } from './overview/shards';
+import { WhatToDo } from './overview/what_to_do';
 
 function Waiting({ starting }: { starting: Starting }) {
   const reasons = starting.waitsFor.filter((reason) => reason !== 'starting');
@@ -45,28 +37,6 @@ function Waiting({ starting }: { starting: Starting }) {
         )}
         <p class="faint">This view updates automatically.</p>
       </div>
-    </section>
-  );
-}
-
-function Issues({ issues }: { issues: Issue[] }) {
-  if (issues.length === 0) return null;
-  return (
-    <section class="issues" aria-label="What to do">
-      <h2>What to do</h2>
-      <ul>
-        {issues.map(({ state, what, advice, command }) => (
-          <li key={what}>
-            <StatusIcon state={state} />
-            <div>
-              <b>{what}</b>
-              <p>
-                {advice} {command && <code>{command}</code>}
-              </p>
-            </div>
-          </li>
-        ))}
-      </ul>
     </section>
   );
 }
@@ -185,8 +155,8 @@ function Cluster({ seen, health }: { seen: StatusHistory | undefined; health: He
       ) : (
         <Placeholder height={290}>Loading cluster status…</Placeholder>
       )}
-      <Issues issues={health?.issues ?? []} />
-      {seen && (seen.status.isChanging || !seen.status.nodes.every(isUp)) && (
+      <WhatToDo problems={health?.problems ?? []} />
+      {seen && (seen.status.isChanging || !seen.status.nodes.every(({ up }) => up)) && (
         <Lazy render={(more) => <more.Membership />} />
       )}
       {seen && <NodeCards seen={seen} />}
@@ -231,7 +201,7 @@ export default function Overview() {
       seen && error.status === 0
         ? `Node ${seen.status.node}, which serves this web UI, is unreachable. Open the web UI of another node.`
         : `The cluster status could not be loaded: ${error.message}`;
-    health = { state: 'bad', summary, issues: [] };
+    health = { state: 'bad', summary, problems: [] };
   }
   return (
     <>

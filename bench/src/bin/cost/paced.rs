@@ -69,9 +69,13 @@ fn options(args: &Args, kind: Kind) -> LoadOptions {
 }
 
 fn measure(args: &Args, kind: Kind, products: &[Product]) -> Result<Vec<Usage>> {
-    let start = |product: &Product| Server::start(args, *product, args.data.directory()?, |command| {
- if args.rules { with_standard_rules(command); }
- });
+    let start = |product: &Product| {
+        Server::start(args, *product, args.data.directory()?, |command| {
+            if args.rules {
+                with_standard_rules(command);
+            }
+        })
+    };
     let servers = products.iter().map(start).collect::<Result<Vec<Server>>>()?;
     let load = options(args, kind);
     let warm_up = LoadOptions {

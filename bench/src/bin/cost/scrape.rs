@@ -62,76 +62,78 @@ pub(crate) fn run(args: &Args) -> Result<()> {
 }
 
 impl Targets {
-/// Opens as many targets as `count` returns for the samples on a page.
-pub(crate) fn open(args: &Args, count: impl FnOnce(f64) -> usize) -> Result<Targets> {
-    let exporter = Server::start(args, Product::NodeExporter, args.data.directory()?, |_| {})?;
-    let pages = record_pages(&exporter.running.targets[0], PAGES, BETWEEN_PAGES)?;
-    drop(exporter);
-    let lines = pages.iter().flat_map(|page| page.lines());
-    let samples = lines
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
-        .count();
-    let samples = samples as f64 / PAGES as f64;
-    let count = count(samples);
+    /// Opens as many targets as `count` returns for the samples on a page.
+    pub(crate) fn open(args: &Args, count: impl FnOnce(f64) -> usize) -> Result<Targets> {
+        let exporter = Server::start(args, Product::NodeExporter, args.data.directory()?, |_| {})?;
+        let pages = record_pages(&exporter.running.targets[0], PAGES, BETWEEN_PAGES)?;
+        drop(exporter);
+        let lines = pages.iter().flat_map(|page| page.lines());
+        let samples = lines
+            .filter(|line| !line.is_empty() && !line.starts_with('#'))
+            .count();
+        let samples = samples as f64 / PAGES as f64;
+        let count = count(samples);
 
-    let mut files = getrlimit(Resource::Nofile);
-    if files
-        .current
-        .is_some_and(|current| current / FILES_PER_TARGET < count as u64)
-    {
-        files.current = files.maximum;
-        setrlimit(Resource::Nofile, files)?;
-    }
-    let addresses = serve_pages(&pages, count, INTERVAL)?;
-    let groups: Vec<serde_json::Value> = addresses
-        .iter()
-        .enumerate()
-        .map(|(host, address)| json!({"targets": [address], "labels": {"instance": instance(host)}}))
-        .collect();
-    let config = json!({
-        "global": {"scrape_interval": format!("{}s", INTERVAL.as_secs())},
-        "scrape_configs": [{"job_name": "node", "static_configs": groups}],
-    });
-    Ok(Targets {
-        count,
-        samples,
-        config,
-    })
-}
-
-/// Returns when all targets are up and have been scraped [`WARM_UP_SCRAPES`] times, or once if the run is quick.
-pub(crate) fn await_scrapes(&self, args: &Args, server: &Server, begun: Instant) -> Result<()> {
-    let scrapes = if args.quick { 1 } else { WARM_UP_SCRAPES };
-    let window = ALL_UP.as_secs();
-    let query =
-        format!(r#"sum(up{{job="node"}} and count_over_time(up{{job="node"}}[{window}s]) >= {scrapes})"#);
-    std::thread::sleep((INTERVAL * scrapes).saturating_sub(begun.elapsed()));
-    loop {
-        let up = server.running.query(&query, now_ms())?;
-        if up == [self.count as f64] {
-            return Ok(());
+        let mut files = getrlimit(Resource::Nofile);
+        if files
+            .current
+            .is_some_and(|current| current / FILES_PER_TARGET < count as u64)
+        {
+            files.current = files.maximum;
+            setrlimit(Resource::Nofile, files)?;
         }
-        ensure!(
-            begun.elapsed() < ALL_UP,
-            "{up:?} of {} targets are up with {scrapes} scrapes after {ALL_UP:?}",
-            self.count
-        );
-        std::thread::sleep(POLL);
+        let addresses = serve_pages(&pages, count, INTERVAL)?;
+        let groups: Vec<serde_json::Value> = addresses
+            .iter()
+            .enumerate()
+            .map(|(host, address)| json!({"targets": [address], "labels": {"instance": instance(host)}}))
+            .collect();
+        let config = json!({
+            "global": {"scrape_interval": format!("{}s", INTERVAL.as_secs())},
+            "scrape_configs": [{"job_name": "node", "static_configs": groups}],
+        });
+        Ok(Targets {
+            count,
+            samples,
+            config,
+        })
     }
-}
 
-/// Measures all servers while each gets `samples` of each target in each interval, and checks that they stored them.
-pub(crate) fn measure(&self, servers: &[Server], intervals: u32, samples: f64) -> Result<Vec<Usage>> {
-    eprintln!("measuring for {:?} ...", INTERVAL * intervals);
-    let samples = (samples * self.count as f64 * f64::from(intervals)) as u64;
-    let usages = in_parallel(servers, |server| Window::open(server, intervals)?.close(samples, None))?;
-    let end_ms = now_ms();
-    in_parallel(servers, |server| {
-        let stored = until(VISIBLE, || check(server, self, intervals, end_ms));
-        stored.with_context(|| format!("{} has not stored all scrapes", server.product.name()))
-    })?;
-    Ok(usages)
-}
+    /// Returns when all targets are up and have been scraped [`WARM_UP_SCRAPES`] times, or once if the run is quick.
+    pub(crate) fn await_scrapes(&self, args: &Args, server: &Server, begun: Instant) -> Result<()> {
+        let scrapes = if args.quick { 1 } else { WARM_UP_SCRAPES };
+        let window = ALL_UP.as_secs();
+        let query =
+            format!(r#"sum(up{{job="node"}} and count_over_time(up{{job="node"}}[{window}s]) >= {scrapes})"#);
+        std::thread::sleep((INTERVAL * scrapes).saturating_sub(begun.elapsed()));
+        loop {
+            let up = server.running.query(&query, now_ms())?;
+            if up == [self.count as f64] {
+                return Ok(());
+            }
+            ensure!(
+                begun.elapsed() < ALL_UP,
+                "{up:?} of {} targets are up with {scrapes} scrapes after {ALL_UP:?}",
+                self.count
+            );
+            std::thread::sleep(POLL);
+        }
+    }
+
+    /// Measures all servers while each gets `samples` of each target in each interval, and checks that they stored them.
+    pub(crate) fn measure(&self, servers: &[Server], intervals: u32, samples: f64) -> Result<Vec<Usage>> {
+        eprintln!("measuring for {:?} ...", INTERVAL * intervals);
+        let samples = (samples * self.count as f64 * f64::from(intervals)) as u64;
+        let usages = in_parallel(servers, |server| {
+            Window::open(server, intervals)?.close(samples, None)
+        })?;
+        let end_ms = now_ms();
+        in_parallel(servers, |server| {
+            let stored = until(VISIBLE, || check(server, self, intervals, end_ms));
+            stored.with_context(|| format!("{} has not stored all scrapes", server.product.name()))
+        })?;
+        Ok(usages)
+    }
 }
 
 fn measure(args: &Args, targets: &Targets, products: &[Product]) -> Result<Vec<Usage>> {

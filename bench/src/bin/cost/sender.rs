@@ -44,8 +44,15 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     })
 }
 
-fn measure(args: &Args, targets: &Targets, products: &[Product], intervals: u32, batch: usize) -> Result<Vec<Usage>> {
-    let start = |product: &Product| Server::start(args, *product, args.data.directory()?, with_standard_rules);
+fn measure(
+    args: &Args,
+    targets: &Targets,
+    products: &[Product],
+    intervals: u32,
+    batch: usize,
+) -> Result<Vec<Usage>> {
+    let start =
+        |product: &Product| Server::start(args, *product, args.data.directory()?, with_standard_rules);
     let servers = products.iter().map(start).collect::<Result<Vec<Server>>>()?;
     in_parallel(&servers, Server::await_leaders)?;
 

@@ -60,7 +60,10 @@ impl MeanMemory {
         let thread = std::thread::spawn(move || {
             let (mut sum, mut readings) = (0, 0);
             loop {
-                sum += pids.iter().map(|pid| measure::memory_bytes(*pid)).sum::<Result<u64>>()?;
+                sum += pids
+                    .iter()
+                    .map(|pid| measure::memory_bytes(*pid))
+                    .sum::<Result<u64>>()?;
                 readings += 1;
                 if stopped.recv_timeout(POLL) != Err(RecvTimeoutError::Timeout) {
                     return Ok(sum / readings);
@@ -112,7 +115,8 @@ impl<'s> Window<'s> {
             mean_memory_bytes: self.memory.finish()?,
             peak_memory_bytes: peaks.sum::<Result<u64>>()?,
             anonymous_memory_bytes: running.anonymous_memory_bytes()?,
-            written_bytes_per_sample: (written_bytes(running)? - self.written_before_bytes) as f64 / samples as f64,
+            written_bytes_per_sample: (written_bytes(running)? - self.written_before_bytes) as f64
+                / samples as f64,
         })
     }
 }
@@ -130,7 +134,11 @@ impl Figures for Usage {
         ];
         columns.extend(self.p50_ms.map(|ms| Column::plain("p50 ms", ms, 1)));
         columns.extend(self.p99_ms.map(|ms| Column::plain("p99 ms", ms, 1)));
-        columns.push(Column::compared("mean MB", self.mean_memory_bytes as f64 / 1e6, 0));
+        columns.push(Column::compared(
+            "mean MB",
+            self.mean_memory_bytes as f64 / 1e6,
+            0,
+        ));
         columns.push(Column::compared(
             "peak MB",
             self.peak_memory_bytes as f64 / 1e6,
@@ -141,7 +149,11 @@ impl Figures for Usage {
             self.anonymous_memory_bytes as f64 / 1e6,
             0,
         ));
-        columns.push(Column::compared("written B/sample", self.written_bytes_per_sample, 1));
+        columns.push(Column::compared(
+            "written B/sample",
+            self.written_bytes_per_sample,
+            1,
+        ));
         columns
     }
 }

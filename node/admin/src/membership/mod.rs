@@ -79,7 +79,12 @@ impl Membership {
             ..status::describe(
                 cluster,
                 plan,
-                |group| self.leaders.node(group),
+                // Raft goes on naming the last leader after the majority is gone.
+                |group| {
+                    self.leaders
+                        .node(group)
+                        .filter(|_| self.leaders.lost(group).is_none())
+                },
                 SystemClock.now_ms(),
             )
         }

@@ -2,7 +2,7 @@
 
 use quorate_proto::v1::{
     BlockedMove, GroupPlacement, LeaderMove, Member, MembershipStatus, ReplicaMove, ReplicaScrub, healing,
-    member, replica_move,
+    impaired_link, member, problem, replica_move,
 };
 use serde_json::{Value, json};
 
@@ -26,7 +26,10 @@ enum_names!(
     member::State,
     healing::State,
     replica_move::Reason,
-    replica_move::Step
+    replica_move::Step,
+    problem::Kind,
+    problem::Severity,
+    impaired_link::State
 );
 
 /// The status as JSON.

@@ -206,6 +206,13 @@ impl ClusterApi for Fake {
     fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>> {
         Box::pin(async { Err(ApiError::new(ErrorCode::NotFound, "the fake has none")) })
     }
+    fn health(&self) -> BoxFuture<'_, Result<v1::ClusterHealth, ApiError>> {
+        let health = v1::ClusterHealth {
+            node: 3,
+            ..v1::ClusterHealth::default()
+        };
+        self.done("health".into(), health)
+    }
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>> {
         self.done(format!("checksums {groups:?}"), vec![])
     }

@@ -38,6 +38,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Cluster/Advise", Scope("read@a")),
     ("/quorate.v1.Cluster/DeleteSeries", Scope("admin@a")),
     ("/quorate.v1.Cluster/Status", Scope("read@*")),
+    ("/quorate.v1.Cluster/GetHealth", Scope("read@*")),
     ("/quorate.v1.Cluster/Checksum", Scope("read@*")),
     ("/quorate.v1.Cluster/GetLimits", Scope("read@*")),
     ("/quorate.v1.Cluster/SetLimits", Scope("admin@*")),

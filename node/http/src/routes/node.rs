@@ -116,6 +116,7 @@ const NODE: Schema = Named(
         ("zone", Text),
         ("weight", Number),
         ("reachable", Boolean),
+        ("up", Boolean),
         ("version", Text),
         ("report?", NODE_REPORT),
         ("silent?", Text),
@@ -146,6 +147,7 @@ const RAFT_GROUP: Schema = Named(
     &Object(&[
         ("group", Integer),
         ("leaderNode", OPTIONAL_ID),
+        ("workingLeaderNode", OPTIONAL_ID),
         ("slots", Integer),
         ("replicas", Array(&REPLICA)),
     ]),
@@ -162,6 +164,39 @@ const BACKUPS: Schema = Named(
     ]),
 );
 
+const PROBLEM: Schema = Named(
+    "Problem",
+    &Object(&[
+        ("kind", Text),
+        ("severity", Enum(&["info", "warning", "critical"])),
+        ("nodes", Array(&Integer)),
+        ("summary", Text),
+        ("sinceMs", AnyOf(&[Integer, Null])),
+        ("detail", Text),
+        ("advice", Text),
+        ("command", Text),
+    ]),
+);
+const IMPAIRED_LINK: Schema = Named(
+    "ImpairedLink",
+    &Object(&[
+        ("from", Integer),
+        ("to", Integer),
+        ("state", Enum(&["down", "slow"])),
+        ("sinceMs", Integer),
+        ("roundTripMs", AnyOf(&[Number, Null])),
+        ("relay", OPTIONAL_ID),
+    ]),
+);
+const HEALTH: Schema = Named(
+    "ClusterHealth",
+    &Object(&[
+        ("healthy", Boolean),
+        ("summary", Text),
+        ("problems", Array(&PROBLEM)),
+        ("links", Array(&IMPAIRED_LINK)),
+    ]),
+);
 const CLUSTER: Schema = Named(
     "Cluster",
     &Object(&[
@@ -174,6 +209,7 @@ const CLUSTER: Schema = Named(
         ("highestFormatLevel?", Integer),
         ("isChanging?", Boolean),
         ("backups?", BACKUPS),
+        ("health?", HEALTH),
         ("nodes?", Array(&NODE)),
         ("groups?", Array(&RAFT_GROUP)),
     ]),
@@ -266,7 +302,10 @@ pub(super) fn status() -> Section {
                 "The route works without a majority. For a node that does not respond, `silent` gives the reason. A \
                  node that is starting returns only `node`, `version` and `waitsFor`. `isChanging` is true while a \
                  replica moves, or a node is in maintenance or not active. In `backups`, `error` says why the last \
-                 attempt has failed, and `quietSince` names the backup of a restored cluster that is not resumed yet.",
+                 attempt has failed, and `quietSince` names the backup of a restored cluster that is not resumed yet. \
+                 `health` has the verdict of `quorate cluster status --check`, and each link that is down or slow. \
+                 `reachable` and `leaderNode` are this node's own view, while `up` and `workingLeaderNode` also count \
+                 what other nodes report.",
             ),
         route(&[Get], "/api/v1/status/membership", membership::membership)
             .guard(READ_ALL, "status")

@@ -95,7 +95,9 @@ async function fetchHosts(signal: AbortSignal) {
 
 function judgeCluster({ state, summary }: Health): Finding {
   if (state === 'good') return { state, value: 'healthy' };
-  return { state, value: state === 'bad' ? 'failing' : 'degraded', problem: summary };
+  // The headline has room for one sentence. The cluster's part below has all of them.
+  const [problem = summary] = summary.split(/(?<=\.) (?=[A-Z\d])/);
+  return { state, value: state === 'bad' ? 'failing' : 'degraded', problem };
 }
 
 const BY_URGENCY: State[] = ['bad', 'warn', 'unknown'];

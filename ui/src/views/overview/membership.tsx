@@ -1,4 +1,4 @@
-// Nodes that are draining or down, damaged replicas, the moves of replicas, and what blocks them.
+// Nodes that are draining or in maintenance, and the moves of replicas.
 
 import { get } from '../../api';
 import { nodeNow } from '../../clock';
@@ -12,17 +12,11 @@ const POLL_MS = 2_500;
 const TIMEOUT_MS = 10_000;
 const RULES_GROUP = 0x10000;
 
-interface Healing {
-  state: 'waiting' | 'rebuilding' | 'blocked';
-  message: string;
-}
-
 interface Member {
   id: number;
   state: 'active' | 'draining' | 'drained' | 'removing';
   maintenanceUntilMs: number | null;
   replicas: number;
-  healing: Healing | null;
 }
 
 interface Move {
@@ -37,9 +31,6 @@ interface Move {
 interface Status {
   members: Member[];
   moves: Move[];
-  blocked: { node: number | null; message: string }[];
-  scrubs: { group: number; node: number; repair: Healing | null }[];
-  warnings: string[];
 }
 
 interface Notice {
@@ -48,22 +39,10 @@ interface Notice {
   detail: string;
 }
 
-const sentence = (text: string) => text.charAt(0).toUpperCase() + text.slice(1).replace(/\.?$/, '.');
-
-const HEALING = {
-  waiting: 'Healing hasn’t begun yet.',
-  rebuilding: 'The cluster is healing.',
-  blocked: 'Healing is blocked.',
-};
-
-function noticesOf({ id, state, maintenanceUntilMs, replicas, healing }: Member): Notice[] {
+function noticesOf({ id, state, maintenanceUntilMs, replicas }: Member): Notice[] {
   const found: Notice[] = [];
   const note = (state: State, what: string, detail: string) =>
     found.push({ state, what: `Node ${id} ${what}`, detail });
-  if (healing) {
-    const what = `is down. ${HEALING[healing.state]}`;
-    note(healing.state === 'blocked' ? 'bad' : 'warn', what, sentence(healing.message));
-  }
   if (state === 'drained') note('unknown', 'is drained.', 'It holds no replicas, and can be removed.');
   if (state === 'draining' || state === 'removing') {
     const what = state === 'draining' ? 'is draining.' : 'is being removed.';
@@ -75,33 +54,6 @@ function noticesOf({ id, state, maintenanceUntilMs, replicas, healing }: Member)
   }
   return found;
 }
-
-/** One notice for each distinct reason. That of a node that is down is in its own notice already. */
-function blockedNotices({ blocked, members }: Status): Notice[] {
-  const notices = blocked
-    .filter(({ node }) => !members.some(({ id, healing }) => id === node && healing?.state === 'blocked'))
-    .map(({ node, message }) => ({
-      state: 'warn' as const,
-      what: node === null ? 'Replicas can’t be added.' : `Replicas can’t move off node ${node}.`,
-      detail: sentence(message),
-    }));
-  return [...new Map(notices.map((notice) => [notice.what + notice.detail, notice])).values()];
-}
-
-function damageNotices({ scrubs }: Status): Notice[] {
-  return scrubs.flatMap(({ group, node, repair }) =>
-    repair
-      ? {
-          state: repair.state === 'blocked' ? 'bad' : 'warn',
-          what: `The replica of ${group < RULES_GROUP ? 'shard' : 'span group'} ${group} on node ${node} is damaged. Check that node’s disk.`,
-          detail: sentence(repair.message),
-        }
-      : [],
-  );
-}
-
-const warningNotices = ({ warnings }: Status): Notice[] =>
-  warnings.map((detail) => ({ state: 'warn', what: 'The nodes’ setup needs a change.', detail }));
 
 const nameOf = (group: number) =>
   group === 0
@@ -126,12 +78,7 @@ export function Membership() {
   // Until an upgrade is finalized, nothing moves. The overview itself reports a node that doesn't answer.
   if (error) return error.status === 400 || error.status === 0 ? null : <ErrorMessage error={error} />;
   if (!data) return null;
-  const notices = [
-    ...data.members.flatMap(noticesOf),
-    ...blockedNotices(data),
-    ...damageNotices(data),
-    ...warningNotices(data),
-  ];
+  const notices = data.members.flatMap(noticesOf);
   return (
     <>
       {notices.length > 0 && (

@@ -1,6 +1,13 @@
 // Nodes as cards, by zone.
 
-import { IN_FLIGHT_ENTRIES, isUp, lagOfNode, leaderOf, type Node, type Status } from '../../cluster';
+import {
+  IN_FLIGHT_ENTRIES,
+  lagOfNode,
+  leaderOf,
+  type Node,
+  type Status,
+  stateOfProblem,
+} from '../../cluster';
 import { Meter, type State, StatusIcon } from '../../components';
 import type { StatusHistory } from '../../polling';
 import { count, formatValue, plural } from '../../units';
@@ -14,16 +21,26 @@ function cores(seen: StatusHistory, node: Node): number | undefined {
   return used <= 0 ? undefined : used / ((seen.atMs - seen.before.atMs) / 1e3);
 }
 
+/** A node's label for each kind of problem. */
+const WORDS: Record<string, string> = {
+  link_down: 'broken link',
+  link_slow: 'slow link',
+  node_not_ready: 'not ready',
+  disk_full: 'disk full',
+  disk_low: 'disk low',
+  memory_full: 'over memory budget',
+  sources_failing: 'sources failing',
+  clock_skew: 'clock skew',
+  replica_behind: 'behind',
+  replica_damaged: 'damaged replica',
+};
+
 /** The state of a node, and its label. */
-export function nodeState(node: Node): { state: State; word: string } {
-  if (!isUp(node)) return { state: 'bad', word: 'unreachable' };
-  if (!node.report) return { state: 'unknown', word: 'older version' };
-  const { waitsFor, freeDiskBytes, diskReserveBytes, diskBytes, residentBytes, memoryBudgetBytes } =
-    node.report;
-  if (waitsFor.length > 0) return { state: 'warn', word: 'not ready' };
-  if (diskBytes > 0 && freeDiskBytes < diskReserveBytes) return { state: 'bad', word: 'disk full' };
-  if (residentBytes > memoryBudgetBytes) return { state: 'bad', word: 'over memory budget' };
-  return { state: 'good', word: 'healthy' };
+export function nodeState(node: Node, { health }: Status): { state: State; word: string } {
+  if (!node.up) return { state: 'bad', word: 'unreachable' };
+  const worst = health.problems.find(({ nodes }) => nodes.includes(node.id));
+  if (worst) return { state: stateOfProblem(worst), word: WORDS[worst.kind] ?? 'unknown' };
+  return node.report ? { state: 'good', word: 'healthy' } : { state: 'unknown', word: 'no report' };
 }
 
 function Share({ name, share, state, text }: { name: string; share: number; state: State; text: string }) {
@@ -45,6 +62,12 @@ const usageState = (used: number, max: number): State =>
 function Figures({ seen, node }: { seen: StatusHistory; node: Node }) {
   const { status } = seen;
   const report = node.report;
+  if (!report && node.up)
+    return (
+      <p class="faint" title={node.silent}>
+        It is running, but node {status.node} gets no report from it.
+      </p>
+    );
   if (!report) return <p class="faint">{node.silent}</p>;
   const leads = status.groups.filter((group) => group.group !== 0 && leaderOf(group) === node.id).length;
   const used = cores(seen, node);
@@ -86,7 +109,7 @@ function isDirect({ node, nodes }: Status): boolean {
 }
 
 function Card({ seen, node }: { seen: StatusHistory; node: Node }) {
-  const { state, word } = nodeState(node);
+  const { state, word } = nodeState(node, seen.status);
   const isHere = node.id === seen.status.node;
   return (
     <li class={`card ${state}`}>

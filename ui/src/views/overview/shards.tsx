@@ -6,7 +6,7 @@ import { count } from '../../units';
 /** The maximum number of columns. In a larger cluster, unhealthy groups are shown first. */
 const MAX_SHOWN = 64;
 
-function Cell({ group, node }: { group: Group; node: number }) {
+function Cell({ group, node, isUp }: { group: Group; node: number; isUp: boolean }) {
   const replica = group.replicas.find((candidate) => candidate.node === node);
   if (!replica)
     return (
@@ -14,7 +14,16 @@ function Cell({ group, node }: { group: Group; node: number }) {
         <span class="unseen">no replica</span>
       </td>
     );
-  if (!replica.report) {
+  const leads = leaderOf(group) === node;
+  if (!replica.report && isUp && !leads) {
+    return (
+      <td class="warn">
+        <span aria-hidden="true">?</span>
+        <span class="unseen">no report</span>
+      </td>
+    );
+  }
+  if (!isUp) {
     return (
       <td class="bad">
         <span aria-hidden="true">✕</span>
@@ -23,7 +32,6 @@ function Cell({ group, node }: { group: Group; node: number }) {
     );
   }
   const lag = lagOf(group, replica);
-  const leads = leaderOf(group) === node;
   if (lag > IN_FLIGHT_ENTRIES && !leads)
     return (
       <td class="warn">
@@ -52,8 +60,9 @@ export function Shards({ status }: { status: Status }) {
       <h2>Replicas</h2>
       <p class="faint">
         <span aria-hidden="true">●</span> leader, <span aria-hidden="true">○</span> follower,{' '}
-        <span aria-hidden="true">✕</span> unreachable. A number is the lag in log entries. Each shard holds
-        part of the series; the meta group holds nodes, tokens and limits.
+        <span aria-hidden="true">✕</span> unreachable, <span aria-hidden="true">?</span> no report. A number
+        is the lag in log entries. Each shard holds part of the series; the meta group holds nodes, tokens and
+        limits.
         {all.length > shown.length &&
           ` Showing ${MAX_SHOWN} of ${count(all.length)} groups, unhealthy ones first.`}
       </p>
@@ -74,7 +83,7 @@ export function Shards({ status }: { status: Status }) {
               <tr key={node.id}>
                 <th scope="row">{node.id}</th>
                 {shown.map((group) => (
-                  <Cell key={group.group} group={group} node={node.id} />
+                  <Cell key={group.group} group={group} node={node.id} isUp={node.up} />
                 ))}
               </tr>
             ))}

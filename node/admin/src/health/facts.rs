@@ -1,0 +1,74 @@
+//! What the health of the cluster is derived from.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use quorate_api::{NoReport, NodeReport, Overview};
+use quorate_cluster::{LinkState, LinkStatus};
+use quorate_fault::mutant;
+use quorate_proto::v1::{BackupStatus, MembershipStatus};
+
+/// The links that a peer has reported count for 6 s, also if it has died since. Only older failures are certain to be
+/// those of a link.
+const STALE_LINKS: Duration = Duration::from_secs(7);
+
+/// What one node knows at one moment.
+pub(crate) struct Facts<'a> {
+    /// The id of this node.
+    pub own: u64,
+    /// Milliseconds since the Unix epoch.
+    pub now_ms: i64,
+    pub overview: &'a Overview,
+    /// The nodes with the voters of each group, also of the groups that the overview doesn't list.
+    pub voters: BTreeMap<u32, Vec<u64>>,
+    /// The links of this node, and those that its peers have lately reported.
+    pub links: Vec<LinkStatus>,
+    /// By node, how many discovery or Kafka sources it can't read. Nodes that don't report this are missing.
+    pub failing_sources: BTreeMap<u64, u32>,
+    /// `None` if the format level has no membership changes yet.
+    pub membership: Option<Result<MembershipStatus, String>>,
+    pub backups: Result<BackupStatus, String>,
+}
+
+impl Facts<'_> {
+    /// The nodes that are running. A node that this one can't connect to is up if another can, or if it still connects to
+    /// others itself.
+    pub(super) fn up_nodes(&self) -> BTreeSet<u64> {
+        let working = self.links.iter().filter(|link| link.state != LinkState::Down);
+        let connected: BTreeSet<u64> = working.flat_map(|link| [link.from, link.to]).collect();
+        let may_have_died = |node: u64| {
+            let failed = self
+                .links
+                .iter()
+                .filter(|link| link.to == node && link.state == LinkState::Down);
+            failed
+                .map(|link| link.age)
+                .max()
+                .is_some_and(|age| age < STALE_LINKS)
+        };
+        let is_up = |node: &u64| match self.overview.reports.get(node) {
+            Some(Ok(_) | Err(NoReport::OlderVersion)) => true,
+            _ => {
+                connected.contains(node)
+                    && !may_have_died(*node)
+                    && !mutant!("broken_link_taken_for_dead_node")
+            }
+        };
+        let nodes = self.overview.status.nodes.iter();
+        nodes.map(|node| node.id).filter(is_up).collect()
+    }
+
+    pub(super) fn report(&self, node: u64) -> Option<&NodeReport> {
+        self.overview.reports.get(&node)?.as_ref().ok()
+    }
+
+    pub(super) fn known_membership(&self) -> Option<&MembershipStatus> {
+        self.membership.as_ref()?.as_ref().ok()
+    }
+
+    /// The time that lies `age` before now, in milliseconds since the Unix epoch.
+    pub(super) fn before_now_ms(&self, age: Duration) -> i64 {
+        let age_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
+        self.now_ms.saturating_sub(age_ms)
+    }
+}

@@ -1,0 +1,84 @@
+//! Which groups have a leader with a quorum.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_cluster::meta::{META_GROUP, RULES_GROUP, is_shard};
+use quorate_proto::v1::Problem;
+use quorate_proto::v1::problem::{Kind, Severity};
+
+use super::facts::Facts;
+use super::problem::{self, counted, inflected, listed, sentence};
+
+/// The leader of each group that works. Any replica may name it, because this node may be cut off from it.
+pub(super) fn leaders(facts: &Facts<'_>, up: &BTreeSet<u64>) -> BTreeMap<u32, u64> {
+    let reports = facts.overview.reports.values().flatten();
+    let mut working: Vec<_> = reports.flat_map(|report| &report.replicas).collect();
+    working.retain(|replica| replica.has_quorum);
+    // The replica with the highest term is collected last, and so replaces the others.
+    working.sort_by_key(|replica| replica.term);
+    let named = working
+        .iter()
+        .filter_map(|replica| Some((replica.group, replica.leader_node?)));
+    named.filter(|(_, leader)| up.contains(leader)).collect()
+}
+
+/// The groups that take no writes.
+pub(super) fn leaderless(facts: &Facts<'_>, up: &BTreeSet<u64>, leaders: &BTreeMap<u32, u64>) -> Vec<u32> {
+    let reported: BTreeSet<(u32, u64)> = up
+        .iter()
+        .filter_map(|&node| Some((node, facts.report(node)?)))
+        .flat_map(|(node, report)| report.replicas.iter().map(move |replica| (replica.group, node)))
+        .collect();
+    let is_leaderless = |group: u32, voters: &[u64]| {
+        // Older versions don't report all groups, and reports don't cross every broken link. Without a report, only the
+        // lack of a majority is certain.
+        let is_reported = voters.iter().any(|&node| reported.contains(&(group, node)));
+        let has_majority = 2 * voters.iter().filter(|node| up.contains(node)).count() > voters.len();
+        !leaders.contains_key(&group) && (is_reported || !has_majority)
+    };
+    let groups = facts
+        .voters
+        .iter()
+        .filter(|(group, voters)| is_leaderless(**group, voters));
+    groups.map(|(&group, _)| group).collect()
+}
+
+/// One problem for all groups without a leader.
+pub(super) fn problem(leaderless: &[u32]) -> Option<Problem> {
+    if leaderless.is_empty() {
+        return None;
+    }
+    let shards: Vec<u32> = leaderless
+        .iter()
+        .copied()
+        .filter(|&group| is_shard(group))
+        .collect();
+    let span_groups = leaderless.iter().filter(|&&group| group > RULES_GROUP).count();
+    let names = [
+        (!shards.is_empty()).then(|| {
+            format!(
+                "{} {}",
+                inflected(shards.len(), "shard", "shards"),
+                listed(&shards)
+            )
+        }),
+        leaderless
+            .contains(&META_GROUP)
+            .then(|| "the meta group".to_owned()),
+        leaderless
+            .contains(&RULES_GROUP)
+            .then(|| "the rules group".to_owned()),
+        (span_groups > 0).then(|| counted(span_groups, "span group")),
+    ];
+    let (names, verb) = (
+        listed(names.iter().flatten()),
+        inflected(leaderless.len(), "has", "have"),
+    );
+    Some(problem::new(
+        Kind::NoLeader,
+        Severity::Critical,
+        sentence(&format!("{names} {verb} no leader")),
+        "A group takes no writes until a majority of its replicas can connect to each other. Start any node that is \
+         down, and check the network.",
+    ))
+}

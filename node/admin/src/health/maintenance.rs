@@ -1,0 +1,155 @@
+//! The problems of replicas, backups and upgrades.
+
+use std::collections::BTreeSet;
+
+use quorate_api::ClusterStatus;
+use quorate_cluster::meta::is_shard;
+use quorate_proto::v1::problem::{Kind, Severity};
+use quorate_proto::v1::{BackupStatus, MembershipStatus, Problem, ReplicaScrub, healing};
+
+use super::facts::Facts;
+use super::problem::{self, counted, inflected, listed, sentence};
+
+pub(super) fn problems(facts: &Facts<'_>) -> Vec<Problem> {
+    let mut found = match &facts.membership {
+        Some(Ok(status)) => membership(status),
+        Some(Err(error)) => vec![unknown("replicas", error)],
+        None => Vec::new(),
+    };
+    match &facts.backups {
+        Ok(status) => found.extend(backups(status)),
+        Err(error) => found.push(unknown("backups", error)),
+    }
+    found.extend(upgrade(&facts.overview.status));
+    found
+}
+
+fn warning(kind: Kind, summary: &str, detail: &str, advice: &str) -> Problem {
+    Problem {
+        detail: sentence(detail),
+        ..problem::new(kind, Severity::Warning, summary.to_owned(), advice)
+    }
+}
+
+/// What could not be checked must not pass for healthy.
+fn unknown(subject: &str, error: &str) -> Problem {
+    let summary = format!("The state of the {subject} is unknown.");
+    warning(Kind::Unknown, &summary, error, "If this lasts, ask another node.")
+}
+
+fn membership(status: &MembershipStatus) -> Vec<Problem> {
+    let mut found: Vec<Problem> = status.scrubs.iter().filter_map(damage).collect();
+    let setup = |text: &String| warning(Kind::Setup, "The setup of the nodes needs a change.", text, "");
+    found.extend(status.warnings.iter().map(setup));
+    // The plan lacks the replicas of a node that didn't respond. That node, or the link to it, is the problem.
+    if status.members.iter().any(|member| !member.up) {
+        return found;
+    }
+    let obstacles: BTreeSet<_> = status
+        .blocked
+        .iter()
+        .map(|blocked| (blocked.node, &blocked.message))
+        .collect();
+    found.extend(obstacles.into_iter().map(|(node, message)| {
+        let summary = match node {
+            Some(node) => format!("Replicas cannot move off node {node}."),
+            None => "Replicas cannot be added.".to_owned(),
+        };
+        warning(Kind::MoveBlocked, &summary, message, "")
+    }));
+    if let count @ 1.. = status.under_replicated.len() {
+        let summary = format!(
+            "{} {} under-replicated.",
+            counted(count, "group"),
+            inflected(count, "is", "are")
+        );
+        let advice =
+            "A replica is missing or is being copied. Stop no node until the cluster has rebuilt it.";
+        found.push(problem::new(
+            Kind::UnderReplicated,
+            Severity::Warning,
+            summary,
+            advice,
+        ));
+    }
+    found
+}
+
+fn damage(scrub: &ReplicaScrub) -> Option<Problem> {
+    let error = format!("The error: {}.", scrub.damage.as_ref()?.trim_end_matches('.'));
+    let kind = if is_shard(scrub.group) {
+        "shard"
+    } else {
+        "span group"
+    };
+    let summary = format!(
+        "The replica of {kind} {} on node {} is damaged.",
+        scrub.group, scrub.node
+    );
+    let (severity, detail) = match &scrub.repair {
+        Some(repair) if repair.state() == healing::State::Blocked => (
+            Severity::Critical,
+            format!("{} {error}", sentence(&repair.message)),
+        ),
+        Some(repair) => (
+            Severity::Warning,
+            format!("{} {error}", sentence(&repair.message)),
+        ),
+        None => (Severity::Warning, error),
+    };
+    Some(Problem {
+        nodes: vec![scrub.node],
+        detail,
+        ..problem::new(
+            Kind::ReplicaDamaged,
+            severity,
+            summary,
+            "Check the disk of that node.",
+        )
+    })
+}
+
+fn backups(status: &BackupStatus) -> Vec<Problem> {
+    if let Some(quiet) = &status.quiet {
+        let summary = format!(
+            "The cluster was restored from backup {}, and is quiet.",
+            quiet.backup
+        );
+        let detail = "it does not scrape, evaluate rules, notify or make backups";
+        let advice = "Resume it only if the former cluster is off, or both will:";
+        return vec![Problem {
+            command: "quorate cluster resume".to_owned(),
+            ..warning(Kind::ClusterQuiet, &summary, detail, advice)
+        }];
+    }
+    let of_backup = |summary: &str, why: &str| Problem {
+        command: "quorate backup status".to_owned(),
+        ..warning(Kind::Backup, summary, why, "For the details, run:")
+    };
+    if let Some(failed) = &status.failed {
+        return vec![of_backup("The last backup has failed.", &failed.error)];
+    }
+    let warnings = status.newest.iter().flat_map(|newest| &newest.warnings);
+    warnings
+        .map(|text| of_backup("The last backup has a warning.", text))
+        .collect()
+}
+
+/// An upgrade is nothing wrong, so that a script can check the cluster after each node.
+fn upgrade(status: &ClusterStatus) -> Option<Problem> {
+    let mut versions: BTreeSet<&str> = status.nodes.iter().map(|node| node.version.as_str()).collect();
+    versions.remove("");
+    if versions.len() > 1 {
+        let summary = format!("The nodes run different versions: {}.", listed(versions));
+        let advice = "This is expected during an upgrade. Upgrade the remaining nodes.";
+        return Some(problem::new(Kind::Upgrade, Severity::Info, summary, advice));
+    }
+    (status.format_level < status.highest_format_level).then(|| {
+        let summary = "The last upgrade is not finalized yet, so you can still roll back.".to_owned();
+        let advice = "It is finalized automatically after finalize_after. To finalize it now:";
+        Problem {
+            command: "quorate cluster finalize".to_owned(),
+            ..problem::new(Kind::Upgrade, Severity::Info, summary, advice)
+        }
+    })
+}

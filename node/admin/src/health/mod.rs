@@ -1,0 +1,69 @@
+//! Decides what is wrong with the cluster. The command line and the web UI only show the result.
+
+mod facts;
+mod groups;
+mod links;
+mod maintenance;
+mod nodes;
+mod problem;
+mod summary;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+
+use quorate_proto::v1::problem::Severity;
+use quorate_proto::v1::{ClusterHealth, Problem};
+
+pub(crate) use facts::Facts;
+
+/// A node that is far from a hundred others has two hundred slow links. Further problems of a kind are only counted.
+const MAX_PROBLEMS_OF_A_KIND: usize = 20;
+
+/// The health of the cluster.
+pub(crate) fn assess(facts: &Facts<'_>) -> ClusterHealth {
+    let up = facts.up_nodes();
+    let leaders = groups::leaders(facts, &up);
+    let leaderless = groups::leaderless(facts, &up, &leaders);
+    let links = links::impaired(facts, &up);
+
+    let mut problems = Vec::from_iter(groups::problem(&leaderless));
+    problems.extend(nodes::problems(facts, &up, !leaderless.is_empty()));
+    problems.extend(links.iter().map(links::problem));
+    problems.extend(maintenance::problems(facts));
+    problems.sort_by_key(|problem| (Reverse(problem.severity()), problem.kind()));
+
+    ClusterHealth {
+        node: facts.own,
+        healthy: problems
+            .iter()
+            .all(|problem| problem.severity() == Severity::Info),
+        summary: summary::of(facts, &up, &leaderless, &links, &problems),
+        problems: limited(&problems),
+        links,
+        up_nodes: up.into_iter().collect(),
+        leaders: leaders.into_iter().collect(),
+    }
+}
+
+/// Keeps the first of each run of problems with the same kind and severity, and counts the others.
+fn limited(problems: &[Problem]) -> Vec<Problem> {
+    let mut kept = Vec::new();
+    for alike in problems.chunk_by(|a, b| (a.kind, a.severity) == (b.kind, b.severity)) {
+        let (shown, rest) = alike.split_at(alike.len().min(MAX_PROBLEMS_OF_A_KIND));
+        kept.extend_from_slice(shown);
+        if let Some(first) = rest.first() {
+            let mut nodes: Vec<u64> = rest.iter().flat_map(|problem| &problem.nodes).copied().collect();
+            nodes.sort_unstable();
+            nodes.dedup();
+            kept.push(Problem {
+                summary: format!("The list omits {} more of this kind.", rest.len()),
+                nodes,
+                since_ms: None,
+                detail: String::new(),
+                ..first.clone()
+            });
+        }
+    }
+    kept
+}

@@ -1,0 +1,360 @@
+use std::time::Duration;
+
+use quorate_api::{ClusterStatus, NoReport, NodeReport, NodeStatus, Overview, ReplicaReport};
+use quorate_cluster::meta::RULES_GROUP;
+use quorate_cluster::{LinkState, LinkStatus};
+use quorate_proto::v1::problem::Kind;
+use quorate_proto::v1::{
+    BackupOutcome, BackupStatus, BlockedMove, Healing, Member, MembershipStatus, QuietCluster, ReplicaScrub,
+    healing,
+};
+
+use super::*;
+
+const NOW_MS: i64 = 1_000_000;
+const GROUPS: [u32; 4] = [0, 1, 2, RULES_GROUP];
+
+/// A healthy cluster as node 1 sees it. Node 2 leads all groups.
+struct Scene {
+    overview: Overview,
+    links: Vec<LinkStatus>,
+    failing_sources: Vec<(u64, u32)>,
+    membership: Result<MembershipStatus, String>,
+    backups: Result<BackupStatus, String>,
+}
+
+impl Scene {
+    fn of(nodes: u64) -> Scene {
+        let node = |id| NodeStatus {
+            id,
+            http: format!("host-{id}:7400"),
+            grpc: String::new(),
+            zone: String::new(),
+            weight: 1.0,
+            reachable: true,
+            version: "1".into(),
+        };
+        let replica = |group| ReplicaReport {
+            group,
+            has_quorum: true,
+            leader_node: Some(2),
+            ..ReplicaReport::default()
+        };
+        let report = NodeReport {
+            replicas: GROUPS.map(replica).into(),
+            ..NodeReport::default()
+        };
+        let link = |from, to| LinkStatus {
+            from,
+            to,
+            state: LinkState::Up,
+            round_trip: Some(Duration::from_millis(412)),
+            age: Duration::from_secs(60),
+            relay: None,
+        };
+        let member = |id| Member {
+            id,
+            up: true,
+            ..Member::default()
+        };
+        let links = (1..=nodes).flat_map(|from| (1..=nodes).map(move |to| link(from, to)));
+        Scene {
+            overview: Overview {
+                status: ClusterStatus {
+                    cluster_id: String::new(),
+                    ring_epoch: 1,
+                    nodes: (1..=nodes).map(node).collect(),
+                    groups: Vec::new(),
+                    format_level: 6,
+                    highest_format_level: 6,
+                },
+                slots: Default::default(),
+                reports: (1..=nodes).map(|id| (id, Ok(report.clone()))).collect(),
+            },
+            links: links.filter(|link| link.from != link.to).collect(),
+            failing_sources: Vec::new(),
+            membership: Ok(MembershipStatus {
+                members: (1..=nodes).map(member).collect(),
+                ..MembershipStatus::default()
+            }),
+            backups: Ok(BackupStatus::default()),
+        }
+    }
+
+    fn link(&mut self, from: u64, to: u64) -> &mut LinkStatus {
+        let mut links = self.links.iter_mut();
+        links.find(|link| (link.from, link.to) == (from, to)).unwrap()
+    }
+
+    fn report(&mut self, node: u64) -> &mut NodeReport {
+        self.overview.reports.get_mut(&node).unwrap().as_mut().unwrap()
+    }
+
+    fn membership(&mut self) -> &mut MembershipStatus {
+        self.membership.as_mut().unwrap()
+    }
+
+    /// Node 1 gets no response from a node.
+    fn lose_report(&mut self, node: u64) {
+        self.overview
+            .reports
+            .insert(node, Err(NoReport::Failed("timeout".into())));
+        self.membership().members[node as usize - 1].up = false;
+        self.membership().under_replicated = GROUPS.into();
+    }
+
+    fn kill(&mut self, node: u64) {
+        self.lose_report(node);
+        self.links.retain(|link| link.from != node);
+        for link in self.links.iter_mut().filter(|link| link.to == node) {
+            link.state = LinkState::Down;
+        }
+    }
+
+    fn assess(&self) -> ClusterHealth {
+        assess(&Facts {
+            own: 1,
+            now_ms: NOW_MS,
+            overview: &self.overview,
+            voters: GROUPS.map(|group| (group, vec![1, 2, 3])).into(),
+            links: self.links.clone(),
+            failing_sources: self.failing_sources.iter().copied().collect(),
+            membership: Some(self.membership.clone()),
+            backups: self.backups.clone(),
+        })
+    }
+}
+
+fn summaries(health: &ClusterHealth) -> Vec<&str> {
+    health
+        .problems
+        .iter()
+        .map(|problem| problem.summary.as_str())
+        .collect()
+}
+
+#[test]
+fn a_cluster_is_healthy_also_during_an_upgrade() {
+    let mut scene = Scene::of(3);
+    let health = scene.assess();
+    assert!(health.healthy && health.problems.is_empty() && health.links.is_empty());
+    assert_eq!(
+        health.summary,
+        "The cluster is healthy: all 2 shards have a leader, and 3 of 3 nodes are up."
+    );
+
+    scene.overview.status.nodes[2].version = "0".into();
+    scene.overview.reports.insert(3, Err(NoReport::OlderVersion));
+    scene.links.clear();
+    let health = scene.assess();
+    assert!(health.healthy && health.up_nodes == [1, 2, 3]);
+    assert_eq!(summaries(&health), ["The nodes run different versions: 0 and 1."]);
+}
+
+#[test]
+fn a_dead_node_is_one_problem_and_no_broken_link() {
+    let mut scene = Scene::of(5);
+    scene.kill(3);
+    scene.membership().members[2].down_for_ms = Some(5_000);
+    let health = scene.assess();
+    assert_eq!(summaries(&health), ["Node 3 (host-3) is unreachable."]);
+    assert_eq!(health.problems[0].since_ms, Some(NOW_MS - 5_000));
+    assert!(!health.healthy && health.links.is_empty());
+    assert_eq!(
+        health.summary,
+        "Node 3 is unreachable. The cluster is still available: all 2 shards have a leader."
+    );
+}
+
+#[test]
+fn the_last_report_of_a_node_that_has_just_died_is_no_sign_of_life() {
+    let mut scene = Scene::of(3);
+    scene.lose_report(3);
+    scene.link(1, 3).state = LinkState::Down;
+    scene.link(1, 3).age = Duration::from_secs(2);
+    assert_eq!(summaries(&scene.assess()), ["Node 3 (host-3) is unreachable."]);
+}
+
+#[test]
+fn a_node_behind_a_broken_link_is_up_and_still_leads() {
+    let mut scene = Scene::of(3);
+    scene.lose_report(2);
+    scene.link(1, 2).state = LinkState::Down;
+    scene.link(1, 2).relay = Some(3);
+    scene.link(2, 1).state = LinkState::Down;
+    for replica in &mut scene.report(1).replicas {
+        replica.has_quorum = false;
+    }
+    let health = scene.assess();
+    assert_eq!(
+        summaries(&health),
+        [
+            "The link from node 1 to node 2 is down.",
+            "The link from node 2 to node 1 is down."
+        ]
+    );
+    assert_eq!(health.problems[0].detail, "Requests go through node 3.");
+    assert_eq!(
+        (health.links[0].since_ms, health.links[0].relay_node),
+        (NOW_MS - 60_000, Some(3))
+    );
+    assert_eq!(
+        (health.up_nodes.as_slice(), health.leaders[&1]),
+        (&[1, 2, 3][..], 2)
+    );
+    assert!(
+        health
+            .summary
+            .starts_with("The link between nodes 1 and 2 is down. The cluster is still")
+    );
+}
+
+#[test]
+fn a_node_that_nobody_can_connect_to_is_up_while_it_connects_to_others() {
+    let mut scene = Scene::of(3);
+    scene.lose_report(3);
+    scene.link(1, 3).state = LinkState::Down;
+    scene.link(2, 3).state = LinkState::Down;
+    scene.link(2, 1).state = LinkState::Slow;
+    let health = scene.assess();
+    assert!(health.summary.starts_with(
+        "The links from node 1 to node 3 and from node 2 to node 3 are down. The link from node 2 to node 1 is slow."
+    ));
+    assert_eq!(health.problems.len(), 3);
+    assert_eq!(health.problems[2].detail, "Its round trip is 412 ms.");
+}
+
+#[test]
+fn the_problems_of_a_far_node_among_a_hundred_are_bounded() {
+    let mut scene = Scene::of(100);
+    for link in scene
+        .links
+        .iter_mut()
+        .filter(|link| link.from == 7 || link.to == 7)
+    {
+        link.state = LinkState::Slow;
+    }
+    let health = scene.assess();
+    assert_eq!(
+        (health.links.len(), health.problems.len()),
+        (198, MAX_PROBLEMS_OF_A_KIND + 1)
+    );
+    assert_eq!(
+        summaries(&health).last(),
+        Some(&"The list omits 178 more of this kind.")
+    );
+    assert!(health.summary.starts_with("198 links are slow."));
+}
+
+#[test]
+fn a_dead_leader_leads_nothing_although_its_followers_still_name_it() {
+    let mut scene = Scene::of(3);
+    scene.kill(2);
+    let health = scene.assess();
+    assert!(health.leaders.is_empty());
+    assert_eq!(
+        summaries(&health)[0],
+        "Shards 1 and 2, the meta group and the rules group have no leader."
+    );
+    assert!(
+        health
+            .summary
+            .starts_with("No shard has a leader: only 2 of 3 nodes are up.")
+    );
+}
+
+#[test]
+fn a_group_that_nobody_reports_lacks_a_leader_only_without_a_majority() {
+    let mut scene = Scene::of(3);
+    for node in 1..=3 {
+        scene
+            .report(node)
+            .replicas
+            .retain(|replica| replica.group != RULES_GROUP);
+    }
+    assert!(scene.assess().healthy);
+    scene.kill(2);
+    scene.kill(3);
+    assert!(summaries(&scene.assess())[0].contains("the rules group"));
+}
+
+#[test]
+fn only_a_node_with_more_failing_sources_than_another_avoids_leadership() {
+    let mut scene = Scene::of(3);
+    scene.failing_sources = vec![(1, 0), (2, 1), (3, 0)];
+    assert_eq!(
+        summaries(&scene.assess()),
+        ["Node 2 avoids leadership, because it fails to read 1 discovery or Kafka source."]
+    );
+    scene.failing_sources = vec![(1, 2), (2, 2), (3, 2)];
+    assert_eq!(
+        summaries(&scene.assess()),
+        ["Every node fails to read at least 2 discovery or Kafka sources."]
+    );
+}
+
+#[test]
+fn each_other_fault_is_one_problem_that_fails_the_check() {
+    fn set_disk(scene: &mut Scene, free_bytes: u64) {
+        let report = scene.report(3);
+        (
+            report.disk_bytes,
+            report.disk_reserve_bytes,
+            report.free_disk_bytes,
+        ) = (100, 10, free_bytes);
+    }
+    type Fault = fn(&mut Scene);
+    let faults: [(Kind, Fault); 16] = [
+        (Kind::NodeNotReady, |scene| {
+            scene.report(3).waits_for = vec!["a".into(), "b".into()]
+        }),
+        (Kind::DiskLow, |scene| set_disk(scene, 19)),
+        (Kind::DiskFull, |scene| set_disk(scene, 9)),
+        (Kind::MemoryFull, |scene| scene.report(3).resident_bytes = 1),
+        (Kind::ClockSkew, |scene| scene.report(3).clock_skew_ms = -1_001),
+        (Kind::ReplicaBehind, |scene| {
+            scene.report(1).replicas[1].applied_index = 5_001;
+            scene.report(2).replicas[1].applied_index = 5_001;
+            scene.report(2).replicas[1].committed_index = 5_001;
+        }),
+        (Kind::NoLeader, |scene| {
+            (1..=3).for_each(|node| scene.report(node).replicas[3].has_quorum = false);
+        }),
+        (Kind::Unknown, |scene| scene.lose_report(3)),
+        (Kind::Unknown, |scene| scene.membership = Err("no plan".into())),
+        (Kind::Unknown, |scene| scene.backups = Err("no state".into())),
+        (Kind::UnderReplicated, |scene| {
+            scene.membership().under_replicated = vec![1]
+        }),
+        (Kind::MoveBlocked, |scene| {
+            scene.membership().blocked = vec![BlockedMove::default(); 2]
+        }),
+        (Kind::Setup, |scene| {
+            scene.membership().warnings = vec!["nodes differ".into()]
+        }),
+        (Kind::ReplicaDamaged, |scene| {
+            scene.membership().scrubs = vec![ReplicaScrub {
+                damage: Some("bad checksum".into()),
+                repair: Some(Healing {
+                    state: healing::State::Blocked.into(),
+                    message: "it can't be repaired".into(),
+                }),
+                ..ReplicaScrub::default()
+            }];
+        }),
+        (Kind::Backup, |scene| {
+            scene.backups.as_mut().unwrap().failed = Some(BackupOutcome::default())
+        }),
+        (Kind::ClusterQuiet, |scene| {
+            scene.backups.as_mut().unwrap().quiet = Some(QuietCluster::default())
+        }),
+    ];
+    for (kind, fault) in faults {
+        let mut scene = Scene::of(3);
+        fault(&mut scene);
+        let health = scene.assess();
+        let kinds: Vec<Kind> = health.problems.iter().map(Problem::kind).collect();
+        assert_eq!((health.healthy, kinds), (false, vec![kind]));
+        assert_eq!(health.summary, health.problems[0].summary);
+    }
+}
