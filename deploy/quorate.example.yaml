@@ -167,9 +167,9 @@ http_route_prefix: ""
 
 # Timeouts of the Raft consensus protocol.
 raft:
-  # How often a node sends heartbeats after one was not answered, and how long it waits for the answer.
-  # While all are answered, it sends one to each peer at up to four times this interval: by default,
-  # every 250ms.
+  # How often a node sends heartbeats after one was not answered within this time. While all are, it sends
+  # one to each peer at up to four times this interval: by default, every 250ms. A response counts if it
+  # comes within `raft.election_timeout_max`.
   heartbeat_interval: 75ms
   # The lower bound of the random time after which a follower that hears nothing from its leader
   # starts an election.
@@ -602,6 +602,10 @@ memory:
 # `job="quorate"`. The web UI draws them. Set 0 to turn this off if you scrape `/metrics` already. With 0,
 # the node also doesn't store which metrics are read, so `quorate advise` lists no unused metrics.
 own_metrics_interval: 15s
+
+# Whether a node that can't connect to a peer reaches it through a third node, and relays for others. Turn it
+# off if your network keeps two nodes apart on purpose. Give all nodes the same value.
+peer_relay: true
 
 # The free disk space below which this node refuses writes. It still answers queries.
 disk_reserve_bytes: 1GiB
