@@ -6545,6 +6545,9 @@ paths:
         `waitsFor`. `isChanging` is true while a replica moves, or a node is in maintenance
         or not active. In `backups`, `error` says why the last attempt has failed, and
         `quietSince` names the backup of a restored cluster that is not resumed yet.
+        `health` has the verdict of `quorate cluster status --check`, and each link that is down
+        or slow. `reachable` and `leaderNode` are this node's own view, while `up` and
+        `workingLeaderNode` also count what other nodes report.
       operationId: get_api_v1_status_cluster
       responses:
         "200":
@@ -12573,6 +12576,8 @@ components:
           items:
             $ref: "#/components/schemas/RaftGroup"
           type: array
+        health:
+          $ref: "#/components/schemas/ClusterHealth"
         highestFormatLevel:
           type: integer
         isChanging:
@@ -12595,6 +12600,26 @@ components:
       - node
       - version
       - waitsFor
+      type: object
+    ClusterHealth:
+      properties:
+        healthy:
+          type: boolean
+        links:
+          items:
+            $ref: "#/components/schemas/ImpairedLink"
+          type: array
+        problems:
+          items:
+            $ref: "#/components/schemas/Problem"
+          type: array
+        summary:
+          type: string
+      required:
+      - healthy
+      - summary
+      - problems
+      - links
       type: object
     Count:
       properties:
@@ -12813,6 +12838,35 @@ components:
         - sum
         type: object
       type: array
+    ImpairedLink:
+      properties:
+        from:
+          type: integer
+        relay:
+          anyOf:
+          - type: integer
+          - type: "null"
+        roundTripMs:
+          anyOf:
+          - type: number
+          - type: "null"
+        sinceMs:
+          type: integer
+        state:
+          enum:
+          - down
+          - slow
+          type: string
+        to:
+          type: integer
+      required:
+      - from
+      - to
+      - state
+      - sinceMs
+      - roundTripMs
+      - relay
+      type: object
     InfluxBucket:
       properties:
         id:
@@ -13159,6 +13213,8 @@ components:
           type: object
         silent:
           type: string
+        up:
+          type: boolean
         version:
           type: string
         weight:
@@ -13172,6 +13228,7 @@ components:
       - zone
       - weight
       - reachable
+      - up
       - version
       type: object
     Placement:
@@ -13252,6 +13309,42 @@ components:
       - createdBy
       - comment
       type: object
+    Problem:
+      properties:
+        advice:
+          type: string
+        command:
+          type: string
+        detail:
+          type: string
+        kind:
+          type: string
+        nodes:
+          items:
+            type: integer
+          type: array
+        severity:
+          enum:
+          - info
+          - warning
+          - critical
+          type: string
+        sinceMs:
+          anyOf:
+          - type: integer
+          - type: "null"
+        summary:
+          type: string
+      required:
+      - kind
+      - severity
+      - nodes
+      - summary
+      - sinceMs
+      - detail
+      - advice
+      - command
+      type: object
     QueryResult:
       properties:
         result:
@@ -13299,9 +13392,14 @@ components:
           type: array
         slots:
           type: integer
+        workingLeaderNode:
+          anyOf:
+          - type: integer
+          - type: "null"
       required:
       - group
       - leaderNode
+      - workingLeaderNode
       - slots
       - replicas
       type: object
