@@ -316,7 +316,7 @@ peers: ## Count what Quorate, Prometheus and VictoriaMetrics lose to power cuts 
 	@exec "$(dir $(QUORATE))peers" $(ARGS)
 
 # The release to upgrade from: a commit that node/tests/released has a folder of, or any other.
-RELEASE ?= 75f67c3
+RELEASE ?= 83491e24
 # Its program, if it is built already.
 FROM ?=
 

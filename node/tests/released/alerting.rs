@@ -91,9 +91,9 @@ pub(crate) fn record(program: Command, release: &Path) {
     );
     post(&cluster, "/config/v1/rules/file", RULES);
     wait_for("an attempt", || {
-        get(&cluster, "/metrics")
-            .contains("outcome=\"failed\"")
-            .then_some(())
+        let is_failed =
+            |line: &str| line.starts_with("quorate_notification_attempts") && line.contains("\"failed\"");
+        get(&cluster, "/metrics").lines().any(is_failed).then_some(())
     });
     std::fs::write(release.join(ANSWERS), format!("{:#}\n", answers(&cluster))).unwrap();
     cluster.stop();

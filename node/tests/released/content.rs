@@ -52,10 +52,11 @@ pub(crate) async fn record(program: &dyn Fn() -> Command, dir: &Path) -> Answers
     wait_for("the merge of two days", || {
         let merged = |node| {
             let days = figures(&cluster, node, "quorate_group_generations");
-            figures(&cluster, node, "quorate_compactions_total")[0] > 0.0
-                && days.iter().all(|days| *days <= 2.0)
+            days.iter().all(|days| *days <= 2.0)
         };
-        (0..NODES).all(merged).then_some(())
+        let has_compacted = |node| figures(&cluster, node, "quorate_compactions_total")[0] > 0.0;
+        // A replica that flushed a few samples after its merge keeps them apart for a while.
+        ((0..NODES).all(has_compacted) && (0..NODES).any(merged)).then_some(())
     });
     let recent_ms = now_ms() / MINUTE_MS * MINUTE_MS - 20 * MINUTE_MS;
     for part in 0..2 {

@@ -17,6 +17,7 @@ mod archive;
 mod commands;
 mod content;
 mod descriptors;
+mod features;
 mod http_api;
 mod metrics;
 mod samples;
@@ -135,19 +136,17 @@ async fn what_a_release_stored_is_answered_alike() {
                 expected.compare(&found, &place);
             }
             if finalize {
-                refuses_to_change_nodes(&cluster);
-                let (status, said) = crate::support::get(cluster.http(0), "/api/v1/dashboards", &[]);
-                assert!(
-                    status == 503 && said.contains("quorate cluster finalize"),
-                    "{said}"
-                );
+                if !features::is_recorded(&release) {
+                    refuses_what_needs_level_6(&cluster);
+                }
                 let endpoint = cluster.grpc(0).to_string();
                 let finalized = quorate()
                     .args(["cluster", "finalize", "--endpoint", &endpoint])
                     .output()
                     .unwrap();
                 let said = String::from_utf8_lossy(&finalized.stdout);
-                assert!(said.contains("format level 6"), "{said}{finalized:?}");
+                let expected = format!("format level {}", quorate_cluster::level::HIGHEST);
+                assert!(said.contains(&expected), "{said}{finalized:?}");
             }
             content::go_on(&cluster).await;
             cluster.stop();
@@ -163,6 +162,14 @@ fn the_rules_and_alerts_of_a_release_go_on() {
     releases.iter().for_each(|release| alerting::check(release));
 }
 
+#[test]
+fn the_spans_dashboards_acknowledgements_and_backup_of_a_release_are_whole() {
+    let mut releases = releases();
+    releases.retain(|release| features::is_recorded(release));
+    assert!(!releases.is_empty());
+    releases.iter().for_each(|release| features::check(release));
+}
+
 #[tokio::test]
 #[ignore = "writes the folder of a new release"]
 async fn manual_record_a_release() {
@@ -176,6 +183,7 @@ async fn manual_record_a_release() {
     }
 
     alerting::record(program(), &release);
+    features::record(&program, &release);
     let dir = tempfile::tempdir().unwrap();
     let answers = content::record(&program, dir.path()).await;
     answers.write(&release.join("answers.json"));
@@ -183,8 +191,13 @@ async fn manual_record_a_release() {
     say(format_args!("{}: {bytes} bytes of data", release.display()));
 }
 
-/// Until the upgrade is finalized, the commands that change nodes fail, and say what to do.
-fn refuses_to_change_nodes(cluster: &Cluster) {
+/// Until the upgrade is finalized, dashboards and the commands that change nodes fail, and say what to do.
+fn refuses_what_needs_level_6(cluster: &Cluster) {
+    let (status, said) = crate::support::get(cluster.http(0), "/api/v1/dashboards", &[]);
+    assert!(
+        status == 503 && said.contains("quorate cluster finalize"),
+        "{said}"
+    );
     for line in [
         "invite",
         "drain 1",
@@ -197,13 +210,17 @@ fn refuses_to_change_nodes(cluster: &Cluster) {
         "set --node 1 weight=2",
         "rebalance",
     ] {
-        let mut command = quorate();
-        command.arg("cluster").args(line.split(' '));
-        let output = command.env("QUORATE_ENDPOINT", cluster.grpc(0)).output().unwrap();
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(
-            !output.status.success() && said.contains("quorate cluster finalize"),
-            "{line}: {said}"
-        );
+        assert_needs_finalize(cluster, line);
     }
+}
+
+fn assert_needs_finalize(cluster: &Cluster, line: &str) {
+    let mut command = quorate();
+    command.arg("cluster").args(line.split(' '));
+    let output = command.env("QUORATE_ENDPOINT", cluster.grpc(0)).output().unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        !output.status.success() && said.contains("quorate cluster finalize"),
+        "{line}: {said}"
+    );
 }

@@ -1,0 +1,165 @@
+//! Spans, a dashboard, an acknowledgement and a backup, as a release has stored them.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use super::archive;
+use crate::support::nodes::Nodes;
+use crate::support::{Cluster, agent, get, now_ms, wait_for};
+use crate::{dashboards, traces};
+
+const ARCHIVE: &str = "features.tar.gz";
+const BACKUP: &str = "backup.tar.gz";
+const ANSWERS: &str = "features.json";
+const KEY: &str = "only for tests: 0123456789abcdefghij\n";
+/// Where the store lies in its directory, so that [`archive::pack`] takes it.
+const STORE: &str = "backup/data";
+/// Nothing expires before the test is forgotten.
+const LASTING: [(&str, &str); 4] = [
+    ("QUORATE_ENABLE_ADMIN_API", "true"),
+    ("QUORATE_LIMITS_RETENTION", "36500d"),
+    ("QUORATE_LIMITS_SPAN_RETENTION", "36500d"),
+    ("QUORATE_BACKUP_INTERVAL", "0s"),
+];
+const ROUTES: &str = "
+route: {receiver: team, escalations: [{after: 1h, receiver: boss}]}
+receivers: [{name: team}, {name: boss}]
+";
+
+fn post(address: &str, path: &str, body: &str) {
+    wait_for(path, || {
+        let request = agent().post(format!("http://{address}{path}"));
+        let request = request.header("content-type", "application/json");
+        let mut response = request.send(body).unwrap();
+        let (status, text) = (response.status(), response.body_mut().read_to_string().unwrap());
+        assert!(status.is_success() || status == 503, "{path}: {text}");
+        status.is_success().then_some(())
+    });
+}
+
+/// The part of a response at a JSON pointer.
+fn read(address: &str, path: &str, parameters: &[(&str, &str)], pointer: &str) -> Value {
+    let (status, text) = wait_for(path, || {
+        Some(get(address, path, parameters)).filter(|(status, _)| *status != 503)
+    });
+    assert_eq!(status, 200, "{path}: {text}");
+    let response: Value = serde_json::from_str(&text).unwrap();
+    let found = response.pointer(pointer).cloned();
+    found.unwrap_or_else(|| panic!("{path} has no {pointer}: {text}"))
+}
+
+fn answers(address: &str, time: &str) -> Value {
+    let search = |query| {
+        let window = [("q", query), ("start", "1"), ("end", time), ("limit", "100")];
+        let traces = read(address, "/tempo/api/search", &window, "/traces");
+        Value::from_iter(
+            traces
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|trace| trace["traceID"].clone()),
+        )
+    };
+    json!({
+        "all traces": search("{}"),
+        "failed traces": search("{ status = error }"),
+        "a trace": read(address, "/jaeger/api/traces/a", &[], "/data"),
+        "services": read(address, "/jaeger/api/services", &[], "/data"),
+        "dashboards": read(address, "/api/v1/dashboards", &[], "/data"),
+        "dashboard": read(address, "/api/v1/dashboards/hosts", &[], "/data"),
+        "acknowledgement": read(address, "/api/v1/alert_summary", &[], "/data/alerts/0/acknowledgement"),
+        "sample": read(address, "/api/v1/query", &[("query", "last_over_time(kept[1h])"), ("time", time)], "/data/result/0"),
+    })
+}
+
+/// Has a released program write the files of its folder. The last spans are only in the log: the node is killed.
+pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
+    let [dir, store] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let run = |cluster: &Cluster, line: &str| {
+        let mut command = program();
+        command
+            .args(line.split(' '))
+            .env("QUORATE_ENDPOINT", cluster.grpc(0));
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+    };
+    let path = |name: &str| store.path().join(name).display().to_string();
+    let (url, key_file, dashboard) = (path(STORE), path("key"), path("hosts.json"));
+    std::fs::create_dir_all(&url).unwrap();
+    std::fs::write(&key_file, KEY).unwrap();
+    std::fs::write(&dashboard, dashboards::FILE).unwrap();
+
+    let cluster = Cluster::start_by(program(), dir.path(), 1, &LASTING);
+    let address = cluster.http(0);
+    post(address, "/v1/traces", &traces::body(1..21, 10));
+    post(address, "/api/v1/import/prometheus", "kept 1\n");
+    post(
+        address,
+        "/alertmanager/api/v1/alerts",
+        &json!({"alertmanager_config": ROUTES}).to_string(),
+    );
+    let alerts = json!([{"labels": {"alertname": "Handled"}, "endsAt": "2200-01-01T00:00:00Z"}]);
+    post(address, "/alertmanager/api/v2/alerts", &alerts.to_string());
+    run(&cluster, "alerts ack Handled --author ana --comment mine");
+    run(&cluster, &format!("dashboards apply {dashboard}"));
+    run(&cluster, "traces delete 2 --yes");
+    cluster.stop();
+
+    let with_store = [
+        ("QUORATE_STORE_URL", url.as_str()),
+        ("QUORATE_STORE_KEY_FILE", &key_file),
+    ];
+    let cluster = Cluster::start_by(program(), dir.path(), 1, &[&LASTING[..], &with_store].concat());
+    post(cluster.http(0), "/v1/traces", &traces::body(21..26, 10));
+    run(&cluster, "backup create");
+    let time = (now_ms() / 1_000 + 600).to_string();
+    let backup = answers(cluster.http(0), &time);
+    post(cluster.http(0), "/v1/traces", &traces::body(26..31, 10));
+    let expected = json!({"time": time, "backup": backup, "node": answers(cluster.http(0), &time)});
+    cluster.kill(0);
+    let address = cluster.http(0).to_owned();
+    drop(cluster);
+    wait_for("the node's death", || {
+        std::net::TcpStream::connect(&address).err()
+    });
+    std::fs::write(release.join(ANSWERS), format!("{expected:#}\n")).unwrap();
+    archive::pack(dir.path(), &release.join(ARCHIVE));
+    archive::pack(store.path(), &release.join(BACKUP));
+}
+
+/// The releases before format level 6 had none of these features.
+pub(crate) fn is_recorded(release: &Path) -> bool {
+    release.join(ARCHIVE).exists()
+}
+
+/// Opens what a release has stored, and restores its backup.
+pub(crate) fn check(release: &Path) {
+    let expected: Value = serde_json::from_slice(&std::fs::read(release.join(ANSWERS)).unwrap()).unwrap();
+    let time = expected["time"].as_str().unwrap();
+    let [dir, store] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    archive::unpack(&release.join(ARCHIVE), dir.path());
+    for when in ["as released", "after a stop by this version"] {
+        let cluster = Cluster::start(dir.path(), 1);
+        assert_eq!(
+            answers(cluster.http(0), time),
+            expected["node"],
+            "{}, {when}",
+            release.display()
+        );
+        cluster.stop();
+    }
+
+    archive::unpack(&release.join(BACKUP), store.path());
+    std::fs::write(store.path().join("key"), KEY).unwrap();
+    let flags = [("restore-from", STORE), ("store-key-file", "key")];
+    let flags = flags.map(|(flag, name)| format!("--{flag}={}", store.path().join(name).display()));
+    let restored = Nodes::new(&flags).founded(1, 1);
+    assert_eq!(
+        answers(restored.http(1), time),
+        expected["backup"],
+        "{}",
+        release.display()
+    );
+}
