@@ -55,6 +55,21 @@ enum StoreError {
     OwnerChanged,
 }
 
+/// What became of the samples of a slot.
+enum Written {
+    All,
+    /// The storage has refused some of them for good.
+    Refused(Refusal),
+    /// None is known to be stored.
+    Nothing,
+}
+
+impl From<Option<Refusal>> for Written {
+    fn from(refusal: Option<Refusal>) -> Written {
+        refusal.map_or(Written::All, Written::Refused)
+    }
+}
+
 /// What all targets of a scraper share.
 pub(crate) struct Shared {
     pub backend: Arc<dyn Backend>,
@@ -319,7 +334,7 @@ impl Slots {
         claim.float(&self.key.claim, slot_ms, outcome.duration_seconds);
         let written = until_replaced(takeover(), grace, async {
             let at_once = self.store_at_once(&claim, &scrape, slot_ms, term).await;
-            if matches!(at_once, Some(None)) {
+            if matches!(at_once, Written::All) {
                 return Ok(at_once);
             }
             // After a refusal, the claim alone tells whose slot it is. Storing an equal claim again is no conflict.
@@ -331,15 +346,17 @@ impl Slots {
                 && !mutant!("two_scrapers_of_one_slot")
                 && !self.is_abandoned(slot_ms, taken_over).await?
             {
-                return Ok(None);
+                return Ok(Written::Nothing);
             }
-            if at_once.is_some() {
-                return Ok(at_once);
+            match at_once {
+                Written::Nothing => self.store(&scrape.samples).await.map(Written::from),
+                written => Ok(written),
             }
-            self.store(&scrape.samples).await.map(Some)
         });
-        let Some(refusal) = written.await? else {
-            return Ok(false);
+        let refusal = match written.await? {
+            Written::All => None,
+            Written::Refused(refusal) => Some(refusal),
+            Written::Nothing => return Ok(false),
         };
         if follows_late_slot {
             let ended = until_replaced(
@@ -370,20 +387,20 @@ impl Slots {
         Ok(true)
     }
 
-    /// Stores the claim and the samples in one write. `None`: that isn't safe, or has failed.
+    /// Stores the claim and the samples in one write. It is [`Written::Nothing`] if that isn't safe, or has failed.
     async fn store_at_once(
         &self,
         claim: &Requests,
         scrape: &Scrape,
         slot_ms: i64,
         term: Option<u64>,
-    ) -> Option<Option<Refusal>> {
+    ) -> Written {
         let ([claim], [samples]) = (claim.all(), scrape.samples.all()) else {
-            return None;
+            return Written::Nothing;
         };
         // If another node has stored the slot after all, each of the same series has a value or a marker there already.
         if self.stored_in_a_row < SLOTS_TO_SETTLE || !scrape.has_same_series || self.shares_labels() {
-            return None;
+            return Written::Nothing;
         }
         let Shared { backend, rounds, .. } = &*self.shared;
         let request = [claim.as_slice(), samples.as_slice()].concat();
@@ -393,21 +410,24 @@ impl Slots {
             .then(|| rounds.join(request.len(), slot_ms, interval_ms, backend.now_ms()))
             .flatten();
         let interval = round.is_some().then(|| duration(interval_ms));
-        let write = backend.store_in_term(&self.key, &request, term?, interval)?;
+        let write = term.and_then(|term| backend.store_in_term(&self.key, &request, term, interval));
+        let Some(write) = write else {
+            return Written::Nothing;
+        };
         let written = async {
             if let Some((time, _)) = &round {
                 rounds.wait(*time).await;
                 // A reload starts the new target before it removes the old one.
                 if self.shares_labels() {
-                    return None;
+                    return Written::Nothing;
                 }
             }
-            write.await.ok()
+            write.await.map_or(Written::Nothing, Written::from)
         };
         tokio::select! {
             biased;
-            () = self.removed() => None,
-            _ = self.term_other_than(term) => None,
+            () = self.removed() => Written::Nothing,
+            _ = self.term_other_than(term) => Written::Nothing,
             written = written => written,
         }
     }
