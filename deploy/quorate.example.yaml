@@ -394,7 +394,7 @@ read:
   # Maximum size of the body of a query or of a remote read request, as it is sent.
   max_request_bytes: 10MiB
   # Maximum memory for the bodies and long URLs of read requests that are not answered yet. Beyond it,
-  # clients get 503.
+  # clients get 503. The last eighth is kept for requests of at most 16 KiB.
   max_bytes_in_flight: 256MiB
   # How long a query may run. A query can ask for a shorter timeout, but not for a longer one.
   timeout: 30s
@@ -403,8 +403,14 @@ read:
   # Maximum memory for one query. 0 means a third of `memory.budget_bytes`. All queries except the
   # largest share a sixth of that budget, and wait for memory within their timeout.
   max_memory_bytes_per_query: 0
-  # Maximum number of queries that are evaluated at once. Further queries wait, within their timeout.
+  # Maximum number of queries that are evaluated at once. Further queries wait, within their timeout, and a
+  # free slot goes to the tenant with the fewest running queries. An eighth of the slots, rounded down, is kept
+  # for tenants that run none.
   max_concurrent: 20
+  # Maximum number of queries of a tenant that wait for a slot, and likewise of its reads of traces. Further
+  # ones get 503 at once. 0 means a quarter of the HTTP connections that the node may have, so that one tenant
+  # can't occupy them all.
+  max_waiting_per_tenant: 0
   # Maximum number of threads that evaluate one query. All running queries together use no more
   # threads than there are cores.
   max_threads_per_query: 8
@@ -449,6 +455,12 @@ limits:
   max_label_name_bytes: 1024
   # Maximum length of a label value, in bytes.
   max_label_value_bytes: 4096
+  # Maximum number of queries of a tenant that one node runs at once, and likewise of its reads of traces. Further
+  # ones wait, within their timeout. Rules don't count. 0 means no limit.
+  max_concurrent_queries: 0
+  # The longest time range that a query, a read of samples or a search of traces may cover, including the ranges of
+  # a query's selectors and subqueries. A longer one is refused. Rules are exempt. 0 means no limit.
+  max_query_range: 0s
   # How long spans are kept after they have arrived.
   span_retention: 1w
   # Maximum number of spans per second that one node accepts from a tenant. Beyond it, senders get 503 with the

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_access::Descriptors;
 use quorate_cluster::NodeInfo;
 use quorate_cluster::memory::MemoryBudget;
 use quorate_config::{Balance, Config, ReadBalance, WriteConfig};
@@ -13,7 +14,7 @@ use quorate_read::{QueryLimits, QueryMemory, ReaderOptions, ReplicaPolicy};
 use quorate_ring::balance::Strategy;
 use quorate_ruler::RulerOptions;
 use quorate_ruler_files::seed;
-use quorate_runtime::round_time;
+use quorate_runtime::{Bound, round_time};
 use quorate_storage::SelectLimits;
 use quorate_write::{BatchLimits, IdleLinger, WriteOptions};
 
@@ -22,6 +23,8 @@ use quorate_write::{BatchLimits, IdleLinger, WriteOptions};
 const ENTRIES_IN_FLIGHT: usize = 4;
 /// A series takes about 34 bytes in the cache of ids, so that gets a fifteenth of the memory budget.
 const BUDGET_BYTES_PER_CACHED_SERIES: u64 = 512;
+/// By default, the waiting queries of a tenant may hold a quarter of the HTTP connections.
+const CONNECTIONS_PER_WAITING_READ: u32 = 4;
 /// Parts that wait for a shard's batcher.
 const QUEUED_PARTS: usize = 4_096;
 /// A request may have a series, and a sample, for so many of its `write.max_decompressed_bytes`. By default, the
@@ -149,7 +152,6 @@ pub(crate) fn query_limits(config: &Config, memory_budget_bytes: u64) -> QueryLi
         timeout: config.timeout,
         max_samples: config.max_samples,
         max_memory_bytes: config.memory_bytes_per_query(memory_budget_bytes),
-        max_concurrent: config.max_concurrent,
         max_threads: config.max_threads_per_query,
         lookback_ms: signed_millis(config.lookback),
         features,
@@ -179,6 +181,17 @@ pub(crate) fn write_options(config: &Config, memory_budget_bytes: u64) -> WriteO
     }
 }
 
+/// The reads of one tenant that may wait for a slot. Each holds a connection while it waits.
+pub(crate) fn max_waiting_per_tenant(config: &Config) -> Bound {
+    let max = match config.read.max_waiting_per_tenant {
+        0 => Descriptors::of(config)
+            .http
+            .div_ceil(CONNECTIONS_PER_WAITING_READ),
+        given => given,
+    };
+    Bound::set_by("read.max_waiting_per_tenant", max as usize)
+}
+
 /// How replicas are read.
 pub(crate) fn reader_options(config: &Config, budget: &Arc<MemoryBudget>) -> ReaderOptions {
     let per_query_bytes = config.read.memory_bytes_per_query(budget.bytes());
@@ -193,6 +206,7 @@ pub(crate) fn reader_options(config: &Config, budget: &Arc<MemoryBudget>) -> Rea
         memory: QueryMemory::new(budget.clone(), per_query_bytes),
         max_samples: config.read.max_samples,
         max_concurrent: config.read.max_concurrent,
+        max_waiting_per_tenant: max_waiting_per_tenant(config),
         push_down: config.read.push_down,
         fit_cache_bytes: config.read.fit_cache_bytes.0,
     }

@@ -17,6 +17,7 @@ mod diagnose;
 mod disk_space;
 mod escalation;
 mod extras;
+mod fairness;
 mod grpc;
 mod health;
 mod histograms;

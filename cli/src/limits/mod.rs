@@ -133,6 +133,7 @@ fn parse(change: &str) -> anyhow::Result<(String, Option<u64>)> {
         ("default", _) => None,
         // `show` prints 0 like this.
         ("none", false) => Some(0),
+        ("none", true) if is_off_at_zero(name) => Some(0),
         (text, true) => {
             let time = duration::parse(text).with_context(|| {
                 format!("expected a duration such as 30m or 15d for {name}, found {text:?}")
@@ -147,8 +148,14 @@ fn parse(change: &str) -> anyhow::Result<(String, Option<u64>)> {
     Ok((name.to_owned(), value))
 }
 
+/// Whether a duration of 0 means no limit. For the other durations, it is the strictest value.
+fn is_off_at_zero(name: &str) -> bool {
+    name == quorate_api::limits::MAX_QUERY_RANGE.name
+}
+
 fn show(limit: &LimitValue) -> String {
     match (limit.time, limit.value) {
+        (true, 0) if is_off_at_zero(&limit.name) => "none".to_owned(),
         (true, ms) => duration::format_ms(ms),
         (false, 0) => "none".to_owned(),
         (false, value) => value.to_string(),

@@ -295,6 +295,11 @@ pub const TESTED: &[Tested] = &[
         "a_dead_node_is_one_problem_and_no_broken_link",
     ),
     (
+        "first_come_first_served",
+        "node/runtime/src/fair_queue/tests.rs",
+        "a_flood_delays_another_tenant_by_at_most_one_slow_request",
+    ),
+    (
         "manifest_before_objects",
         "node/backup/store/src/tests.rs",
         "whichever_request_fails_every_finished_backup_is_whole",

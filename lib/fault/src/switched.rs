@@ -28,6 +28,7 @@ pub const MUTANTS: &[&str] = &[
     "ended_series_not_flushed",
     "ends_forgotten_at_restart",
     "escalation_wait_forgotten",
+    "first_come_first_served",
     "former_kafka_leader_kept",
     "founds_over_data",
     "grant_undoes_return",

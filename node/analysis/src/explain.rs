@@ -31,7 +31,10 @@ impl Explainer {
             read,
         } = params;
         let instant = InstantParams {
-            query: parsing::parse(parsing::is_quick(&query), move || explanation::query(&query)).await?,
+            query: parsing::parse(&caller.tenant, parsing::is_quick(&query), move || {
+                explanation::query(&query)
+            })
+            .await?,
             time_ms,
             lookback_ms: None,
             read,

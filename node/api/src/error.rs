@@ -1,7 +1,7 @@
 //! The error that all interfaces share.
 
 use quorate_proto::ErrorCode;
-use quorate_runtime::UnpackError;
+use quorate_runtime::{QueueError, UnpackError};
 use tonic::Status;
 
 /// A refusal or failure, in the terms of the one error table.
@@ -42,6 +42,12 @@ impl From<UnpackError> for ApiError {
             UnpackError::TooLarge(_) => ErrorCode::TooLarge,
         };
         ApiError::new(code, error.to_string())
+    }
+}
+
+impl From<QueueError> for ApiError {
+    fn from(error: QueueError) -> ApiError {
+        ApiError::new(ErrorCode::Overloaded, error.to_string())
     }
 }
 

@@ -10,6 +10,10 @@ use crate::ApiError;
 
 /// How long senders are asked to wait when the bound is reached, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
+/// A charge of at most this size may use a budget's reserve. Nearly all queries are that small.
+const SMALL_BYTES: u64 = 16 << 10;
+/// The reserve is this part of the budget.
+const BYTES_PER_RESERVED_BYTE: u64 = 8;
 
 /// A budget of bytes shared by everything that receives writes. Clones share it.
 #[derive(Debug, Clone)]
@@ -20,15 +24,27 @@ pub struct BytesInFlight {
 #[derive(Debug)]
 struct Budget {
     limit: u64,
+    /// The part of `limit` that only small charges get.
+    reserve: u64,
     used: AtomicU64,
 }
 
 impl BytesInFlight {
     /// A budget of `limit` bytes.
     pub fn new(limit: u64) -> BytesInFlight {
+        BytesInFlight::of(limit, 0)
+    }
+
+    /// A budget that keeps a reserve for small requests, so that one tenant's large ones can't lock all others out.
+    pub fn with_reserve(limit: u64) -> BytesInFlight {
+        BytesInFlight::of(limit, limit / BYTES_PER_RESERVED_BYTE)
+    }
+
+    fn of(limit: u64, reserve: u64) -> BytesInFlight {
         BytesInFlight {
             inner: Arc::new(Budget {
                 limit,
+                reserve,
                 used: AtomicU64::new(0),
             }),
         }
@@ -66,7 +82,14 @@ impl Charge {
     /// Adds `bytes`. On [`ErrorCode::Overloaded`] the charge stays as it was.
     pub fn grow(&mut self, bytes: u64) -> Result<(), ApiError> {
         let budget = &self.budget;
-        let fits = |used: u64| used.checked_add(bytes).filter(|used| *used <= budget.limit);
+        let is_small = self.bytes.saturating_add(bytes) <= SMALL_BYTES;
+        let fits = |used: u64| {
+            // A request that is nearly alone may use the reserve too, or the largest one would never fit.
+            let is_alone = used - self.bytes <= SMALL_BYTES;
+            let reserve = if is_small || is_alone { 0 } else { budget.reserve };
+            used.checked_add(bytes)
+                .filter(|used| *used <= budget.limit - reserve)
+        };
         match budget
             .used
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits)
@@ -125,6 +148,16 @@ mod tests {
         drop(other);
         large.grow_by_held(500).unwrap();
         assert_eq!(budget.used(), 75);
+    }
+
+    #[test]
+    fn large_requests_leave_the_reserve_to_small_ones() {
+        let budget = BytesInFlight::with_reserve(8 << 20);
+        drop(budget.charge(8 << 20).unwrap());
+        let _large = [(); 7].map(|()| budget.charge(1 << 20).unwrap());
+        assert!(budget.charge(SMALL_BYTES + 1).is_err());
+        let _small = [(); 64].map(|()| budget.charge(SMALL_BYTES).unwrap());
+        assert!(budget.charge(1).is_err());
     }
 
     #[test]

@@ -114,6 +114,20 @@ limits! {
         default: 4_096, least: 1, most: U32_MAX,
     }
 
+    /// Maximum number of queries of a tenant that one node runs at once, and likewise of its reads of traces. Further
+    /// ones wait, within their timeout. Rules don't count. 0 means no limit.
+    MAX_CONCURRENT_QUERIES {
+        name: "max_concurrent_queries", by_tenant: true, is_time: false, level: 7,
+        default: 0, least: 0, most: U32_MAX,
+    }
+
+    /// The longest time range that a query, a read of samples or a search of traces may cover, including the ranges of
+    /// a query's selectors and subqueries. A longer one is refused. Rules are exempt. 0 means no limit.
+    MAX_QUERY_RANGE {
+        name: "max_query_range", by_tenant: true, is_time: true, level: 7,
+        default: 0, least: 0, most: CENTURY_MS,
+    }
+
     /// How long spans are kept after they have arrived.
     SPAN_RETENTION {
         name: "span_retention", by_tenant: true, is_time: true, level: 6,

@@ -1,13 +1,28 @@
 //! Parses queries and selectors without blocking other tasks.
 
+use std::sync::LazyLock;
+
 use quorate_proto::ErrorCode;
 use quorate_query::{Features, parse_selectors, parse_with};
+use quorate_runtime::{Bound, FairQueue, QueueOptions, Reserve};
 use quorate_series::Matcher;
 
 use crate::ApiError;
 
 /// Shorter texts without regular expressions are parsed in microseconds.
 const QUICK_BYTES: usize = 4 << 10;
+
+/// The texts that are parsed on blocking threads. A flood of them would otherwise take all of these threads, which
+/// queries and writes need too. Like the threads, the queue belongs to the process.
+pub static QUEUE: LazyLock<FairQueue> = LazyLock::new(|| {
+    FairQueue::new(QueueOptions {
+        max_running: Bound::fixed(32),
+        max_running_per_tenant: Bound::fixed(8),
+        max_waiting_per_tenant: Bound::fixed(1_024),
+        reserve: Reserve::Slots(4),
+        ..QueueOptions::new("parsing", "requests with regular expressions or long texts")
+    })
+});
 
 /// Whether parsing a text is fast enough for an async worker.
 pub fn is_quick(text: &str) -> bool {
@@ -16,6 +31,23 @@ pub fn is_quick(text: &str) -> bool {
 
 /// Parses at once if that is quick, else on a blocking thread: compiling regular expressions can take a second.
 pub async fn parse<T: Send + 'static>(
+    tenant: &str,
+    is_quick: bool,
+    parse: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
+    if is_quick {
+        return parse();
+    }
+    let slot = QUEUE.acquire(tenant, None).await?;
+    parse_admitted(false, move || {
+        let _slot = slot;
+        parse()
+    })
+    .await
+}
+
+/// Like [`parse`], for a caller that holds a slot of another queue already.
+pub async fn parse_admitted<T: Send + 'static>(
     is_quick: bool,
     parse: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
@@ -28,8 +60,12 @@ pub async fn parse<T: Send + 'static>(
 }
 
 /// Reads a query of which only the selectors matter: the matchers of each.
-pub async fn parse_for_selectors(query: String, features: Features) -> Result<Vec<Vec<Matcher>>, ApiError> {
-    parse(is_quick(&query), move || {
+pub async fn parse_for_selectors(
+    tenant: &str,
+    query: String,
+    features: Features,
+) -> Result<Vec<Vec<Matcher>>, ApiError> {
+    parse(tenant, is_quick(&query), move || {
         let expr = parse_with(&query, features);
         let expr = expr.map_err(|e| ApiError::new(ErrorCode::BadData, e.to_string()))?;
         Ok(expr
@@ -41,10 +77,10 @@ pub async fn parse_for_selectors(query: String, features: Features) -> Result<Ve
 }
 
 /// Reads the selectors of a request.
-pub async fn parse_matches(matches: Vec<String>) -> Result<Vec<Vec<Matcher>>, ApiError> {
+pub async fn parse_matches(tenant: &str, matches: Vec<String>) -> Result<Vec<Vec<Matcher>>, ApiError> {
     let bytes: usize = matches.iter().map(String::len).sum();
     let quick = bytes <= QUICK_BYTES && matches.iter().all(|text| is_quick(text));
-    parse(quick, move || {
+    parse(tenant, quick, move || {
         parse_selectors(&matches).map_err(|e| ApiError::new(ErrorCode::BadData, e.to_string()))
     })
     .await

@@ -13,6 +13,7 @@
 //! | 4 | parts with deltas; meta commands with their audit record; version 4 of the meta state, which holds what is scraped |
 //! | 5 | version 5 of the meta state, which holds documents; the journal |
 //! | 6 | changes of the rules group that take several entries; its intents without texts; an origin for a cluster that is founded at it; returns of quota, and version 6 of the meta state, which holds them; learners, moves and the states of nodes, also in that version; the documents of backups, and the command that recovers; dashboards; span groups, their document and their limits; the series and the file of usage |
+//! | 7 | the limits `max_concurrent_queries` and `max_query_range` |
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
@@ -21,7 +22,7 @@ pub const RECORDED: u32 = 4;
 /// The oldest level at which this version can take part in a cluster.
 pub const LOWEST: u32 = FIRST;
 /// The newest formats that this version knows.
-pub const HIGHEST: u32 = 6;
+pub const HIGHEST: u32 = 7;
 /// From here on, every node can hold a replica of [`RULES_GROUP`](crate::meta::RULES_GROUP).
 pub const RULES: u32 = 3;
 /// From here on, parts may hold deltas.

@@ -308,7 +308,7 @@ section! {
         /// Maximum size of the body of a query or of a remote read request, as it is sent.
         pub max_request_bytes: ByteSize = ByteSize::mib(10),
         /// Maximum memory for the bodies and long URLs of read requests that are not answered yet. Beyond it,
-        /// clients get 503.
+        /// clients get 503. The last eighth is kept for requests of at most 16 KiB.
         pub max_bytes_in_flight: ByteSize = ByteSize::mib(256),
         /// How long a query may run. A query can ask for a shorter timeout, but not for a longer one.
         pub timeout: Duration = Duration::from_secs(30),
@@ -317,8 +317,14 @@ section! {
         /// Maximum memory for one query. 0 means a third of `memory.budget_bytes`. All queries except the
         /// largest share a sixth of that budget, and wait for memory within their timeout.
         pub max_memory_bytes_per_query: ByteSize = ByteSize(0),
-        /// Maximum number of queries that are evaluated at once. Further queries wait, within their timeout.
+        /// Maximum number of queries that are evaluated at once. Further queries wait, within their timeout, and a
+        /// free slot goes to the tenant with the fewest running queries. An eighth of the slots, rounded down, is kept
+        /// for tenants that run none.
         pub max_concurrent: u32 = 20,
+        /// Maximum number of queries of a tenant that wait for a slot, and likewise of its reads of traces. Further
+        /// ones get 503 at once. 0 means a quarter of the HTTP connections that the node may have, so that one tenant
+        /// can't occupy them all.
+        pub max_waiting_per_tenant: u32 = 0,
         /// Maximum number of threads that evaluate one query. All running queries together use no more
         /// threads than there are cores.
         pub max_threads_per_query: u32 = 8,

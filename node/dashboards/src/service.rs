@@ -10,28 +10,35 @@ use quorate_cluster::{Audit, Gate, level};
 use quorate_dashboard_format::{Dashboard, Error};
 use quorate_dashboards_api::{DashboardApi, Report, Saved, Summary};
 use quorate_proto::ErrorCode;
-use quorate_runtime::{TenantTurns, off_worker};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use quorate_runtime::{Bound, FairQueue, Permit, QueueOptions, off_worker};
+use tokio::time::Instant;
 
 use crate::request::{Change, DashboardGroup, Draft, Request, Response};
 use crate::rows::Packed;
 
-/// The most texts that a node parses, compresses or decompresses at a time.
-const MAX_THREADS: usize = 2;
-/// The most requests of a tenant that run or wait.
-const MAX_REQUESTS: usize = 64;
-/// The longest wait for a turn.
-const TURN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The texts that a node parses, compresses or decompresses.
+const TEXTS: QueueOptions = QueueOptions {
+    max_running: Bound::fixed(2),
+    max_running_per_tenant: Bound::fixed(1),
+    max_waiting_per_tenant: Bound::fixed(64),
+    ..QueueOptions::new("dashboard_texts", "requests for dashboards")
+};
+/// Changes have a queue of their own, because they wait for long when there is no majority.
+const CHANGES: QueueOptions = QueueOptions {
+    name: "dashboard_changes",
+    max_running: Bound::NONE,
+    ..TEXTS
+};
+/// The longest wait for a slot.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The dashboards of all tenants, as one node offers them.
 pub struct Dashboards {
     group: Arc<dyn DashboardGroup>,
     audit: Audit,
     gate: Arc<Gate>,
-    threads: Semaphore,
-    thread_turns: TenantTurns,
-    /// Reads don't take these turns, because a change waits for long when there is no majority.
-    change_turns: TenantTurns,
+    texts: FairQueue,
+    changes: FairQueue,
 }
 
 impl Dashboards {
@@ -41,10 +48,14 @@ impl Dashboards {
             group,
             audit,
             gate,
-            threads: Semaphore::new(MAX_THREADS),
-            thread_turns: TenantTurns::new(MAX_REQUESTS),
-            change_turns: TenantTurns::new(MAX_REQUESTS),
+            texts: FairQueue::new(TEXTS),
+            changes: FairQueue::new(CHANGES),
         }
+    }
+
+    /// Its queues, for metrics.
+    pub fn queues(&self) -> [&FairQueue; 2] {
+        [&self.texts, &self.changes]
     }
 
     async fn ask(&self, request: Request) -> Result<Response, ApiError> {
@@ -61,8 +72,7 @@ impl Dashboards {
         tenant: &str,
         work: impl FnOnce() -> Result<T, ApiError>,
     ) -> Result<T, ApiError> {
-        let _turn = take_turn(&self.thread_turns, tenant).await?;
-        let _thread = self.threads.acquire().await;
+        let _slot = slot(&self.texts, tenant).await?;
         off_worker(true, work)
     }
 
@@ -80,7 +90,7 @@ impl Dashboards {
     /// files again and again.
     async fn change(&self, by: &Grant, mut change: Change, what: String) -> Result<Response, ApiError> {
         let tenant = &*by.tenant;
-        let _turn = take_turn(&self.change_turns, tenant).await?;
+        let _slot = slot(&self.changes, tenant).await?;
         let expected = self
             .ask(Request::DryRun(tenant.to_owned(), change.clone()))
             .await?;
@@ -172,12 +182,10 @@ impl DashboardApi for Dashboards {
     }
 }
 
-async fn take_turn(turns: &TenantTurns, tenant: &str) -> Result<OwnedSemaphorePermit, ApiError> {
-    let turn = tokio::time::timeout(TURN_TIMEOUT, turns.take(tenant)).await;
-    let what = "too many requests for this tenant's dashboards are waiting; retry";
-    turn.ok()
-        .flatten()
-        .ok_or_else(|| ApiError::new(ErrorCode::Overloaded, what))
+async fn slot(queue: &FairQueue, tenant: &str) -> Result<Permit, ApiError> {
+    Ok(queue
+        .acquire(tenant, Some(Instant::now() + QUEUE_TIMEOUT))
+        .await?)
 }
 
 fn parse(json: &str) -> Result<Dashboard, ApiError> {

@@ -283,7 +283,7 @@ impl Query for QueryService {
             return Err(status(ErrorCode::BadData, "end_ms must not be before start_ms"));
         }
         let params = ExemplarParams {
-            matchers: parse_for_selectors(request.query, self.0.features).await?,
+            matchers: parse_for_selectors(&caller.tenant, request.query, self.0.features).await?,
             start_ms,
             end_ms,
             read,

@@ -28,7 +28,7 @@ pub(super) async fn exemplars(State(app): State<App>, request: Request) -> Respo
             return Err(ApiError::new(ErrorCode::BadData, message));
         }
         let text = params.get("query").unwrap_or_default().to_owned();
-        let matchers = parse_for_selectors(text, app.limits.features).await?;
+        let matchers = parse_for_selectors(&caller.tenant, text, app.limits.features).await?;
         let selects = !matchers.is_empty();
         let wanted = ExemplarParams {
             matchers,

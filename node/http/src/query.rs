@@ -159,7 +159,7 @@ pub(super) async fn series(State(app): State<App>, request: Request) -> Response
         if call.params.all("match[]").is_empty() {
             return Err(ApiError::new(ErrorCode::BadData, "no match[] parameter provided"));
         }
-        let (limit, meta) = meta_params(&call.params, |error| about(error, "match[]")).await?;
+        let (limit, meta) = meta_params(&call, |error| about(error, "match[]")).await?;
         let answer = call.apis.query.series(call.caller, meta).await;
         let mut answer = answer.map_err(|error| about(error, "match[]"))?;
         let truncated = truncate(&mut answer.value, limit);
@@ -170,7 +170,7 @@ pub(super) async fn series(State(app): State<App>, request: Request) -> Response
 
 pub(super) async fn label_names(State(app): State<App>, request: Request) -> Response {
     answer(&app, request, async |_, call: QueryCall| {
-        let (limit, meta) = meta_params(&call.params, |error| error).await?;
+        let (limit, meta) = meta_params(&call, |error| error).await?;
         let answer = call.apis.query.label_names(call.caller, meta).await;
         let mut answer = answer.map_err(|error| about(error, "match[]"))?;
         let truncated = truncate(&mut answer.value, limit);
@@ -185,7 +185,7 @@ pub(super) async fn label_values(
     request: Request,
 ) -> Response {
     answer(&app, request, async move |_, call: QueryCall| {
-        let (limit, meta) = meta_params(&call.params, |error| error).await?;
+        let (limit, meta) = meta_params(&call, |error| error).await?;
         let name = unescape_label_name(&name);
         if name.is_empty() {
             return Err(ApiError::new(
@@ -362,7 +362,7 @@ async fn read_form(app: &App, headers: &HeaderMap, body: Body) -> Result<(Bytes,
 /// The parameters of a request for series or labels, and how many results to return. Of selectors that can't be
 /// understood, Prometheus names the parameter for series alone: `explain` does.
 async fn meta_params(
-    params: &Params,
+    QueryCall { caller, params, .. }: &QueryCall,
     explain: impl Fn(ApiError) -> ApiError,
 ) -> Result<(Option<usize>, MetaParams), ApiError> {
     let limit = params.limit()?;
@@ -372,7 +372,9 @@ async fn meta_params(
     );
     // An end before the start is not an error here: as in Prometheus, nothing is found then.
     let matches = params.all("match[]");
-    let sets = parse_matches(matches.clone()).await.map_err(&explain)?;
+    let sets = parse_matches(&caller.tenant, matches.clone())
+        .await
+        .map_err(&explain)?;
     if sets.iter().any(|set| set.iter().all(Matcher::matches_empty)) {
         let message = "match[] must contain at least one non-empty matcher";
         return Err(explain(ApiError::new(ErrorCode::BadData, message)));

@@ -4,6 +4,7 @@
 //! such as a group's term or the memory of the process, is collected at the scrape.
 
 mod process;
+mod queues;
 mod source;
 mod text;
 
@@ -27,6 +28,7 @@ pub use source::{
 };
 
 use quorate_config::Config;
+use quorate_runtime::FairQueue;
 
 /// The version of this program.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -72,6 +74,7 @@ pub struct Metrics {
     inflight: BytesInFlight,
     span_inflight: BytesInFlight,
     read_inflight: BytesInFlight,
+    queues: queues::Queues,
 }
 
 impl Metrics {
@@ -90,7 +93,8 @@ impl Metrics {
             connections: Gauge::default(),
             inflight: BytesInFlight::new(config.write.max_bytes_in_flight.0),
             span_inflight: BytesInFlight::new(config.write.max_bytes_in_flight.0),
-            read_inflight: BytesInFlight::new(config.read.max_bytes_in_flight.0),
+            read_inflight: BytesInFlight::with_reserve(config.read.max_bytes_in_flight.0),
+            queues: queues::Queues::default(),
             registry: RwLock::default(),
         };
         registry.register(
@@ -140,6 +144,7 @@ impl Metrics {
         );
         registry.register_collector(Box::new(Fixed::new(config, &metrics)));
         registry.register_collector(Box::new(process::ProcessCollector::default()));
+        registry.register_collector(Box::new(metrics.queues.clone()));
         *metrics.registry.write() = registry;
         Arc::new(metrics)
     }
@@ -147,6 +152,11 @@ impl Metrics {
     /// Registers more metrics, such as a crate's own counters.
     pub fn register(&self, add: impl FnOnce(&mut Registry)) {
         add(&mut self.registry.write());
+    }
+
+    /// Reports the running, waiting and refused requests of these queues.
+    pub fn observe_queues<'a>(&self, queues: impl IntoIterator<Item = &'a FairQueue>) {
+        queues.into_iter().for_each(|queue| self.queues.add(queue));
     }
 
     /// Adds the metrics that `source` gives at each scrape: those of the node and of its groups.

@@ -12,7 +12,7 @@ use prometheus_client::registry::Registry;
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_query::value::{Abort, EvalError, LimitKind};
-use tokio::sync::OwnedSemaphorePermit;
+use quorate_runtime::Permit;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct OutcomeLabels {
@@ -36,7 +36,7 @@ impl Activity {
         );
         registry.register(
             "quorate_queries_waiting",
-            "Queries that are queued because of read.max_concurrent",
+            "Queries that are queued because of read.max_concurrent or max_concurrent_queries",
             self.waiting.clone(),
         );
         registry.register(
@@ -52,7 +52,7 @@ impl Activity {
     }
 
     /// Counts a query as running while it holds `permit`.
-    pub(super) fn begin(&self, permit: OwnedSemaphorePermit) -> QuerySlot {
+    pub(super) fn begin(&self, permit: Permit) -> QuerySlot {
         QuerySlot {
             _running: Counted::new(&self.running),
             ended: self.ended.clone(),
@@ -91,7 +91,7 @@ pub(super) struct QuerySlot {
     ended: Family<OutcomeLabels, Counter>,
     /// Stays `canceled` unless the query says how it ended.
     outcome: &'static str,
-    _permit: OwnedSemaphorePermit,
+    _permit: Permit,
 }
 
 impl QuerySlot {
@@ -198,15 +198,23 @@ pub(super) fn eval_error(error: EvalError) -> ApiError {
 mod tests {
     use std::time::Duration;
 
-    use tokio::sync::Semaphore;
+    use futures_util::FutureExt as _;
+    use quorate_runtime::{Bound, FairQueue, QueueOptions};
 
     use super::*;
+
+    fn one_slot() -> FairQueue {
+        FairQueue::new(QueueOptions {
+            max_running: Bound::fixed(1),
+            ..QueueOptions::new("test", "queries")
+        })
+    }
 
     #[tokio::test]
     async fn a_query_that_never_began_is_counted() {
         let activity = Activity::default();
-        let slots = Arc::new(Semaphore::new(2));
-        let begin = || activity.begin(slots.clone().try_acquire_owned().unwrap());
+        let slots = one_slot();
+        let begin = || activity.begin(slots.acquire("a", None).now_or_never().unwrap().unwrap());
         let outcomes = || {
             ["canceled", "limit", "success"]
                 .map(|o| activity.ended.get_or_create(&OutcomeLabels { outcome: o }).get())
@@ -222,8 +230,8 @@ mod tests {
     #[tokio::test]
     async fn an_abandoned_query_stops_and_is_counted() {
         let activity = Activity::default();
-        let slots = Arc::new(Semaphore::new(1));
-        let slot = activity.begin(slots.clone().acquire_owned().await.unwrap());
+        let slots = one_slot();
+        let slot = activity.begin(slots.acquire("a", None).await.unwrap());
         let deadline = Instant::now() + Duration::from_secs(600);
         let (started, running) = tokio::sync::oneshot::channel();
         let query = tokio::spawn(run_blocking(slot, deadline, |abort| {
@@ -236,10 +244,10 @@ mod tests {
             }
         }));
         running.await.unwrap();
-        assert_eq!((activity.running.get(), slots.available_permits()), (1, 0));
+        assert_eq!((activity.running.get(), slots.stats().running), (1, 1));
         query.abort();
         // Comes back when the thread has ended.
-        let permit = slots.clone().acquire_owned().await.unwrap();
+        let permit = slots.acquire("a", None).await.unwrap();
         assert_eq!(activity.running.get(), 0);
         let count = |outcome| activity.ended.get_or_create(&OutcomeLabels { outcome }).get();
         assert_eq!((count("canceled"), count("success")), (1, 0));

@@ -2,13 +2,14 @@
 //!
 //! A query reserves memory as it grows. The largest one may always grow up to the limit of one query. The others share a
 //! fixed amount and wait when it is used up. So one query always goes on, and none fails because others run.
+//! While a query waits, those of tenants that hold more memory than its tenant don't grow, except for the largest.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use quorate_api::ApiError;
 use quorate_cluster::memory::MemoryBudget;
 use quorate_proto::ErrorCode;
@@ -53,29 +54,51 @@ pub struct QueryMemory {
 
 #[derive(Debug, Default)]
 struct Ledger {
-    /// Purpose and bytes by the numbers of leases.
-    leases: BTreeMap<u64, (Purpose, u64)>,
+    /// By the numbers of the leases.
+    leases: BTreeMap<u64, Held>,
+    /// The purpose and the tenant of each thread that waits for memory.
+    waiting: Vec<(Purpose, Arc<str>)>,
     /// The sum of `leases`.
     reserved_bytes: u64,
     /// The bytes that queries are waiting for. A selection has already allocated its memory by then.
     awaited_bytes: u64,
 }
 
+#[derive(Debug)]
+struct Held {
+    purpose: Purpose,
+    tenant: Arc<str>,
+    bytes: u64,
+}
+
 impl Ledger {
-    fn set(&mut self, id: u64, purpose: Purpose, bytes: u64) {
+    fn set(&mut self, id: u64, held: Held) {
+        let bytes = held.bytes;
         let before = match bytes {
             0 => self.leases.remove(&id),
-            _ => self.leases.insert(id, (purpose, bytes)),
+            _ => self.leases.insert(id, held),
         };
-        self.reserved_bytes = self.reserved_bytes - before.map_or(0, |(_, bytes)| bytes) + bytes;
+        self.reserved_bytes = self.reserved_bytes - before.map_or(0, |held| held.bytes) + bytes;
     }
 
     fn of(&self, purpose: Purpose) -> impl Iterator<Item = (u64, u64)> {
         let leases = self
             .leases
             .iter()
-            .filter(move |(_, (other, _))| *other == purpose);
-        leases.map(|(id, (_, bytes))| (*id, *bytes))
+            .filter(move |(_, held)| held.purpose == purpose);
+        leases.map(|(id, held)| (*id, held.bytes))
+    }
+
+    /// Whether a tenant that holds less memory waits for more. Only leases of one purpose yield to each other, because
+    /// a query may be waiting for its parts.
+    fn must_yield(&self, lease: &Lease) -> bool {
+        let held_by = |tenant: &Arc<str>| -> u64 {
+            let leases = self.leases.values().filter(|held| held.tenant == *tenant);
+            leases.map(|held| held.bytes).sum()
+        };
+        self.waiting.iter().any(|(purpose, tenant)| {
+            *purpose == lease.purpose && *tenant != lease.tenant && held_by(tenant) < held_by(&lease.tenant)
+        })
     }
 }
 
@@ -97,16 +120,17 @@ impl QueryMemory {
     }
 
     /// An empty lease for what a replica of another kind reads.
-    pub fn lease_for_part(self: &Arc<Self>, deadline: Instant) -> Arc<Lease> {
-        self.lease(Purpose::Part, deadline)
+    pub fn lease_for_part(self: &Arc<Self>, tenant: &str, deadline: Instant) -> Arc<Lease> {
+        self.lease(Purpose::Part, tenant, deadline)
     }
 
     /// An empty lease, which waits for memory until `deadline`.
-    pub(crate) fn lease(self: &Arc<Self>, purpose: Purpose, deadline: Instant) -> Arc<Lease> {
+    pub(crate) fn lease(self: &Arc<Self>, purpose: Purpose, tenant: &str, deadline: Instant) -> Arc<Lease> {
         Arc::new(Lease {
             memory: self.clone(),
             id: self.next_id.fetch_add(1, Relaxed),
             purpose,
+            tenant: tenant.into(),
             deadline: deadline.checked_sub(BEFORE_DEADLINE).unwrap_or(deadline),
             bytes: AtomicU64::new(0),
             canceled: AtomicBool::new(false),
@@ -121,7 +145,11 @@ impl QueryMemory {
         let own = lease.bytes.load(Relaxed);
         let others = ledger.of(lease.purpose).filter(|(id, _)| *id != lease.id);
         let largest_other = others.map(|(_, bytes)| bytes).max().unwrap_or(0);
-        if own >= largest_other || largest_other <= SMALL_BYTES {
+        let is_largest = own > SMALL_BYTES && own >= largest_other;
+        if !is_largest && ledger.must_yield(lease) {
+            return false;
+        }
+        if is_largest || largest_other <= SMALL_BYTES {
             let answers: u64 = ledger.of(Purpose::Answer).map(|(_, bytes)| bytes).sum();
             return lease.purpose != Purpose::Query || answers <= self.per_query_bytes;
         }
@@ -169,6 +197,7 @@ pub struct Lease {
     memory: Arc<QueryMemory>,
     id: u64,
     purpose: Purpose,
+    tenant: Arc<str>,
     deadline: Instant,
     /// As in the ledger, and changed only under its lock.
     bytes: AtomicU64,
@@ -220,14 +249,23 @@ impl Lease {
             } else if Instant::now() >= self.deadline {
                 return Err(memory.exhausted(&ledger));
             } else {
-                let more = wanted - self.bytes.load(Relaxed);
-                ledger.awaited_bytes += more;
-                memory.tell_budget(&ledger);
-                memory.changed.wait_until(&mut ledger, self.deadline);
-                ledger.awaited_bytes -= more;
+                self.wait(&mut ledger, wanted - self.bytes.load(Relaxed));
             }
         }
         Ok(())
+    }
+
+    /// Waits until the ledger changes, or until the deadline.
+    fn wait(&self, ledger: &mut MutexGuard<'_, Ledger>, more_bytes: u64) {
+        let waiter = (self.purpose, self.tenant.clone());
+        ledger.waiting.push(waiter.clone());
+        ledger.awaited_bytes += more_bytes;
+        self.memory.tell_budget(ledger);
+        self.memory.changed.wait_until(ledger, self.deadline);
+        ledger.awaited_bytes -= more_bytes;
+        if let Some(at) = ledger.waiting.iter().position(|other| *other == waiter) {
+            ledger.waiting.swap_remove(at);
+        }
     }
 
     /// The query is evaluated, and its result takes `bytes` until it is sent.
@@ -241,7 +279,15 @@ impl Lease {
     }
 
     fn set(&self, ledger: &mut Ledger, purpose: Purpose, bytes: u64) {
-        ledger.set(self.id, purpose, bytes);
+        let tenant = self.tenant.clone();
+        ledger.set(
+            self.id,
+            Held {
+                purpose,
+                tenant,
+                bytes,
+            },
+        );
         self.bytes.store(bytes, Relaxed);
         self.memory.tell_budget(ledger);
         self.memory.changed.notify_all();
@@ -290,7 +336,7 @@ mod tests {
     #[test]
     fn the_largest_goes_on_and_the_others_share_the_rest() {
         let memory = memory();
-        let lease = |purpose| memory.lease(purpose, Instant::now());
+        let lease = |purpose| memory.lease(purpose, "a", Instant::now());
         let [largest, second, third] = [Purpose::Query; 3].map(lease);
         largest.grow_to(30 * MIB).unwrap();
         second.grow_to(15 * MIB).unwrap();
@@ -314,7 +360,7 @@ mod tests {
     #[test]
     fn answers_that_nobody_takes_hold_up_large_queries() {
         let memory = memory();
-        let [first, second, third] = [(); 3].map(|()| memory.lease(Purpose::Query, Instant::now()));
+        let [first, second, third] = [(); 3].map(|()| memory.lease(Purpose::Query, "a", Instant::now()));
         first.keep_for_answer(30 * MIB);
         second.grow_to(40 * MIB).unwrap();
         second.keep_for_answer(30 * MIB);
@@ -326,22 +372,43 @@ mod tests {
     #[test]
     fn many_large_queries_all_end_within_the_limit() {
         let memory = memory();
-        let query = || {
-            let lease = memory.lease(Purpose::Query, later());
+        let query = |number: usize| {
+            let lease = memory.lease(Purpose::Query, ["a", "b", "c"][number % 3], later());
             for bytes in (1..=40).map(|mib| mib * MIB) {
                 lease.grow_to(bytes).unwrap();
                 assert!(memory.ledger.lock().reserved_bytes <= 60 * MIB + 12 * SMALL_BYTES);
                 std::thread::yield_now();
             }
         };
-        std::thread::scope(|scope| (0..12).for_each(|_| drop(scope.spawn(query))));
+        std::thread::scope(|scope| (0..12).for_each(|number| drop(scope.spawn(move || query(number)))));
         assert!(memory.ledger.lock().leases.is_empty());
+    }
+
+    #[test]
+    fn memory_that_a_tenant_waits_for_is_not_taken_by_one_that_holds_more() {
+        let memory = memory();
+        let [largest, second, third] = [(); 3].map(|()| memory.lease(Purpose::Query, "busy", Instant::now()));
+        largest.grow_to(30 * MIB).unwrap();
+        second.grow_to(12 * MIB).unwrap();
+        let calm = memory.lease(Purpose::Query, "calm", later());
+        let query = std::thread::spawn(move || calm.grow_to(10 * MIB));
+        while memory.ledger.lock().waiting.is_empty() {
+            std::thread::yield_now();
+        }
+        assert!(
+            third.grow_to(4 * MIB).is_err(),
+            "it fits, but the other tenant is first"
+        );
+        largest.grow_to(40 * MIB).unwrap();
+        drop(second);
+        query.join().unwrap().unwrap();
+        third.grow_to(4 * MIB).unwrap();
     }
 
     #[test]
     fn a_query_whose_client_is_gone_stops_waiting() {
         let memory = memory();
-        let [largest, waiting] = [(); 2].map(|()| memory.lease(Purpose::Query, later()));
+        let [largest, waiting] = [(); 2].map(|()| memory.lease(Purpose::Query, "a", later()));
         largest.grow_to(40 * MIB).unwrap();
         let client = waiting.cancel_on_drop();
         let query = std::thread::spawn(move || waiting.grow_to(30 * MIB));

@@ -14,9 +14,9 @@ use quorate_proto::ErrorCode;
 use quorate_query::part::PartAnswer;
 use quorate_query::source::SeriesCursor;
 use quorate_replica::{ShardReplica, Shards};
+use quorate_runtime::{Bound, FairQueue, Permit};
 use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::{Changed, SelectLimits};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::extras::{ExtrasQuery, FoundExtras};
 use super::fits::FitCache;
@@ -24,10 +24,11 @@ use super::freshness::Freshness;
 use super::local::{self, LocalCursor, Selection};
 use super::memory::{Purpose, QueryMemory};
 use super::parts::{self, Part, ReplicaSource};
+use super::queues::Queues;
 use super::remote;
 use super::remote_changes;
 use super::remote_extras;
-use super::routing::{self, Holders, Read, ReadKind, ReplicaPolicy, Router, Target};
+use super::routing::{self, GroupRead, Holders, ReadKind, ReplicaPolicy, Router, Target};
 use super::session::{Level, Session, ShardQuery};
 
 /// How a [`Reader`] reads.
@@ -43,8 +44,10 @@ pub struct ReaderOptions {
     pub memory: Arc<QueryMemory>,
     /// Most samples taken from a replica on another node.
     pub max_samples: u64,
-    /// Most parts of other nodes' queries that are evaluated at a time; more wait, within their timeout.
+    /// The slots of each queue: that of queries, that of their parts, and so on.
     pub max_concurrent: u32,
+    /// The queries of one tenant that may wait for a slot.
+    pub max_waiting_per_tenant: Bound,
     /// Whether to push parts of queries down to the replicas when not every shard is local.
     pub push_down: bool,
     /// The size of the fit cache in bytes.
@@ -60,9 +63,7 @@ pub struct Reader {
     freshness: Arc<Freshness>,
     router: Router,
     options: ReaderOptions,
-    /// Slots for parts, separate from those of queries. With shared slots, nodes that wait for each other would
-    /// deadlock.
-    part_slots: Arc<Semaphore>,
+    queues: Queues,
     received_bytes: Counter,
     fits: FitCache,
 }
@@ -78,7 +79,7 @@ impl Reader {
         options: ReaderOptions,
     ) -> Arc<Reader> {
         let router = Router::new(peers.own(), options.policy, options.hedge, rand::random());
-        let part_slots = Arc::new(Semaphore::new(options.max_concurrent as usize));
+        let queues = Queues::new(options.max_concurrent as usize, options.max_waiting_per_tenant);
         Arc::new(Reader {
             shards,
             view,
@@ -88,7 +89,7 @@ impl Reader {
             router,
             fits: FitCache::new(options.fit_cache_bytes),
             options,
-            part_slots,
+            queues,
             received_bytes: Counter::default(),
         })
     }
@@ -101,6 +102,20 @@ impl Reader {
             "Bytes of series and partial results that other nodes sent for queries of this node",
             self.received_bytes.clone(),
         );
+    }
+
+    /// The queues of the read path, for metrics.
+    pub fn all_queues(&self) -> [&FairQueue; 4] {
+        self.queues.all()
+    }
+
+    pub(super) fn queues(&self) -> &Queues {
+        &self.queues
+    }
+
+    /// Chooses the replicas of shards.
+    pub fn router(&self) -> &Router {
+        &self.router
     }
 
     /// Asks leaders for read indexes.
@@ -183,7 +198,9 @@ impl Reader {
                     let (level, min_applied) = (session.level_of(shard), session.min_applied(shard));
                     let tenant = session.tenant.clone();
                     let source = self.replica_source(shard, tenant, level, min_applied, session.deadline);
-                    parts::here(session, source.await?, part).await
+                    let source = source.await?;
+                    let slot = self.part_slot(&session.tenant, session.is_rule, session.deadline);
+                    parts::here(session, source, part, slot.await?).await
                 }
                 false => parts::at_node(&self.peers, session, shard, part, target).await,
             }
@@ -220,27 +237,26 @@ impl Reader {
             freshness: self.freshness.clone(),
             level,
             node: self.peers.own(),
-            tenant,
             limits: self.options.select,
-            memory: self.memory().lease(Purpose::Part, deadline),
+            memory: self.memory().lease(Purpose::Part, &tenant, deadline),
+            tenant,
             read: Mutex::new(None),
         })
     }
 
-    /// Waits for a slot to evaluate a part of another node's query.
-    pub(super) async fn part_slot(&self, deadline: Instant) -> Result<OwnedSemaphorePermit, ApiError> {
-        let wait = deadline.saturating_duration_since(Instant::now());
-        match tokio::time::timeout(wait, self.part_slots.clone().acquire_owned()).await {
-            Ok(Ok(slot)) => Ok(slot),
-            Ok(Err(_)) => Err(ApiError::new(ErrorCode::ShuttingDown, "the node is stopping")),
-            Err(_) => Err(ApiError::new(
-                ErrorCode::Overloaded,
-                format!(
-                    "{} parts of queries are evaluated already (read.max_concurrent); retry",
-                    self.options.max_concurrent
-                ),
-            )),
-        }
+    /// Waits for a slot to evaluate a part over one of this node's replicas.
+    pub(super) async fn part_slot(
+        &self,
+        tenant: &str,
+        is_rule: bool,
+        deadline: Instant,
+    ) -> Result<Permit, ApiError> {
+        let queue = if is_rule {
+            &self.queues.rule_parts
+        } else {
+            &self.queues.query_parts
+        };
+        Ok(queue.acquire(tenant, Some(deadline.into())).await?)
     }
 
     /// Exemplars or metadata of one shard; replicas are chosen as for [`Reader::read`].
@@ -267,8 +283,8 @@ impl Reader {
         kind: ReadKind,
         read_at: impl Fn(Target) -> F,
     ) -> Result<T, ApiError> {
-        let read = Read {
-            shard,
+        let read = GroupRead {
+            group: shard,
             kind,
             deadline: session.deadline.into(),
         };
@@ -293,7 +309,9 @@ impl Reader {
         query: ShardQuery<'_>,
         target: Target,
     ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
-        let memory = self.memory().lease(Purpose::Received, session.deadline);
+        let memory = self
+            .memory()
+            .lease(Purpose::Received, &session.tenant, session.deadline);
         remote::read(
             &self.peers,
             session,

@@ -53,8 +53,8 @@ impl RuleQueries for Queries {
                     let deadline = Instant::now() + timeout(rule);
                     let source = ClusterSource {
                         reader: reader.clone(),
-                        session: Arc::new(session.another(deadline)),
-                        memory: reader.memory().lease(Purpose::Rule, deadline),
+                        session: Arc::new(session.for_rule(deadline)),
+                        memory: reader.memory().lease(Purpose::Rule, &session.tenant, deadline),
                         view: view.clone(),
                         runtime: runtime.clone(),
                         query: Some(rule.query.clone()),

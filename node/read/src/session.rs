@@ -58,6 +58,8 @@ pub struct ShardQuery<'a> {
 
 /// A query's reads.
 pub struct Session {
+    /// Whether the query is that of a rule.
+    pub(super) is_rule: bool,
     /// The tenant asked for.
     pub tenant: Arc<str>,
     /// The read level.
@@ -101,6 +103,7 @@ impl Session {
             Level::Bounded(_) | Level::Local => BTreeMap::new(),
         };
         Ok(Session {
+            is_rule: false,
             tenant,
             level,
             deadline,
@@ -113,9 +116,10 @@ impl Session {
         })
     }
 
-    /// The reads of another query that was asked at the same moment, with the same read indexes.
-    pub(super) fn another(&self, deadline: Instant) -> Session {
+    /// The reads of one of the rules that are evaluated together, with the same read indexes.
+    pub(super) fn for_rule(&self, deadline: Instant) -> Session {
         Session {
+            is_rule: true,
             tenant: self.tenant.clone(),
             level: self.level,
             deadline,
@@ -233,6 +237,7 @@ mod tests {
 
     fn session(deadline: Instant) -> Session {
         Session {
+            is_rule: false,
             tenant: "t".into(),
             level: Level::Bounded(Duration::from_secs(1)),
             deadline,

@@ -264,7 +264,9 @@ async fn evaluate_in_shards(
     query: &Arc<ParsedQuery>,
     spec: PartSpec,
 ) -> Result<Option<Vec<PartAnswer>>, ApiError> {
-    let memory = reader.memory().lease(Purpose::Received, session.deadline);
+    let memory = reader
+        .memory()
+        .lease(Purpose::Received, &session.tenant, session.deadline);
     let part = Arc::new(Part::new(query.clone(), spec, memory));
     let ask = async |shard: &u32| {
         let answered = reader.evaluate_part(session, *shard, &part).await;

@@ -10,8 +10,9 @@ use quorate_cluster::{Audit, CurrentView, DocumentStore, Gate, Leaders, Peers, V
 use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{Committed, GroupId};
-use quorate_read::QueryMemory;
+use quorate_read::{QueryMemory, Router};
 use quorate_records::{Command, Store, encode_entry};
+use quorate_runtime::Bound;
 
 use crate::kind::store_of;
 use crate::metrics::TraceMetrics;
@@ -35,6 +36,10 @@ pub struct Parts {
     pub memory: Arc<MemoryBudget>,
     /// The part of it that reads share with queries.
     pub query_memory: Arc<QueryMemory>,
+    /// Chooses the replicas that are read.
+    pub router: Router,
+    /// The reads of one tenant that may wait for a slot.
+    pub max_waiting_per_tenant: Bound,
     /// Holds the number of groups.
     pub documents: DocumentStore,
     /// Records deletions.

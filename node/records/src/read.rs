@@ -1,19 +1,21 @@
 //! Reads: one replica of each group answers, and the node that was asked merges the answers.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, OnceLock, Weak};
+use std::collections::BTreeMap;
+use std::future::ready;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
-use parking_lot::Mutex;
 use quorate_api::{ApiError, Caller, ReadLevel, ReadOptions};
 use quorate_fault::mutant;
+use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
+use quorate_read::{GroupRead, Holders, ReadKind, Target, TenantLimits};
 use quorate_records_api::{Listed, MAX_LISTED};
-use quorate_span::{TraceId, Value, ValueRef};
-use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
+use quorate_runtime::{Bound, Clock as _, FairQueue, QueueOptions, SystemClock};
+use quorate_span::{TraceId, Value, ValueRef, Window};
 use tokio_util::sync::CancellationToken;
 
 use crate::answer::answer;
@@ -24,48 +26,36 @@ use crate::placement::Placement;
 
 /// A replica that hasn't caught up after this time gives way to another.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
-/// All replicas are asked again for this long, which covers an election.
-const PATIENCE: Duration = Duration::from_secs(3);
-const RETRY: Duration = Duration::from_millis(100);
 /// A search gets this share of the time that is left, so that what it has found can still be sent.
 const SEARCH_SHARE: f64 = 0.8;
 
 pub(crate) struct Reads {
     node: Arc<Node>,
-    /// Spans have slots of their own, so that searches don't delay PromQL.
-    slots: Arc<Semaphore>,
-    /// Half of them for each tenant that reads at the moment.
-    shares: Mutex<HashMap<String, Weak<Semaphore>>>,
+    /// The requests of clients to this node. Only `max_concurrent_queries` makes them wait.
+    requests: FairQueue,
+    /// The reads of this node's replicas. They have slots of their own, so that searches don't delay PromQL.
+    replica_reads: FairQueue,
 }
 
 impl Reads {
-    pub(crate) fn new(node: Arc<Node>) -> Reads {
-        let slots = Arc::new(Semaphore::new(
-            node.parts.config.traces.max_concurrent_reads as usize,
-        ));
+    pub(crate) fn new(node: Arc<Node>, metrics: &Metrics) -> Reads {
+        let slots = node.parts.config.traces.max_concurrent_reads as usize;
+        let options = |name, requests| QueueOptions {
+            max_waiting_per_tenant: node.parts.max_waiting_per_tenant,
+            ..QueueOptions::new(name, requests)
+        };
+        let requests = FairQueue::new(options("trace_requests", "requests for traces"));
+        let replica_reads = FairQueue::new(QueueOptions {
+            max_running: Bound::set_by("traces.max_concurrent_reads", slots),
+            max_running_per_tenant: Bound::set_by("half of traces.max_concurrent_reads", slots.div_ceil(2)),
+            ..options("span_reads", "reads of spans")
+        });
+        metrics.observe_queues([&requests, &replica_reads]);
         Reads {
             node,
-            slots,
-            shares: Mutex::default(),
+            requests,
+            replica_reads,
         }
-    }
-
-    /// Waits for a slot. One tenant can't take them all.
-    async fn slot(&self, tenant: &str) -> Result<[OwnedSemaphorePermit; 2], AcquireError> {
-        let share = {
-            let mut shares = self.shares.lock();
-            shares.retain(|_, share| share.strong_count() > 0);
-            shares.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| {
-                let slots = self.node.parts.config.traces.max_concurrent_reads.div_ceil(2);
-                let share = Arc::new(Semaphore::new(slots as usize));
-                shares.insert(tenant.to_owned(), Arc::downgrade(&share));
-                share
-            })
-        };
-        Ok([
-            share.acquire_owned().await?,
-            self.slots.clone().acquire_owned().await?,
-        ])
     }
 
     /// A linearizable read meets every bound on staleness too.
@@ -107,6 +97,14 @@ impl Reads {
         let deadline = caller
             .deadline
             .min(Instant::now() + self.node.parts.config.read.timeout);
+        let limits = TenantLimits::of(&*self.node.parts.view.known()?, &caller.tenant);
+        if let Question::Search(search) = &question {
+            limits.check_range(|| past_ms(search.window))?;
+        }
+        let slot = self
+            .requests
+            .acquire_within(&caller.tenant, limits.max_running, Some(deadline.into()));
+        let _slot = slot.await?;
         let Some(placement) = self.placement(is_linearizable, deadline).await? else {
             return Ok(Vec::new());
         };
@@ -141,48 +139,39 @@ impl Reads {
         try_join_all(asked).await
     }
 
-    /// Asks the local replica, and then the others. One that fails gives way to the next, and damaged ones are last.
+    /// Reads a group at the replicas that the router chooses.
     async fn ask_group(&self, group: GroupId, read: &Read, deadline: Instant) -> Result<Response, ApiError> {
-        let (client, peers) = (self.node.client(group), &self.node.parts.peers);
-        let give_up_at = deadline.min(Instant::now() + PATIENCE);
-        let timed = || {
-            let left = deadline.saturating_duration_since(Instant::now());
-            let timeout_ms = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
-            Read {
-                timeout_ms,
-                ..read.clone()
-            }
+        let (client, parts) = (&self.node.client(group), &self.node.parts);
+        let holders = || {
+            let mut holders = Holders::of(&*parts.view.known()?, group, &parts.peers)?;
+            // During an election all other replicas fail, and a frozen leader would then hold the read until its deadline.
+            holders.retain(|node| !parts.peers.is_silent(node));
+            Ok(holders)
         };
-        loop {
-            let mut others = client.network().holders();
-            others.retain(|node| peers.reachable(*node));
-            // Nodes without a replica begin with different ones.
-            let first = (peers.own() as usize).checked_rem(others.len()).unwrap_or(0);
-            others.rotate_left(first);
-            let view = self.node.parts.view.known()?;
-            others.insert(0, peers.own());
-            others.sort_by_key(|node| view.is_damaged(group, *node));
-            let mut outcome = Err(ApiError::new(ErrorCode::NoLeader, "no replica was asked"));
-            for (asked, node) in others.into_iter().enumerate() {
-                match &outcome {
-                    Err(error) if error.code.retryable() && (asked == 0 || Instant::now() < deadline) => {}
-                    _ => break,
-                }
-                if node == peers.own() {
-                    outcome = self.here(group, timed()).await;
-                    continue;
-                }
-                let answered = client
-                    .call_node(node, &Request::Read(timed()), deadline.into())
-                    .await;
-                outcome = answered.map_err(|refused| refused.error);
+        let read_at = |target: Target| async move {
+            let left = deadline.saturating_duration_since(Instant::now());
+            let read = Read {
+                timeout_ms: u64::try_from(left.as_millis()).unwrap_or(u64::MAX),
+                ..read.clone()
+            };
+            if target.node == parts.peers.own() {
+                return self.here(group, read).await;
             }
-            match outcome {
-                Err(error) if error.code.retryable() && Instant::now() + RETRY < give_up_at => {}
-                outcome => return outcome.map_err(|error| self.node.explained(group, error)),
-            }
-            tokio::time::sleep(RETRY).await;
-        }
+            let response = client
+                .call_node(target.node, &Request::Read(read), deadline.into())
+                .await;
+            response.map_err(|refused| refused.error)
+        };
+        let routed = GroupRead {
+            group,
+            kind: match read.question {
+                Question::Trace(_) | Question::SmallTraces(..) => ReadKind::Trace,
+                _ => ReadKind::Search,
+            },
+            deadline: deadline.into(),
+        };
+        let response = parts.router.read(routed, holders, || ready(false), read_at).await;
+        response.map_err(|error| self.node.explained(group, error))
     }
 
     /// Answers from the replica of this node.
@@ -211,19 +200,16 @@ impl Reads {
         }
         drop(replica);
         let stop_at = began + timeout.mul_f64(SEARCH_SHARE);
-        let slot = tokio::time::timeout_at(stop_at.into(), self.slot(&read.tenant)).await;
-        let slot = slot.map_err(|_| {
-            let (own, most) = (parts.peers.own(), parts.config.traces.max_concurrent_reads);
-            let what =
-                format!("node {own} is busy with other reads; a tenant gets half of traces.max_concurrent_reads={most}");
-            ApiError::new(ErrorCode::Overloaded, what)
-        })?;
+        let slot = self
+            .replica_reads
+            .acquire(&read.tenant, Some(stop_at.into()))
+            .await?;
         parts.memory.check()?;
         let canceled = CancellationToken::new();
         let _cancels_when_dropped = canceled.clone().drop_guard();
         let stop = Arc::new(move || canceled.is_cancelled() || Instant::now() >= stop_at);
         let (lease, refusal) = (
-            parts.query_memory.lease_for_part(stop_at),
+            parts.query_memory.lease_for_part(&read.tenant, stop_at),
             Arc::new(OnceLock::new()),
         );
         let (_ends_wait_when_dropped, refused) = (lease.cancel_on_drop(), refusal.clone());
@@ -248,6 +234,13 @@ impl Reads {
         }
         answered
     }
+}
+
+/// The length of the part of a window that has passed: a search without an end asks for everything until now. It is
+/// rounded down to seconds, because Tempo's API includes the whole second at which a search ends.
+fn past_ms(window: Window) -> i64 {
+    let [start_ms, end_ms] = [window.start_ns, window.end_ns].map(|ns| (ns / 1_000_000) as i64);
+    (end_ms.min(SystemClock.now_ms()) - start_ms) / 1_000 * 1_000
 }
 
 /// The distinct entries of all lists.

@@ -57,11 +57,13 @@ macro_rules! answers {
 impl Traces {
     /// Registers its metrics. The node has to run [`Traces::maintain`] and [`Traces::compute_metrics`].
     pub fn new(parts: Parts, metrics: &Metrics) -> Traces {
-        let metrics = TraceMetrics::new(metrics);
-        let node = Arc::new(Node { parts, metrics });
+        let node = Arc::new(Node {
+            parts,
+            metrics: TraceMetrics::new(metrics),
+        });
         Traces {
             writer: Writer::new(node.clone()),
-            reads: Reads::new(node.clone()),
+            reads: Reads::new(node.clone(), metrics),
             node,
         }
     }

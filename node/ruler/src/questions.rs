@@ -44,10 +44,10 @@ pub(crate) async fn look(
         _ => &[Kind::Source],
     };
     let mut rows = rows::of_kinds(table, tenant_name, kinds);
-    let mut _turn = None;
+    let mut _slot = None;
     if rows.iter().map(|(_, value)| value.len()).sum::<usize>() > LARGE_BYTES {
         drop(rows);
-        _turn = Some(ruler.large_answers.acquire().await);
+        _slot = Some(ruler.large_answers.acquire(tenant_name, None).await?);
         rows = rows::of_kinds(table, tenant_name, kinds);
     }
     // Silences are compiled only if they are matched.

@@ -13,8 +13,8 @@ use quorate_cluster::groups::{GroupClient, Replicas};
 use quorate_cluster::{CurrentView, Peers};
 use quorate_proto::DEFAULT_TENANT;
 use quorate_ruler_api::{AlertDiagnoser, RulerRequest};
-use quorate_runtime::Clock;
-use tokio::sync::{Semaphore, mpsc};
+use quorate_runtime::{Bound, Clock, FairQueue, QueueOptions, Reserve};
+use tokio::sync::mpsc;
 
 use crate::backend::{LocalReplica, Notifier};
 use crate::counts::CountsCache;
@@ -25,8 +25,12 @@ use crate::metrics::RulerMetrics;
 
 /// The most changes that wait for the leader's loop.
 const MAX_CALLS: usize = 256;
-/// The most large responses that are built at a time.
-const MAX_LARGE_ANSWERS: usize = 2;
+/// The large responses that are being built.
+const LARGE_ANSWERS: QueueOptions = QueueOptions {
+    max_running: Bound::fixed(2),
+    max_waiting_per_tenant: Bound::fixed(256),
+    ..QueueOptions::new("alert_lists", "large lists of rules and alerts")
+};
 
 /// Settings and bounds.
 #[derive(Debug, Clone)]
@@ -76,7 +80,9 @@ pub struct Ruler {
     pub(crate) dashboard_inbox: Mutex<Option<mpsc::Sender<DashboardCall>>>,
     /// The notifications that this node is sending, by tenant and id.
     pub(crate) sending: Mutex<HashSet<(Arc<str>, String)>>,
-    pub(crate) large_answers: Semaphore,
+    /// It needs no limit on waiting evaluations, because a rule group has at most one.
+    pub(crate) evaluations: FairQueue,
+    pub(crate) large_answers: FairQueue,
     pub(crate) counts: CountsCache,
     pub(crate) notifier: Arc<dyn Notifier>,
     pub(crate) diagnoses: Diagnoses,
@@ -95,6 +101,11 @@ impl Ruler {
     ) -> Ruler {
         let (calls, inbox) = mpsc::channel(MAX_CALLS);
         Ruler {
+            evaluations: FairQueue::new(QueueOptions {
+                max_running: Bound::set_by("alerting.max_concurrent", options.max_concurrent),
+                reserve: Reserve::OnePerTenant,
+                ..QueueOptions::new("rule_evaluations", "evaluations of rules")
+            }),
             notifier: Arc::new(quorate_notifier::NetworkNotifier::new(options.folder.clone())),
             client: GroupClient::new(RULES_TABLE.group, &replicas, peers, view.clone()),
             replicas,
@@ -106,7 +117,7 @@ impl Ruler {
             inbox: Mutex::new(Some(inbox)),
             dashboard_inbox: Mutex::default(),
             sending: Mutex::default(),
-            large_answers: Semaphore::new(MAX_LARGE_ANSWERS),
+            large_answers: FairQueue::new(LARGE_ANSWERS),
             counts: CountsCache::default(),
             diagnoses: Diagnoses::default(),
             metrics: RulerMetrics::default(),
@@ -117,6 +128,11 @@ impl Ruler {
     /// the ruler to look up alerts.
     pub fn diagnose_with(&self, diagnoser: Weak<dyn AlertDiagnoser>) {
         self.diagnoses.set_diagnoser(diagnoser);
+    }
+
+    /// Its queues, for metrics.
+    pub fn queues(&self) -> [&FairQueue; 2] {
+        [&self.evaluations, &self.large_answers]
     }
 
     /// Its metrics.

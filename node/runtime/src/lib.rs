@@ -1,16 +1,16 @@
-//! What the tasks of a node need from the process: the clock, timers, and ways to do long work, such as
-//! decompression, without blocking other tasks.
+//! What the tasks of a node need from the process: the clock, timers, a fair queue for tenants, and ways to do long
+//! work, such as decompression, without blocking other tasks.
 
 mod clock;
+mod fair_queue;
 mod priority;
 mod rounds;
-mod turns;
 mod unpack;
 mod worker;
 
 pub use clock::{Clock, SystemClock};
+pub use fair_queue::{Bound, FairQueue, Permit, QueueError, QueueOptions, QueueStats, Reserve};
 pub use priority::{at_low_priority, lower_priority, off_worker_at_low_priority};
 pub use rounds::{next_round, round_time, unix_time, until_multiple};
-pub use turns::TenantTurns;
 pub use unpack::{Encoding, LARGE_BODY_BYTES, MemoryAccount, UnpackError};
 pub use worker::off_worker;

@@ -59,7 +59,7 @@ impl Features {
             ownership,
             peers: groups.peers.clone(),
             write: paths.write.clone(),
-            query: Arc::new(paths.queries.unobserved()),
+            query: Arc::new(paths.queries.internal()),
             traces: traces.clone(),
         };
 
@@ -67,7 +67,12 @@ impl Features {
         own_spans::start(&context);
         let scraping = quorate_scrape_service::start(&context);
         let ruler = start_ruler(&context, groups, paths, &scraping, cells.http_scheme);
-        let diagnoser = Arc::new(Diagnoser::new(&context, ruler.clone()));
+        // Clients choose what an analysis reads, so it counts as their tenant's queries.
+        let analysis = Context {
+            query: Arc::new(paths.queries.unobserved()),
+            ..context.clone()
+        };
+        let diagnoser = Arc::new(Diagnoser::new(&analysis, ruler.clone()));
         ruler.diagnose_with(Arc::<Diagnoser>::downgrade(&diagnoser));
         start_operator(&context, &scraping, &ruler);
         let cleaner = quorate_clean_service::start(&context);
@@ -86,10 +91,16 @@ impl Features {
             restart: crate::server::restart,
         };
         let analyzer = Arc::new(Analyzer {
-            explainer: quorate_analysis::Explainer::new(&context),
+            explainer: quorate_analysis::Explainer::new(&analysis),
             diagnoser,
-            adviser: super::advice::start(&context, paths, cells),
+            adviser: super::advice::start(&analysis, paths, cells),
         });
+        let dashboards = Arc::new(Dashboards::new(
+            ruler.clone(),
+            groups.audit(),
+            groups.gate.clone(),
+        ));
+        metrics.observe_queues(dashboards.queues());
         Features {
             analyzer,
             backups: quorate_backup::start(&context, groups.for_backups()),
@@ -97,11 +108,7 @@ impl Features {
             scraping,
             cleaner,
             pushgateway,
-            dashboards: Arc::new(Dashboards::new(
-                ruler.clone(),
-                groups.audit(),
-                groups.gate.clone(),
-            )),
+            dashboards,
             user_ruler: Arc::new(ReadOnlyCopies::new(ruler.clone(), &config.operator)),
             ruler,
             traces,
@@ -126,6 +133,8 @@ fn start_traces(
         gate: groups.gate.clone(),
         memory: groups.memory.clone(),
         query_memory: paths.reader.memory().clone(),
+        router: paths.reader.router().fork(),
+        max_waiting_per_tenant: settings::max_waiting_per_tenant(config),
         documents: groups.documents(),
         audit: groups.audit(),
         write: paths.write.clone(),
@@ -154,6 +163,7 @@ fn start_ruler(
     context
         .metrics
         .register(|registry| ruler.metrics().register(registry));
+    context.metrics.observe_queues(ruler.queues());
     let (queries, write) = (Arc::new(paths.queries.clone()), context.write.clone());
     context
         .tasks

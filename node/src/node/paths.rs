@@ -54,6 +54,8 @@ impl Paths {
         tasks.essential("availability", availability.clone().run(reader.indexes().clone()));
         let queries = Queries::new(reader.clone(), settings::query_limits(config, memory.bytes()));
         metrics.register(|registry| queries.register(registry));
+        metrics.observe_queues(reader.all_queues());
+        metrics.observe_queues([&*quorate_api::parsing::QUEUE]);
         Paths {
             write: Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone())),
             admin: Arc::new(Admin::new(

@@ -78,7 +78,10 @@ const SECTIONS: &[(&str, &[&str])] = &[
         ],
     ),
     ("Limits", &["limit", "tenant_", "max_"]),
-    ("Queries", &["queries", "query_", "read_", "replica_reads"]),
+    (
+        "Queries",
+        &["queries", "query_", "queue_", "read_", "replica_reads"],
+    ),
     ("Links between nodes", &["link_"]),
     ("Raft groups", &["group_", "format_level", "erased_"]),
     (

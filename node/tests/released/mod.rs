@@ -139,6 +139,9 @@ async fn what_a_release_stored_is_answered_alike() {
                 if !features::is_recorded(&release) {
                     refuses_what_needs_level_6(&cluster);
                 }
+                for limit in ["max_concurrent_queries=100", "max_query_range=100y"] {
+                    assert_needs_finalize(&cluster, &format!("limits set {limit}"));
+                }
                 let endpoint = cluster.grpc(0).to_string();
                 let finalized = quorate()
                     .args(["cluster", "finalize", "--endpoint", &endpoint])

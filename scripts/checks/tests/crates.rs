@@ -41,7 +41,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("notifier", &["series", "alerting", "outgoing"]),
     ("client", &["proto", "ring", "outgoing"]),
     ("tsdb-chunks", &["proto", "series"]),
-    ("runtime", &[]),
+    ("runtime", &["fault"]),
     ("api", &["series", "proto", "ingest", "query", "runtime"]),
     ("ruler-api", &["alerting", "api", "proto", "series"]),
     ("records-api", &["api", "ingest", "proto", "search", "span"]),
@@ -80,7 +80,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("config", &["yaml", "series", "ingest", "query", "api"]),
     ("backup-store", &["config", "fault", "outgoing"]),
     ("ruler-files", &["alerting", "config", "query", "ruler-api"]),
-    ("metrics", &["api", "config"]),
+    ("metrics", &["api", "config", "runtime"]),
     (
         "intake",
         &[
@@ -268,6 +268,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "read",
         &[
+            "backoff",
             "statistics",
             "series",
             "proto",

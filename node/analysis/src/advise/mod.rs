@@ -12,11 +12,9 @@ mod sources;
 mod unused;
 
 use std::cmp::Reverse;
-use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use quorate_analysis_api::advise::{AdviseParams, Report};
 use quorate_api::{ApiError, Caller, LimitsInForce, RETENTION};
 use quorate_backend::Apis;
@@ -25,7 +23,7 @@ use quorate_context::Context;
 use quorate_proto::ErrorCode;
 use quorate_query::parse::format_duration;
 use quorate_read::Usage;
-use tokio::sync::Semaphore;
+use quorate_runtime::{Bound, FairQueue, QueueOptions};
 
 use inquiry::Inquiry;
 use observed::Observed;
@@ -33,8 +31,13 @@ use observer::Observer;
 use rules::Rules;
 use sources::Sources;
 
-/// Reports that a node works on at once. Others wait.
-const MAX_CONCURRENT: usize = 2;
+/// A tenant gets one of the two slots, so that its flood leaves the other free.
+const QUEUE: QueueOptions = QueueOptions {
+    max_running: Bound::fixed(2),
+    max_running_per_tenant: Bound::fixed(1),
+    max_waiting_per_tenant: Bound::fixed(1),
+    ..QueueOptions::new("advice", "requests for advice")
+};
 /// How long a report waits for this node to store its latest reads. Most advice does without them.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Only this many of a tenant's metrics are considered, those with the most series.
@@ -45,28 +48,7 @@ pub struct Adviser {
     context: Context,
     apis: Arc<OnceLock<Apis>>,
     observer: Arc<Observer>,
-    running: Semaphore,
-    /// The tenants that run or wait. Each has one place, so that none can fill the queue.
-    tenants: Mutex<HashSet<Arc<str>>>,
-}
-
-/// A tenant's place among those that run or wait.
-struct Place<'a>(&'a Mutex<HashSet<Arc<str>>>, Arc<str>);
-
-impl<'a> Place<'a> {
-    fn take(tenants: &'a Mutex<HashSet<Arc<str>>>, tenant: &Arc<str>) -> Result<Place<'a>, ApiError> {
-        if !tenants.lock().insert(tenant.clone()) {
-            let what = "this node is already working on advice for this tenant; retry";
-            return Err(ApiError::new(ErrorCode::Overloaded, what));
-        }
-        Ok(Place(tenants, tenant.clone()))
-    }
-}
-
-impl Drop for Place<'_> {
-    fn drop(&mut self) {
-        self.0.lock().remove(&self.1);
-    }
+    queue: FairQueue,
 }
 
 impl Adviser {
@@ -77,12 +59,13 @@ impl Adviser {
         binding: Arc<Binding>,
         apis: Arc<OnceLock<Apis>>,
     ) -> Adviser {
+        let queue = FairQueue::new(QUEUE);
+        context.metrics.observe_queues([&queue]);
         Adviser {
             context: context.clone(),
             apis,
             observer: Observer::start(context, usage, binding),
-            running: Semaphore::new(MAX_CONCURRENT),
-            tenants: Mutex::default(),
+            queue,
         }
     }
 
@@ -92,12 +75,10 @@ impl Adviser {
         params.check()?;
         let starting = || ApiError::new(ErrorCode::Starting, "this node is still starting; retry");
         let apis = self.apis.get().ok_or_else(starting)?;
-        let _place = Place::take(&self.tenants, &caller.tenant)?;
-        let permit = tokio::time::timeout_at(caller.deadline.into(), self.running.acquire()).await;
-        let _permit = permit.map_err(|_| {
-            let what = format!("this node is already working on advice for {MAX_CONCURRENT} tenants; retry");
-            ApiError::new(ErrorCode::Overloaded, what)
-        })?;
+        let _slot = self
+            .queue
+            .acquire(&caller.tenant, Some(caller.deadline.into()))
+            .await?;
         // The report must arrive before the caller gives up, even if a part of it times out.
         caller.deadline -= caller.deadline.saturating_duration_since(Instant::now()) / 5;
 
@@ -235,16 +216,5 @@ mod tests {
             action: String::new(),
         });
         assert!(conclude(partial, lost(), true).is_ok());
-    }
-
-    #[test]
-    fn a_tenant_has_one_place() {
-        let (tenants, one, other) = (Mutex::default(), Arc::from("one"), Arc::from("other"));
-        let place = Place::take(&tenants, &one).unwrap();
-        let refused = Place::take(&tenants, &one).err().map(|error| error.code);
-        assert_eq!(refused, Some(ErrorCode::Overloaded));
-        assert!(Place::take(&tenants, &other).is_ok());
-        drop(place);
-        assert!(Place::take(&tenants, &one).is_ok());
     }
 }

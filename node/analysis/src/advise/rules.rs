@@ -33,7 +33,7 @@ impl Rules {
         let RulerResponse::Rules(groups) = asked.await? else {
             return Err(ApiError::new(ErrorCode::Internal, "the ruler sent no rules"));
         };
-        let (all, reads) = parsing::parse(groups.is_empty(), move || {
+        let (all, reads) = parsing::parse_admitted(groups.is_empty(), move || {
             let all = parse(groups)?;
             let reads = all.iter().flat_map(ParsedRule::reads).collect();
             Ok((all, reads))

@@ -72,17 +72,19 @@ struct Choice {
 
 impl Sought {
     /// Reads an alert's name, or a selector over its labels.
-    pub(super) async fn parse(text: String) -> Result<Sought, ApiError> {
+    pub(super) async fn parse(tenant: &str, text: String) -> Result<Sought, ApiError> {
         if !text.contains('{') {
             return Ok(Sought::Matching(vec![matcher(MatchOp::Eq, ALERT_NAME, &text)]));
         }
-        let sets = parsing::parse_matches(vec![text]).await.map_err(|error| {
-            let message = format!(
-                "the alert is neither a name nor a selector such as DiskFull{{job=\"db\"}}: {}",
-                error.message
-            );
-            ApiError::new(error.code, message)
-        })?;
+        let sets = parsing::parse_matches(tenant, vec![text])
+            .await
+            .map_err(|error| {
+                let message = format!(
+                    "the alert is neither a name nor a selector such as DiskFull{{job=\"db\"}}: {}",
+                    error.message
+                );
+                ApiError::new(error.code, message)
+            })?;
         let rename = |old: Matcher| match (old.name(), old.op()) {
             (NAME, MatchOp::Eq) => matcher(MatchOp::Eq, ALERT_NAME, old.value()),
             _ => old,

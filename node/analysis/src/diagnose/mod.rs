@@ -19,7 +19,6 @@ mod subject;
 mod summary;
 #[cfg(test)]
 mod tests;
-mod turns;
 mod unusable;
 
 use std::sync::Arc;
@@ -32,7 +31,7 @@ use quorate_proto::ErrorCode;
 use quorate_query::ast::ValueType;
 use quorate_query::{Features, check_height, parse_with};
 use quorate_ruler_api::{AlertDiagnoser, RulerApi};
-use quorate_runtime::Clock;
+use quorate_runtime::{Bound, Clock, FairQueue, QueueOptions};
 use quorate_series::{Labels, MatchOp, Matcher};
 
 use alert::Sought;
@@ -42,7 +41,6 @@ use request::Request;
 use scan::{ScanLimits, Selection};
 use score::Scorer;
 use subject::{DEFAULT_INTERVAL_MS, Wanted};
-use turns::Turns;
 
 /// The most series that one diagnosis compares.
 const MAX_SERIES: usize = 250_000;
@@ -54,6 +52,13 @@ const MAX_REACH_DAYS: i64 = 7;
 const MAX_SELECTORS: usize = 16;
 /// How far the clock of a client may be ahead.
 const MAX_AHEAD_MS: i64 = 60_000;
+/// A tenant gets one of the two slots, so that its flood leaves the other free.
+const QUEUE: QueueOptions = QueueOptions {
+    max_running: Bound::fixed(2),
+    max_running_per_tenant: Bound::fixed(1),
+    max_waiting_per_tenant: Bound::fixed(15),
+    ..QueueOptions::new("diagnoses", "diagnoses")
+};
 
 /// Finds what changed with an alert.
 pub struct Diagnoser {
@@ -63,7 +68,7 @@ pub struct Diagnoser {
     features: Features,
     lookback_ms: i64,
     limits: ScanLimits,
-    turns: Turns,
+    queue: FairQueue,
 }
 
 /// What a diagnosis is about, once its text is read.
@@ -94,6 +99,8 @@ impl Diagnoser {
             &context.config.read,
             std::thread::available_parallelism().map_or(1, usize::from),
         );
+        let queue = FairQueue::new(QUEUE);
+        context.metrics.observe_queues([&queue]);
         Diagnoser {
             query: context.query.clone(),
             ruler,
@@ -107,7 +114,7 @@ impl Diagnoser {
                     .min(read.max_threads_per_query as usize)
                     .clamp(1, MAX_THREADS),
             },
-            turns: Turns::new(),
+            queue,
         }
     }
 
@@ -123,13 +130,14 @@ impl Diagnoser {
             read,
         } = params;
         let topic = match subject {
-            Subject::Alert(text) => Topic::Alert(Sought::parse(text).await?),
-            Subject::Query { query, time_ms } => {
-                Topic::Expression(self.quantities(query).await?, self.checked_time(time_ms)?)
-            }
+            Subject::Alert(text) => Topic::Alert(Sought::parse(&caller.tenant, text).await?),
+            Subject::Query { query, time_ms } => Topic::Expression(
+                self.quantities(&caller.tenant, query).await?,
+                self.checked_time(time_ms)?,
+            ),
             Subject::Time(time_ms) => Topic::Time(self.checked_time(time_ms)?),
         };
-        self.run_in_turn(
+        self.run_queued(
             caller,
             topic,
             Options {
@@ -143,25 +151,17 @@ impl Diagnoser {
         .await
     }
 
-    async fn run_in_turn(
-        &self,
-        caller: Caller,
-        topic: Topic,
-        params: Options,
-    ) -> Result<Diagnosis, ApiError> {
-        let deadline = caller.deadline;
-        let work = async {
-            let _turn = self.turns.take(&caller.tenant).await?;
-            self.run(caller, topic, params).await
-        };
-        tokio::time::timeout_at(deadline.into(), work).await.unwrap_or_else(|_| {
+    async fn run_queued(&self, caller: Caller, topic: Topic, params: Options) -> Result<Diagnosis, ApiError> {
+        let deadline = caller.deadline.into();
+        let _slot = self.queue.acquire(&caller.tenant, Some(deadline)).await?;
+        tokio::time::timeout_at(deadline, self.run(caller, topic, params)).await.unwrap_or_else(|_| {
             let message = "the diagnosis timed out; compare fewer series with match[], or a shorter range with before and after";
             Err(ApiError::new(ErrorCode::Timeout, message))
         })
     }
 
     async fn run(&self, caller: Caller, topic: Topic, params: Options) -> Result<Diagnosis, ApiError> {
-        let sets = candidate_sets(params.matches).await?;
+        let sets = candidate_sets(&caller.tenant, params.matches).await?;
         let request = Request {
             query: self.query.clone(),
             caller,
@@ -226,7 +226,7 @@ impl Diagnoser {
             Topic::Alert(sought) => {
                 let alert = alert::find(request, &*self.ruler, sought, warnings).await?;
                 let quantities = match alert.expr {
-                    Some(expr) => self.quantities(expr).await?,
+                    Some(expr) => self.quantities(&request.caller.tenant, expr).await?,
                     None => Vec::new(),
                 };
                 (
@@ -243,9 +243,9 @@ impl Diagnoser {
         })
     }
 
-    async fn quantities(&self, query: String) -> Result<Vec<Quantity>, ApiError> {
+    async fn quantities(&self, tenant: &str, query: String) -> Result<Vec<Quantity>, ApiError> {
         let features = self.features;
-        parsing::parse(parsing::is_quick(&query), move || {
+        parsing::parse(tenant, parsing::is_quick(&query), move || {
             let invalid = |why: String| bad(format!("invalid parameter \"query\": {why}"));
             let expr = parse_with(&query, features).map_err(|error| invalid(error.to_string()))?;
             check_height(&expr).map_err(|error| invalid(error.to_string()))?;
@@ -277,7 +277,7 @@ impl AlertDiagnoser for Diagnoser {
                 ..Options::default()
             };
             let diagnosis = self
-                .run_in_turn(caller, Topic::Alert(Sought::Notified(labels)), params)
+                .run_queued(caller, Topic::Alert(Sought::Notified(labels)), params)
                 .await?;
             Ok(summary::summary(&diagnosis))
         })
@@ -314,7 +314,7 @@ fn check(params: &DiagnoseParams) -> Result<(), ApiError> {
     Ok(())
 }
 
-async fn candidate_sets(matches: Vec<String>) -> Result<Vec<Vec<Matcher>>, ApiError> {
+async fn candidate_sets(tenant: &str, matches: Vec<String>) -> Result<Vec<Vec<Matcher>>, ApiError> {
     if matches.is_empty() {
         return Ok(vec![vec![signal::matcher(MatchOp::Ne, meaning::NAME, "")]]);
     }
@@ -324,7 +324,7 @@ async fn candidate_sets(matches: Vec<String>) -> Result<Vec<Vec<Matcher>>, ApiEr
             format!("invalid parameter \"match[]\": {}", error.message),
         )
     };
-    parsing::parse_matches(matches).await.map_err(invalid)
+    parsing::parse_matches(tenant, matches).await.map_err(invalid)
 }
 
 /// The grid for a bare time: 160 samples before it, but at least ten minutes, and a quarter of that after it.

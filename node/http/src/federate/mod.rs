@@ -51,7 +51,7 @@ fn write(wanted: Wanted, families: Vec<Vec<u8>>, gzip: bool) -> Response {
 /// The newest sample of each series that has one within the lookback and is not stale.
 async fn latest(app: &App, request: Request) -> Result<Vec<Newest>, ApiError> {
     let (call, _) = query::read_call(app, request).await?;
-    let matchers = parse_matches(call.params.all("match[]")).await?;
+    let matchers = parse_matches(&call.caller.tenant, call.params.all("match[]")).await?;
     let now_ms = app.clock.now_ms();
     let lookback_ms = call.params.lookback_ms()?.unwrap_or(app.limits.lookback_ms);
     if matchers.is_empty() {

@@ -49,7 +49,7 @@ async fn answer(app: &App, request: Request) -> Result<Response, ApiError> {
     parts.method = http::Method::GET;
     let (call, _) = query::read_call(app, Request::from_parts(parts, Body::empty())).await?;
     let mut results = Vec::with_capacity(request.queries.len());
-    let matchers = matchers(&request.queries).await?;
+    let matchers = matchers(&call.caller.tenant, &request.queries).await?;
     for (query, matchers) in request.queries.iter().zip(matchers) {
         results.push(select(&call, query, matchers).await?);
     }
@@ -93,10 +93,10 @@ fn decode(bytes: &[u8], max_bytes: u64) -> Result<ReadRequest, ApiError> {
 }
 
 /// The matchers of each query, compiled where that may block.
-async fn matchers(queries: &[Query]) -> Result<Vec<Vec<Matcher>>, ApiError> {
+async fn matchers(tenant: &str, queries: &[Query]) -> Result<Vec<Vec<Matcher>>, ApiError> {
     let sets: Vec<Vec<LabelMatcher>> = queries.iter().map(|query| query.matchers.clone()).collect();
     let is_quick = sets.iter().flatten().all(|matcher| matcher.op < 2);
-    parsing::parse(is_quick, move || {
+    parsing::parse(tenant, is_quick, move || {
         let mut regex_bytes = 0;
         let mut compile = |sent: &LabelMatcher| {
             let matcher = matcher(sent)?;

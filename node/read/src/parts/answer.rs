@@ -9,6 +9,7 @@ use quorate_query::part::{PartAnswer, PartEnd, PartSeries, PartSpec};
 use quorate_query::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError};
 use quorate_query::value::{Abort, EvalError};
 use quorate_replica::ShardReplica;
+use quorate_runtime::Permit;
 use quorate_storage::SelectLimits;
 
 use super::{ParsedQuery, Part};
@@ -79,10 +80,12 @@ pub(crate) async fn here(
     session: &Session,
     source: ReplicaSource,
     part: &Arc<Part>,
+    slot: Permit,
 ) -> Result<Option<PartAnswer>, ApiError> {
     let part = part.clone();
     let _waiting = source.memory.cancel_on_drop();
     let answered = until(session.deadline, move |abort| {
+        let _slot = slot;
         let mut series = Vec::new();
         let mut room = part.room();
         let mut keep = |one: PartSeries| {

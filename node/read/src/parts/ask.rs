@@ -39,6 +39,7 @@ pub(crate) async fn at_node(
         query: part.query.text.clone(),
         features: features.into_iter().map(str::to_owned).collect(),
         version,
+        is_rule: session.is_rule,
         ..message::request(&part.spec)
     };
     let call = |mut client: PeerClient<_>, request| async move {

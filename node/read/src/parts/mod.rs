@@ -127,7 +127,7 @@ mod tests {
         let part = Part::new(
             query,
             spec,
-            memory.lease(Purpose::Received, std::time::Instant::now()),
+            memory.lease(Purpose::Received, "a", std::time::Instant::now()),
         );
         let mut broken = part.room();
         broken.take(8).unwrap();

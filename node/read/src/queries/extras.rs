@@ -85,7 +85,7 @@ async fn read(
     query: ExtrasQuery,
 ) -> Result<Answer<FoundExtras>, ApiError> {
     let deadline = queries.deadline(&caller);
-    let mut slot = queries.slot(deadline).await?;
+    let mut slot = queries.slot(&caller.tenant, deadline).await?;
     let level = queries.level(options);
     let session = Session::begin(
         queries.reader().indexes(),

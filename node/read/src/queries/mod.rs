@@ -20,11 +20,11 @@ use quorate_api::{
 };
 use quorate_cluster::View;
 use quorate_proto::ErrorCode;
+use quorate_query::parse::DurationContext;
 use quorate_query::value::{Abort, EvalError, EvalOptions, Evaluated, Value};
 use quorate_query::{Features, check_height, eval_instant, eval_range};
 use quorate_series::{Labels, MatchOp, Matcher, Metadata, Needs, SeriesExemplars};
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
 use tracing::{Instrument as _, info_span};
 
 use super::activity::{Activity, QuerySlot, aborted, eval_error, run_blocking};
@@ -34,6 +34,7 @@ use super::pinning::shards_of;
 use super::reader::Reader;
 use super::session::{Level, Session, ShardQuery};
 use super::source::ClusterSource;
+use super::tenant_limits::{TenantLimits, longest_range_ms};
 use super::usage::Usage;
 
 /// About what a listed series, name or value takes beyond its text.
@@ -52,8 +53,6 @@ pub struct QueryLimits {
     pub max_samples: u64,
     /// Most bytes one query may hold.
     pub max_memory_bytes: u64,
-    /// Most queries evaluated at a time; more wait, within their timeout.
-    pub max_concurrent: u32,
     /// Most threads that evaluate one query.
     pub max_threads: u32,
     /// How far back an instant selector looks, in ms.
@@ -89,9 +88,10 @@ impl QueryLimits {
 pub struct Queries {
     reader: Arc<Reader>,
     limits: QueryLimits,
-    running: Arc<Semaphore>,
+    /// Whether the reads are the node's own, which have their own queue and no limits of a tenant.
+    is_internal: bool,
     activity: Activity,
-    /// `None` for the node's own reads.
+    /// `None` if reads don't count as uses of a metric.
     usage: Option<Arc<Usage>>,
     cores: usize,
     /// `None` if the query cache is disabled.
@@ -101,11 +101,10 @@ pub struct Queries {
 impl Queries {
     /// Creates a query service over the replicas that `reader` reaches.
     pub fn new(reader: Arc<Reader>, limits: QueryLimits) -> Queries {
-        let running = Arc::new(Semaphore::new(limits.max_concurrent as usize));
         Queries {
             reader,
             limits,
-            running,
+            is_internal: false,
             activity: Activity::default(),
             usage: Some(Arc::default()),
             cores: std::thread::available_parallelism().map_or(1, usize::from),
@@ -113,11 +112,20 @@ impl Queries {
         }
     }
 
-    /// The same service for the node's own reads, which don't count as uses of a metric.
+    /// The same service for analyses, whose reads don't count as uses of a metric.
     pub fn unobserved(&self) -> Queries {
         Queries {
             usage: None,
             ..self.clone()
+        }
+    }
+
+    /// The same service for the node's own reads, such as those of scraping. No client can delay them, and a tenant's
+    /// limits don't apply.
+    pub fn internal(&self) -> Queries {
+        Queries {
+            is_internal: true,
+            ..self.unobserved()
         }
     }
 
@@ -162,26 +170,27 @@ impl Queries {
         caller.deadline.min(Instant::now() + self.limits.timeout)
     }
 
-    /// Waits for a slot among the concurrent queries.
-    pub(super) async fn slot(&self, deadline: Instant) -> Result<QuerySlot, ApiError> {
-        let _waiting = self.activity.wait();
-        let wait = deadline.saturating_duration_since(Instant::now());
-        let acquired = self
-            .running
-            .clone()
-            .acquire_owned()
-            .instrument(info_span!(target: OWN_SPANS, "wait for a slot"));
-        match tokio::time::timeout(wait, acquired).await {
-            Ok(Ok(permit)) => Ok(self.activity.begin(permit)),
-            Ok(Err(_)) => Err(ApiError::new(ErrorCode::ShuttingDown, "the node is stopping")),
-            Err(_) => Err(ApiError::new(
-                ErrorCode::Overloaded,
-                format!(
-                    "{} queries run already (read.max_concurrent); retry",
-                    self.limits.max_concurrent
-                ),
-            )),
+    fn tenant_limits(&self, tenant: &str) -> Result<TenantLimits, ApiError> {
+        if self.is_internal {
+            return Ok(TenantLimits::NONE);
         }
+        Ok(TenantLimits::of(&*self.reader.view()?, tenant))
+    }
+
+    /// Waits for a slot among the concurrent queries.
+    async fn slot(&self, tenant: &str, deadline: Instant) -> Result<QuerySlot, ApiError> {
+        let _waiting = self.activity.wait();
+        let queues = self.reader.queues();
+        let queue = if self.is_internal {
+            &queues.internal_queries
+        } else {
+            &queues.queries
+        };
+        let max_running = self.tenant_limits(tenant)?.max_running;
+        let permit = queue
+            .acquire_within(tenant, max_running, Some(deadline.into()))
+            .instrument(info_span!(target: OWN_SPANS, "wait for a slot"));
+        Ok(self.activity.begin(permit.await?))
     }
 
     /// Opens a session over the shards that any of the selectors can touch.
@@ -222,6 +231,7 @@ impl Queries {
         caller: Caller,
         query: String,
         read: ReadOptions,
+        steps: DurationContext,
         lookback_ms: Option<i64>,
         evaluate: impl FnOnce(&ParsedQuery, &ClusterSource, &EvalOptions<'_>) -> Result<Evaluated, EvalError>
         + Send
@@ -229,23 +239,30 @@ impl Queries {
     ) -> Result<Answer<Value>, ApiError> {
         let arrived = Instant::now();
         let features = self.limits.features;
-        let query = parsing::parse(parsing::is_quick(&query), move || {
+        let query = parsing::parse(&caller.tenant, parsing::is_quick(&query), move || {
             let query = ParsedQuery::parse(query, features)
                 .map_err(|e| ApiError::new(ErrorCode::BadData, e.to_string()))?;
             check_height(&query.expr).map_err(eval_error)?;
             Ok(Arc::new(query))
         })
         .await?;
+        // The usual lookback doesn't count, so that a range of exactly the limit is allowed.
+        let extra_lookback_ms = lookback_ms.map_or(0, |ms| ms.saturating_sub(self.limits.lookback_ms).max(0));
+        let range_ms = || longest_range_ms(&query.expr, steps, extra_lookback_ms);
+        self.tenant_limits(&caller.tenant)?.check_range(range_ms)?;
         if let Some(usage) = &self.usage {
             usage.note_expr(&caller.tenant, &query.expr);
         }
         let deadline = self.deadline(&caller);
         let waiting = Instant::now();
-        let mut slot = self.slot(deadline).await?;
+        let mut slot = self.slot(&caller.tenant, deadline).await?;
         let queued = waiting.elapsed();
         let session = self.session(&caller, read, &query.expr.reads(), deadline).await;
         let (view, session) = session.map_err(|e| slot.failed(e))?;
-        let memory = self.reader.memory().lease(Purpose::Query, deadline);
+        let memory = self
+            .reader
+            .memory()
+            .lease(Purpose::Query, &caller.tenant, deadline);
         let _waiting = memory.cancel_on_drop();
         let source = ClusterSource {
             memory,
@@ -307,7 +324,7 @@ impl Queries {
         length: fn(&T) -> usize,
         read: impl AsyncFn(&Reader, &Session, ShardQuery<'_>) -> Result<Vec<T>, ApiError> + Send + 'static,
     ) -> Result<Answer<Vec<T>>, ApiError> {
-        let mut sets = parsing::parse_matches(params.matches.clone()).await?;
+        let mut sets = parsing::parse_matches(&caller.tenant, params.matches.clone()).await?;
         if let Some(usage) = &self.usage {
             usage.note_listing(&caller.tenant, &sets);
         }
@@ -315,7 +332,7 @@ impl Queries {
             sets.push(vec![every_series()?]);
         }
         let deadline = self.deadline(&caller);
-        let mut slot = self.slot(deadline).await?;
+        let mut slot = self.slot(&caller.tenant, deadline).await?;
         let selectors: Vec<&[Matcher]> = sets.iter().map(Vec::as_slice).collect();
         let session = self.session(&caller, params.read, &selectors, deadline).await;
         let (view, session) = session.map_err(|e| slot.failed(e))?;
@@ -323,7 +340,7 @@ impl Queries {
         let (start_ms, end_ms) = (params.start_ms, params.end_ms);
         let most = params.max_results.unwrap_or(usize::MAX);
         let reads = session.clone();
-        let memory = reader.memory().lease(Purpose::Query, deadline);
+        let memory = reader.memory().lease(Purpose::Query, &caller.tenant, deadline);
         let (lease, _waiting) = (memory.clone(), memory.cancel_on_drop());
         let value = run_blocking(slot, deadline, move |abort| {
             let (mut found, mut bytes) = (BTreeSet::new(), 0);
@@ -384,9 +401,18 @@ impl QueryApi for Queries {
             lookback_ms,
             read,
         } = params;
-        self.evaluate(caller, query, read, lookback_ms, move |query, source, options| {
-            eval_instant(&query.expr, source, time_ms, options)
-        })
+        let steps = DurationContext {
+            step_ms: 0,
+            range_ms: 0,
+        };
+        self.evaluate(
+            caller,
+            query,
+            read,
+            steps,
+            lookback_ms,
+            move |query, source, options| eval_instant(&query.expr, source, time_ms, options),
+        )
         .boxed()
     }
 
@@ -405,20 +431,29 @@ impl QueryApi for Queries {
             .cache
             .clone()
             .filter(|_| !read.no_cache && !read.partial_response);
-        self.evaluate(caller, query, read, lookback_ms, move |query, source, options| {
-            let Some(cache) = cache else {
-                return eval_range(&query.expr, source, times, options);
-            };
-            let asked = Asked {
-                tenant: &source.session.tenant,
-                text: &query.text,
-                expr: &query.expr,
-                times,
-            };
-            let evaluated = cache.eval_range(asked, source, options);
-            source.reader.memory().budget().note_query_cache(cache.bytes());
-            evaluated
-        })
+        let range_ms = end_ms.saturating_sub(start_ms);
+        let steps = DurationContext { step_ms, range_ms };
+        self.evaluate(
+            caller,
+            query,
+            read,
+            steps,
+            lookback_ms,
+            move |query, source, options| {
+                let Some(cache) = cache else {
+                    return eval_range(&query.expr, source, times, options);
+                };
+                let asked = Asked {
+                    tenant: &source.session.tenant,
+                    text: &query.text,
+                    expr: &query.expr,
+                    times,
+                };
+                let evaluated = cache.eval_range(asked, source, options);
+                source.reader.memory().budget().note_query_cache(cache.bytes());
+                evaluated
+            },
+        )
         .boxed()
     }
 

@@ -12,6 +12,7 @@ use quorate_proto::ErrorCode;
 use quorate_query::SourceError;
 use quorate_query::source::{SampleColumns, SelectHints, SelectRequest, cursors_bytes};
 use quorate_query::value::{Abort, EvalError};
+use quorate_runtime::{Clock as _, SystemClock};
 use quorate_series::{Labels, Matcher};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -119,14 +120,25 @@ async fn begin(
     caller: &Caller,
     params: &RawParams,
 ) -> Result<(QuerySlot, Instant, ClusterSource), ApiError> {
+    // A read without an end asks for everything until now.
+    let range_ms = || {
+        params
+            .end_ms
+            .min(SystemClock.now_ms())
+            .saturating_sub(params.start_ms)
+    };
+    queries.tenant_limits(&caller.tenant)?.check_range(range_ms)?;
     let deadline = queries.deadline(caller);
-    let mut slot = queries.slot(deadline).await?;
+    let mut slot = queries.slot(&caller.tenant, deadline).await?;
     let sets: Vec<&[Matcher]> = params.matchers.iter().map(Vec::as_slice).collect();
     let session = queries.session(caller, params.read, &sets, deadline).await;
     let (view, session) = session.map_err(|e| slot.failed(e))?;
     let source = ClusterSource {
         reader: queries.reader().clone(),
-        memory: queries.reader().memory().lease(Purpose::Query, deadline),
+        memory: queries
+            .reader()
+            .memory()
+            .lease(Purpose::Query, &caller.tenant, deadline),
         session,
         view,
         runtime: Handle::current(),

@@ -11,8 +11,9 @@ use tokio::time::Instant;
 
 /// The node that a read is sent to.
 #[derive(Debug, Clone)]
-pub(crate) struct Target {
-    pub(crate) node: u64,
+pub struct Target {
+    /// Its id.
+    pub node: u64,
     responded: Arc<OnceLock<Instant>>,
 }
 

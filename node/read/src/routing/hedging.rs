@@ -16,11 +16,19 @@ const MIN_DELAY: Duration = Duration::from_millis(5);
 
 /// What a read asks for. The kinds take very different times, so each has its own percentile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ReadKind {
+pub enum ReadKind {
+    /// The series of a shard.
     Series,
+    /// A part of a query.
     Part,
+    /// Exemplars or metadata.
     Extras,
+    /// What has changed in a shard.
     Changes,
+    /// Traces, by their ids.
+    Trace,
+    /// A search of spans, or a list of their attributes.
+    Search,
 }
 
 #[derive(Debug, Default)]

@@ -1,4 +1,4 @@
-//! Chooses a replica for each read of a shard, goes on to the next when one fails, and hedges slow reads.
+//! Chooses a replica for each read of a shard or span group, goes on to the next when one fails, and hedges slow reads.
 
 mod attempt;
 mod hedging;
@@ -12,20 +12,24 @@ use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
 use quorate_api::ApiError;
+use quorate_backoff::Backoff;
 use quorate_proto::ErrorCode;
 use quorate_ring::balance::{BackoffOptions, Balancer, Pick, Strategy};
 use tokio::time::Instant;
 
 use attempt::Attempt;
-pub(super) use attempt::Target;
+pub use attempt::Target;
 use hedging::Hedging;
-pub(super) use hedging::ReadKind;
-pub(super) use holders::{Holders, is_preferred, serves};
+pub use hedging::ReadKind;
+pub use holders::Holders;
+pub(super) use holders::{is_preferred, serves};
 
 /// How long a read is retried while nodes disagree on where its shard is. They hear of a move at different times.
 const MOVE_SETTLES_WITHIN: Duration = Duration::from_secs(2);
-/// The pause between these retries.
-const MOVE_PAUSE: Duration = Duration::from_millis(25);
+/// How long a read is retried if the replicas ask the leader themselves, so that an election makes all of them fail.
+const ELECTION_ENDS_WITHIN: Duration = Duration::from_secs(3);
+/// The pauses between these retries.
+const RETRY: Backoff = Backoff::new(Duration::from_millis(25), Duration::from_millis(200));
 
 /// How the replica of a read is chosen among those that are there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,12 +40,15 @@ pub enum ReplicaPolicy {
     Balanced(Strategy),
 }
 
-/// A read of one shard.
+/// A read of one group.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Read {
-    pub(super) shard: u32,
-    pub(super) kind: ReadKind,
-    pub(super) deadline: Instant,
+pub struct GroupRead {
+    /// The id of the group.
+    pub group: u32,
+    /// What is read.
+    pub kind: ReadKind,
+    /// No replica is asked after it, except for the first.
+    pub deadline: Instant,
 }
 
 /// How the replicas failed when each was asked once.
@@ -52,20 +59,33 @@ struct Failures {
     lagging: bool,
     /// A node doesn't serve the shard according to its own view.
     moved: bool,
+    /// A node has no room for the read.
+    overloaded: bool,
 }
 
 impl Failures {
     fn note(&mut self, error: ApiError) {
         self.lagging |= error.code == ErrorCode::TooStale;
         self.moved |= error.code == ErrorCode::StaleRing;
+        self.overloaded |= error.code == ErrorCode::Overloaded;
         self.first.get_or_insert(error);
+    }
+
+    /// Until when all replicas are asked again, for a read that began at `began` and first failed at `failed`.
+    fn retry_until(&self, kind: ReadKind, began: Instant, failed: Instant) -> Option<Instant> {
+        if self.moved {
+            return Some(failed + MOVE_SETTLES_WITHIN);
+        }
+        // The read index of a shard is known before its replicas are asked.
+        let needs_leader = matches!(kind, ReadKind::Trace | ReadKind::Search);
+        (needs_leader && !self.overloaded).then_some(began + ELECTION_ENDS_WITHIN)
     }
 }
 
 /// Sends the reads of one node to replicas.
-pub(super) struct Router {
+pub struct Router {
     own: u64,
-    local_first: bool,
+    policy: ReplicaPolicy,
     balancer: Mutex<Balancer<u64>>,
     /// `None` if reads aren't hedged.
     hedging: Option<Mutex<Hedging>>,
@@ -82,12 +102,22 @@ impl Router {
         };
         Router {
             own,
-            local_first: policy == ReplicaPolicy::LocalFirst,
+            policy,
             balancer: Mutex::new(Balancer::with_strategy(strategy, BackoffOptions::default(), seed)),
             hedging: hedge.then(Mutex::default),
             hedges: Counter::default(),
             hedges_won: Counter::default(),
             started: Instant::now(),
+        }
+    }
+
+    /// A router with the same settings and metrics, for another kind of group. It measures the nodes by itself, so that
+    /// a slow search doesn't make a node look slow for samples.
+    pub fn fork(&self) -> Router {
+        Router {
+            hedges: self.hedges.clone(),
+            hedges_won: self.hedges_won.clone(),
+            ..Router::new(self.own, self.policy, self.hedging.is_some(), rand::random())
         }
     }
 
@@ -105,10 +135,10 @@ impl Router {
     }
 
     /// Reads at one replica after the other until one answers. `holders` returns the current ones. All are tried again
-    /// if the shard has moved meanwhile, or if one lags and `may_catch_up` says that it's worth it.
-    pub(super) async fn read<T, F, C>(
+    /// if the group has moved meanwhile, if it may be electing a leader, or if one lags and `may_catch_up` says that it's worth it.
+    pub async fn read<T, F, C>(
         &self,
-        read: Read,
+        read: GroupRead,
         holders: impl Fn() -> Result<Holders, ApiError>,
         may_catch_up: impl Fn() -> C,
         read_at: impl Fn(Target) -> F,
@@ -117,7 +147,7 @@ impl Router {
         F: Future<Output = Result<T, ApiError>>,
         C: Future<Output = bool>,
     {
-        let mut settled_at = None;
+        let (began, mut first_failure, mut retries) = (Instant::now(), None, RETRY.retries());
         loop {
             let asked = holders()?;
             let mut failures = Failures::default();
@@ -130,21 +160,21 @@ impl Router {
             if holders()? != asked || (failures.lagging && may_catch_up().await) {
                 continue;
             }
-            let now = Instant::now();
-            let until = *settled_at.get_or_insert(now + MOVE_SETTLES_WITHIN);
-            if !failures.moved || now + MOVE_PAUSE >= until.min(read.deadline) {
-                let none = || format!("shard {} has no replica to read", read.shard);
+            let (now, pause) = (Instant::now(), retries.next_pause());
+            let until = failures.retry_until(read.kind, began, *first_failure.get_or_insert(now));
+            if until.is_none_or(|until| now + pause >= until.min(read.deadline)) {
+                let none = || format!("no replica of group {} can be reached; retry", read.group);
                 let none = || ApiError::new(ErrorCode::TooStale, none());
                 return Err(failures.first.unwrap_or_else(none));
             }
-            tokio::time::sleep(MOVE_PAUSE).await;
+            tokio::time::sleep(pause).await;
         }
     }
 
     /// Asks each replica once. `None` if all failed in a way that a retry may mend.
     async fn try_each<T, F: Future<Output = Result<T, ApiError>>>(
         &self,
-        read: Read,
+        read: GroupRead,
         mut left: Holders,
         failures: &mut Failures,
         read_at: &impl Fn(Target) -> F,
@@ -171,11 +201,8 @@ impl Router {
 
     /// Takes the next node to ask out of `left`.
     fn next(&self, left: &mut Holders) -> Option<(u64, Option<Pick<u64>>)> {
-        let nodes = match left.preferred.is_empty() {
-            true => &left.fallback,
-            false => &left.preferred,
-        };
-        let (node, pick) = match self.local_first && nodes.contains(&self.own) {
+        let nodes = left.best();
+        let (node, pick) = match self.policy == ReplicaPolicy::LocalFirst && nodes.contains(&self.own) {
             true => (self.own, None),
             false => {
                 let pick = self.pick(left, |node| nodes.contains(node))?;

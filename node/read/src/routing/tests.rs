@@ -55,8 +55,8 @@ async fn read<F: Future<Output = Result<u64, ApiError>>>(
     holders: impl Fn() -> Holders,
     read_at: impl Fn(Target) -> F,
 ) -> Result<u64, ErrorCode> {
-    let read = Read {
-        shard: 1,
+    let read = GroupRead {
+        group: 1,
         kind: ReadKind::Series,
         deadline: Instant::now() + Duration::from_secs(30),
     };
@@ -108,6 +108,45 @@ async fn draining_nodes_and_leaving_replicas_are_asked_last() {
     };
     members.nodes.insert(OWN, draining);
     assert_eq!(asked(holders(&group, &members)).await, [2, 3, OWN, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn distant_nodes_are_asked_after_the_others_and_before_damaged_replicas() {
+    let leaving = replicas(&[4]);
+    let group = moving(&[1, 2, 3], MoveStep::Switching { leaving });
+    let holders = holders(&group, &Members::default()).demote(|node| node == 2, |node| node == 1);
+    assert_eq!(asked(holders).await, [3, 4, 2, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_of_spans_outlasts_an_election_but_a_full_queue_refuses_it_at_once() {
+    let router = Router::new(OWN, ROUND_ROBIN, true, 1).fork();
+    let search = async |code, failing_ms| {
+        let began = Instant::now();
+        let read = GroupRead {
+            group: 131_072,
+            kind: ReadKind::Search,
+            deadline: began + Duration::from_secs(30),
+        };
+        let read_at = |_| {
+            ready(if began.elapsed() < ms(failing_ms) {
+                failed(code)
+            } else {
+                Ok(())
+            })
+        };
+        let found = router
+            .read(read, || Ok(on(&[1, 2])), || ready(false), read_at)
+            .await;
+        (found.map_err(|error| error.code), began.elapsed())
+    };
+    assert_eq!(search(ErrorCode::NoLeader, 2_500).await.0, Ok(()));
+    let (found, took) = search(ErrorCode::NoLeader, 10_000).await;
+    assert!(found == Err(ErrorCode::NoLeader) && took <= ELECTION_ENDS_WITHIN);
+    assert_eq!(
+        search(ErrorCode::Overloaded, 1).await,
+        (Err(ErrorCode::Overloaded), ms(0))
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -44,9 +44,11 @@ async fn serve(
         return Ok(());
     };
     let spec = message::spec(&request, features);
-    let slot = reader.part_slot(deadline).await?;
+    let slot = reader
+        .part_slot(&request.tenant, request.is_rule, deadline)
+        .await?;
     let text = std::mem::take(&mut request.query);
-    let query = parsing::parse(parsing::is_quick(&text), move || {
+    let query = parsing::parse_admitted(parsing::is_quick(&text), move || {
         ParsedQuery::parse(text, features).map_err(|e| ApiError::new(ErrorCode::BadData, e.to_string()))
     })
     .await?;

@@ -68,7 +68,7 @@ async fn serve(
             limits: reader.limits(),
         };
         let (selected, read) = local::select(&replica, reader.freshness(), level, node, selection)?;
-        let memory = reader.memory().lease(Purpose::Part, deadline);
+        let memory = reader.memory().lease(Purpose::Part, &request.tenant, deadline);
         memory.grow_to((selected.len() * CURSOR_BYTES) as u64)?;
         let mut packer = Packer::default();
         let mut message = ReadShardResponse::default();

@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use quorate_api::ApiError;
-use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use super::Leadership;
@@ -28,8 +27,6 @@ pub(super) struct Evaluations {
     pub(super) series: AlertSeries,
     /// Samples of `ALERTS` that wait until the backlog is empty.
     pub(super) deferred: Vec<(Vec<Sample>, Problem)>,
-    /// The permit for one evaluation, which no other tenant can take.
-    pub(super) own_turn: Arc<Semaphore>,
     /// What the alerts of each rule take, and the sum.
     pub(super) bytes: HashMap<(GroupName, u32), usize>,
     pub(super) active_bytes: usize,
@@ -45,7 +42,6 @@ impl Evaluations {
             budget: AlertBudget::new(leadership.ruler.options.max_alerts_bytes),
             series: leadership.evaluator.alert_series(tenant),
             deferred: Vec::new(),
-            own_turn: Arc::new(Semaphore::new(1)),
             bytes: HashMap::new(),
             active_bytes: 0,
             are_metrics_old: true,

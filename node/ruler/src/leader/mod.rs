@@ -50,8 +50,6 @@ struct Leadership {
     term: u64,
     evaluator: Evaluator,
     committer: Committer,
-    /// Permits for evaluations beyond the one that each tenant can always run.
-    turns: Arc<Semaphore>,
     /// Groups that may have crashed a process are evaluated one at a time, so that the innocent ones are cleared.
     suspects: Arc<Semaphore>,
     /// Becomes true once the previous leader can't be sending any more.
@@ -85,7 +83,6 @@ pub(crate) async fn lead(
         term,
         evaluator,
         committer,
-        turns: Arc::new(Semaphore::new(ruler.options.max_concurrent)),
         suspects: Arc::new(Semaphore::new(1)),
         handed_over: watch::channel(mutant!("no_wait_for_old_leader")).0,
     });

@@ -201,14 +201,12 @@ impl Worker {
                 budget: self.evaluations.budget.clone(),
                 series: self.evaluations.series.clone(),
             };
-            let (leadership, own_turn) = (self.leadership.clone(), self.evaluations.own_turn.clone());
+            let leadership = self.leadership.clone();
             self.evaluations.running.spawn(async move {
-                let _turn = tokio::select! {
-                    biased;
-                    turn = own_turn.acquire() => turn,
-                    turn = leadership.turns.acquire() => turn,
+                let result = match leadership.ruler.evaluations.acquire(&scope.tenant, None).await {
+                    Ok(_slot) => leadership.evaluator.run(&scope, &mut jobs).await,
+                    Err(error) => Err(error.into()),
                 };
-                let result = leadership.evaluator.run(&scope, &mut jobs).await;
                 drop(suspect);
                 Evaluated { jobs, result }
             });

@@ -15,7 +15,6 @@ use quorate_series::{Labels, SampleColumns};
 
 use super::store::Store;
 use crate::diagnose::scan::ScanLimits;
-use crate::diagnose::turns::Turns;
 use crate::diagnose::{Diagnoser, MAX_SERIES};
 
 pub(super) const ONSET_MS: i64 = 1_800_000_000_000;
@@ -218,7 +217,7 @@ impl World {
                 max_samples: self.max_samples,
                 threads: 2,
             },
-            turns: Turns::new(),
+            queue: quorate_runtime::FairQueue::new(crate::diagnose::QUEUE),
         }
     }
 

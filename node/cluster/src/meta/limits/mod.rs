@@ -13,7 +13,8 @@
 use std::collections::BTreeMap;
 
 use quorate_api::limits::{
-    MAX_LABEL_NAME_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_SAMPLES_PER_SECOND, MAX_SERIES,
+    MAX_CONCURRENT_QUERIES, MAX_LABEL_NAME_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_QUERY_RANGE,
+    MAX_SAMPLES_PER_SECOND, MAX_SERIES,
 };
 use quorate_api::{INPUTS_SUFFIX, LIMITS, Limit, USAGE_TENANT};
 use quorate_fault::mutant;
@@ -127,7 +128,12 @@ fn total(totals: &Totals, tenant: &str, shard: GroupId) -> u64 {
 /// [`level::USAGE`], so replicas of earlier releases never grant it another quota.
 fn of_usage(limit: &Limit, of_cluster: u64) -> u64 {
     let is_any = |limits: &[Limit]| limits.iter().any(|one| one.name == limit.name);
-    if is_any(&[MAX_SERIES, MAX_SAMPLES_PER_SECOND]) {
+    if is_any(&[
+        MAX_SERIES,
+        MAX_SAMPLES_PER_SECOND,
+        MAX_CONCURRENT_QUERIES,
+        MAX_QUERY_RANGE,
+    ]) {
         0
     } else if is_any(&[MAX_LABELS, MAX_LABEL_NAME_BYTES, MAX_LABEL_VALUE_BYTES]) {
         of_cluster.max(limit.default)

@@ -1,0 +1,49 @@
+//! The queues of the read path. Work that another kind waits for has a queue of its own: with shared slots, nodes that
+//! wait for each other's parts would deadlock, and a tenant's dashboards would delay its rules and scrapes.
+
+use quorate_runtime::{Bound, FairQueue, QueueOptions, Reserve};
+
+/// One slot in this many is kept for tenants that run nothing.
+const SLOTS_PER_RESERVED_SLOT: usize = 8;
+
+#[derive(Debug)]
+pub(crate) struct Queues {
+    /// What clients ask for, directly or through an analysis.
+    pub(crate) queries: FairQueue,
+    /// What scraping and aggregation read.
+    pub(crate) internal_queries: FairQueue,
+    /// The parts of queries that this node's replicas evaluate.
+    pub(crate) query_parts: FairQueue,
+    /// The same for rules.
+    pub(crate) rule_parts: FairQueue,
+}
+
+impl Queues {
+    /// Only clients need a limit on waiting requests. The others are bounded by the queries, rules and targets that
+    /// cause them.
+    pub(crate) fn new(max_concurrent: usize, max_waiting_per_tenant: Bound) -> Queues {
+        let options = |name, requests| QueueOptions {
+            max_running: Bound::set_by("read.max_concurrent", max_concurrent),
+            reserve: Reserve::Slots(max_concurrent / SLOTS_PER_RESERVED_SLOT),
+            ..QueueOptions::new(name, requests)
+        };
+        Queues {
+            queries: FairQueue::new(QueueOptions {
+                max_waiting_per_tenant,
+                ..options("queries", "queries")
+            }),
+            internal_queries: FairQueue::new(options("internal_queries", "internal queries")),
+            query_parts: FairQueue::new(options("query_parts", "parts of queries")),
+            rule_parts: FairQueue::new(options("rule_parts", "parts of rules")),
+        }
+    }
+
+    pub(crate) fn all(&self) -> [&FairQueue; 4] {
+        [
+            &self.queries,
+            &self.internal_queries,
+            &self.query_parts,
+            &self.rule_parts,
+        ]
+    }
+}

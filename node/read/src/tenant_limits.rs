@@ -1,0 +1,134 @@
+//! The limits that a tenant has on its reads: how many run at once, and how long a time range each may read.
+
+use quorate_api::ApiError;
+use quorate_api::limits::{MAX_CONCURRENT_QUERIES, MAX_QUERY_RANGE};
+use quorate_cluster::View;
+use quorate_proto::ErrorCode;
+use quorate_query::ast::{DurationValue, Expr};
+use quorate_query::parse::DurationContext;
+use quorate_runtime::Bound;
+use quorate_series::show_duration_ms;
+use quorate_statistics::history::{POINT_MS, WEEK};
+
+/// A tenant's `max_concurrent_queries` and `max_query_range`.
+#[derive(Debug, Clone, Copy)]
+pub struct TenantLimits {
+    /// The reads that a node runs at once for the tenant.
+    pub max_running: Bound,
+    max_range_ms: Option<u64>,
+}
+
+impl TenantLimits {
+    /// For the node's own reads.
+    pub(crate) const NONE: TenantLimits = TenantLimits {
+        max_running: Bound::NONE,
+        max_range_ms: None,
+    };
+
+    /// The limits that are in force.
+    pub fn of(view: &View, tenant: &str) -> TenantLimits {
+        let value = |limit| Some(view.limit(limit, tenant)).filter(|value| *value > 0);
+        let bound = |max| Bound::set_by(MAX_CONCURRENT_QUERIES.name, max as usize);
+        TenantLimits {
+            max_running: value(&MAX_CONCURRENT_QUERIES).map_or(Bound::NONE, bound),
+            max_range_ms: value(&MAX_QUERY_RANGE),
+        }
+    }
+
+    /// Refuses a read whose time range is too long. `range_ms` is called only if there is a limit.
+    pub fn check_range(&self, range_ms: impl FnOnce() -> i64) -> Result<(), ApiError> {
+        let Some(max_ms) = self.max_range_ms else {
+            return Ok(());
+        };
+        let range_ms = u64::try_from(range_ms()).unwrap_or(0);
+        if range_ms <= max_ms {
+            return Ok(());
+        }
+        let message = format!(
+            "the request reads a time range of {}, and this tenant's limit is {}={}; ask for a shorter range",
+            show_duration_ms(range_ms),
+            MAX_QUERY_RANGE.name,
+            show_duration_ms(max_ms)
+        );
+        Err(ApiError::new(ErrorCode::QueryLimit, message))
+    }
+}
+
+/// The longest time range that one selector of a query reads. An offset moves that range and doesn't lengthen it.
+/// `lookback_ms` is what an instant selector adds.
+pub(crate) fn longest_range_ms(expr: &Expr, query: DurationContext, lookback_ms: i64) -> i64 {
+    // The evaluation reports a duration that has no value.
+    let millis = |duration: &DurationValue| duration.resolve_ms(query).unwrap_or(0);
+    // With `@`, all steps read the same samples.
+    let unless_pinned = |steps_ms: i64, is_pinned: bool| if is_pinned { 0 } else { steps_ms };
+    let (mut longest_ms, mut left) = (0, vec![(expr, query.range_ms)]);
+    while let Some((expr, mut steps_ms)) = left.pop() {
+        match expr {
+            Expr::VectorSelector(selector) => {
+                let steps_ms = unless_pinned(steps_ms, selector.at.is_some());
+                longest_ms = steps_ms.saturating_add(lookback_ms).max(longest_ms);
+            }
+            Expr::MatrixSelector(matrix) => {
+                let steps_ms = unless_pinned(steps_ms, matrix.selector.at.is_some());
+                longest_ms = steps_ms.saturating_add(millis(&matrix.range)).max(longest_ms);
+            }
+            Expr::Subquery(subquery) => {
+                steps_ms =
+                    unless_pinned(steps_ms, subquery.at.is_some()).saturating_add(millis(&subquery.range));
+            }
+            Expr::Call(call) if call.func.has_baseline() => {
+                steps_ms = steps_ms.saturating_add(WEEK as i64 * POINT_MS);
+            }
+            _ => {}
+        }
+        left.extend(expr.children().into_iter().map(|child| (child, steps_ms)));
+    }
+    longest_ms
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MINUTE_MS: i64 = 60_000;
+
+    #[test]
+    fn the_range_includes_what_selectors_and_subqueries_reach_back() {
+        let hour = DurationContext {
+            step_ms: MINUTE_MS,
+            range_ms: 60 * MINUTE_MS,
+        };
+        for (query, minutes) in [
+            ("vector(1)", 0),
+            ("up", 61),
+            ("up - up offset 1w", 61),
+            ("rate(a[5m]) / rate(b[10m])", 70),
+            ("max_over_time(rate(a[5m])[2h:1m])", 185),
+            ("max_over_time(max_over_time(a[1h:])[1h:])", 181),
+            ("rate(a[5m] @ end())", 5),
+            ("max_over_time(a[2h:] @ 100)", 121),
+            ("rate(a[2m * 10])", 80),
+            ("anomaly_score(a)", 7 * 24 * 60 + 61),
+        ] {
+            let expr = quorate_query::parse(query).unwrap();
+            assert_eq!(
+                longest_range_ms(&expr, hour, MINUTE_MS),
+                minutes * MINUTE_MS,
+                "{query}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_range_may_be_as_long_as_the_limit() {
+        let limits = TenantLimits {
+            max_range_ms: Some(60_000),
+            ..TenantLimits::NONE
+        };
+        assert_eq!(limits.check_range(|| MINUTE_MS), Ok(()));
+        let error = limits.check_range(|| MINUTE_MS + 1).unwrap_err();
+        assert_eq!(error.code, ErrorCode::QueryLimit);
+        assert!(error.message.contains("max_query_range=1m"), "{error}");
+        assert_eq!(TenantLimits::NONE.check_range(|| i64::MAX), Ok(()));
+    }
+}

@@ -1,0 +1,85 @@
+//! The queue in which tenants wait for a limited number of slots.
+//!
+//! A free slot goes to the waiting tenant with the fewest running requests, and tenants with equally many get slots
+//! round robin. So a tenant that runs nothing waits for one request of a flood, however long the flood's queue is. The
+//! requests of one tenant start in the order of their arrival.
+
+mod options;
+mod state;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+pub use options::{Bound, QueueError, QueueOptions, Reserve};
+pub use state::QueueStats;
+use state::State;
+
+/// Slots that tenants share. Clones share the slots too. Each operation takes O(log n) time, and a tenant without
+/// requests takes no memory.
+#[derive(Debug, Clone)]
+pub struct FairQueue(Arc<Mutex<State>>);
+
+/// A slot, which is freed when this is dropped.
+#[derive(Debug)]
+#[must_use = "the slot is freed when the permit is dropped"]
+pub struct Permit {
+    queue: FairQueue,
+    tenant: Arc<str>,
+    id: u64,
+}
+
+impl FairQueue {
+    /// An empty queue.
+    pub fn new(options: QueueOptions) -> FairQueue {
+        FairQueue(Arc::new(Mutex::new(State::new(options))))
+    }
+
+    /// Waits for a slot, until `deadline` if there is one. Dropping the future leaves the queue.
+    pub async fn acquire(&self, tenant: &str, deadline: Option<Instant>) -> Result<Permit, QueueError> {
+        self.acquire_within(tenant, Bound::NONE, deadline).await
+    }
+
+    /// Like [`acquire`](Self::acquire), for a tenant that has a limit of its own on its running requests. The limit
+    /// of a tenant's latest request applies to all that wait, so a change needs no other notice.
+    pub async fn acquire_within(
+        &self,
+        tenant: &str,
+        max_running: Bound,
+        deadline: Option<Instant>,
+    ) -> Result<Permit, QueueError> {
+        let (start, started) = oneshot::channel();
+        let (tenant, id) = self.0.lock().enqueue(tenant, max_running, start)?;
+        // The permit exists while the request waits too, so that its drop cleans up wherever the future is canceled.
+        let permit = Permit {
+            queue: self.clone(),
+            tenant,
+            id,
+        };
+        let Some(deadline) = deadline else {
+            // The sender is dropped unused only with the permit.
+            let _ = started.await;
+            return Ok(permit);
+        };
+        if tokio::time::timeout_at(deadline, started).await.is_err() {
+            let error = self.0.lock().time_out(&permit.tenant);
+            return Err(error);
+        }
+        Ok(permit)
+    }
+
+    /// The current numbers, for metrics.
+    pub fn stats(&self) -> QueueStats {
+        self.0.lock().stats()
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        self.queue.0.lock().leave(&self.tenant, self.id);
+    }
+}

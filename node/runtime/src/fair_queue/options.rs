@@ -1,0 +1,90 @@
+//! The limits of a queue, and the errors that name them.
+
+use std::fmt;
+
+/// A maximum number of requests, with the setting that changes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Bound {
+    pub(super) max: usize,
+    setting: Option<&'static str>,
+}
+
+impl Bound {
+    /// No maximum.
+    pub const NONE: Bound = Bound::fixed(usize::MAX);
+
+    /// A maximum that users can't change.
+    pub const fn fixed(max: usize) -> Bound {
+        Bound { max, setting: None }
+    }
+
+    /// A maximum that comes from a configuration key or a limit.
+    pub const fn set_by(setting: &'static str, max: usize) -> Bound {
+        Bound {
+            max,
+            setting: Some(setting),
+        }
+    }
+}
+
+impl fmt::Display for Bound {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the limit is {}", self.max)?;
+        self.setting
+            .map_or(Ok(()), |setting| write!(f, ", from {setting}"))
+    }
+}
+
+/// What a queue keeps for tenants that run nothing, so that they needn't wait at all.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reserve {
+    /// The last slots of `max_running`. There must be fewer than that.
+    Slots(usize),
+    /// One slot for each tenant, in addition to `max_running`.
+    OnePerTenant,
+}
+
+/// The name and the limits of a queue.
+#[derive(Debug, Clone, Copy)]
+pub struct QueueOptions {
+    /// The value of the label `queue` in metrics.
+    pub name: &'static str,
+    /// What errors call its requests, in the plural.
+    pub requests: &'static str,
+    /// The running requests of all tenants.
+    pub max_running: Bound,
+    /// The running requests of one tenant.
+    pub max_running_per_tenant: Bound,
+    /// The waiting requests of one tenant. Further ones are refused at once.
+    pub max_waiting_per_tenant: Bound,
+    /// The slots for tenants that run nothing.
+    pub reserve: Reserve,
+}
+
+impl QueueOptions {
+    /// The options of a queue without any limit.
+    pub const fn new(name: &'static str, requests: &'static str) -> QueueOptions {
+        QueueOptions {
+            name,
+            requests,
+            max_running: Bound::NONE,
+            max_running_per_tenant: Bound::NONE,
+            max_waiting_per_tenant: Bound::NONE,
+            reserve: Reserve::Slots(0),
+        }
+    }
+}
+
+/// Why a request got no slot. Each variant has what the requests are called, and the limit that was reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum QueueError {
+    /// The tenant's queue is full.
+    #[error("too many {0} of this tenant are waiting on this node ({1}); retry later")]
+    Full(&'static str, Bound),
+    /// The deadline passed while the tenant ran as many requests as it may.
+    #[error("the request timed out while it waited for other {0} of this tenant ({1}); retry later")]
+    TenantBusy(&'static str, Bound),
+    /// The deadline passed while the slots were taken.
+    #[error("the request timed out while it waited for other {0} on this node ({1}); retry later")]
+    NodeBusy(&'static str, Bound),
+}

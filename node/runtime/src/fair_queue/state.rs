@@ -1,0 +1,201 @@
+//! Which requests run, and which one starts next.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use quorate_fault::mutant;
+use tokio::sync::oneshot;
+
+use super::options::{Bound, QueueError, QueueOptions, Reserve};
+
+/// What a queue holds, and what it has refused.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct QueueStats {
+    /// The name of the queue.
+    pub name: &'static str,
+    /// The requests that have a slot.
+    pub running: usize,
+    /// The requests that wait for one.
+    pub waiting: usize,
+    /// All requests that were refused because their tenant's queue was full.
+    pub refused: u64,
+    /// All requests whose deadline passed while they waited.
+    pub timed_out: u64,
+}
+
+/// A tenant's running requests, and its `served_at`. The lowest rank gets the next slot.
+type Rank = (usize, u64);
+
+#[derive(Debug)]
+struct Tenant {
+    name: Arc<str>,
+    running: usize,
+    max_running: Bound,
+    /// By their ids, which rise.
+    waiting: BTreeMap<u64, oneshot::Sender<()>>,
+    /// The tick at which it arrived, or last got or freed a slot. Freeing counts, because otherwise a tenant would win
+    /// its own slot again from one that arrived while the request ran.
+    served_at: u64,
+}
+
+impl Tenant {
+    /// `None` if it has no use for a slot.
+    fn rank(&self) -> Option<Rank> {
+        let (first_id, _) = self.waiting.first_key_value()?;
+        if self.running >= self.max_running.max {
+            return None;
+        }
+        if mutant!("first_come_first_served") {
+            return Some((0, *first_id));
+        }
+        Some((self.running, self.served_at))
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct State {
+    options: QueueOptions,
+    /// The tenants with a running or waiting request.
+    tenants: HashMap<Arc<str>, Tenant>,
+    /// The tenants that have a rank.
+    ranked: BTreeMap<Rank, Arc<str>>,
+    /// The number of tenants with a running request.
+    running_tenants: usize,
+    /// A logical clock, which also gives requests their ids.
+    tick: u64,
+    stats: QueueStats,
+}
+
+impl State {
+    pub(super) fn new(options: QueueOptions) -> State {
+        State {
+            options,
+            tenants: HashMap::new(),
+            ranked: BTreeMap::new(),
+            running_tenants: 0,
+            tick: 0,
+            stats: QueueStats {
+                name: options.name,
+                ..QueueStats::default()
+            },
+        }
+    }
+
+    pub(super) fn stats(&self) -> QueueStats {
+        self.stats
+    }
+
+    /// Adds a request, which `start` wakes when it has a slot. Returns its tenant and its id.
+    pub(super) fn enqueue(
+        &mut self,
+        tenant: &str,
+        max_running: Bound,
+        start: oneshot::Sender<()>,
+    ) -> Result<(Arc<str>, u64), QueueError> {
+        let max_running = std::cmp::min_by_key(max_running, self.options.max_running_per_tenant, |b| b.max);
+        let (mut tenant, id) = (self.take(tenant), self.next_tick());
+        let name = tenant.name.clone();
+        tenant.max_running = max_running;
+        tenant.waiting.insert(id, start);
+        self.put(tenant);
+        self.dispatch();
+        let max_waiting = self.options.max_waiting_per_tenant;
+        if self.tenants[&name].waiting.len() > max_waiting.max {
+            self.leave(&name, id);
+            self.stats.refused += 1;
+            return Err(QueueError::Full(self.options.requests, max_waiting));
+        }
+        Ok((name, id))
+    }
+
+    /// Removes a request, whether it runs or waits.
+    pub(super) fn leave(&mut self, tenant: &str, id: u64) {
+        let mut tenant = self.take(tenant);
+        if tenant.waiting.remove(&id).is_none() {
+            tenant.running -= 1;
+            tenant.served_at = self.next_tick();
+        }
+        self.put(tenant);
+        self.dispatch();
+    }
+
+    /// Counts a request whose deadline has passed, and returns its error.
+    pub(super) fn time_out(&mut self, tenant: &str) -> QueueError {
+        self.stats.timed_out += 1;
+        match self.tenants.get(tenant) {
+            Some(tenant) if tenant.running >= tenant.max_running.max => {
+                QueueError::TenantBusy(self.options.requests, tenant.max_running)
+            }
+            _ => QueueError::NodeBusy(self.options.requests, self.options.max_running),
+        }
+    }
+
+    /// Starts requests while there are slots. If the first tenant gets none, no later one does: it runs no fewer.
+    fn dispatch(&mut self) {
+        while let Some((_, name)) = self.ranked.first_key_value()
+            && self.has_slot_for(&self.tenants[name])
+        {
+            let mut tenant = self.take(&name.clone());
+            if let Some((_, start)) = tenant.waiting.pop_first() {
+                // If the request is being canceled, the drop of its permit frees the slot.
+                let _ = start.send(());
+                tenant.running += 1;
+                tenant.served_at = self.next_tick();
+            }
+            self.put(tenant);
+        }
+    }
+
+    fn has_slot_for(&self, tenant: &Tenant) -> bool {
+        let (running, max) = (self.stats.running, self.options.max_running.max);
+        match (self.options.reserve, tenant.running) {
+            (Reserve::Slots(_), 0) => running < max,
+            (Reserve::Slots(reserved), _) => running + reserved < max,
+            (Reserve::OnePerTenant, 0) => true,
+            (Reserve::OnePerTenant, _) => running - self.running_tenants < max,
+        }
+    }
+
+    /// Takes a tenant out of the ranking and the totals, so that it can be changed and [put](Self::put) back.
+    fn take(&mut self, name: &str) -> Tenant {
+        let Some(tenant) = self.tenants.remove(name) else {
+            return Tenant {
+                name: name.into(),
+                running: 0,
+                max_running: Bound::NONE,
+                waiting: BTreeMap::new(),
+                served_at: self.next_tick(),
+            };
+        };
+        if let Some(rank) = tenant.rank() {
+            self.ranked.remove(&rank);
+        }
+        self.running_tenants -= usize::from(tenant.running > 0);
+        self.stats.running -= tenant.running;
+        self.stats.waiting -= tenant.waiting.len();
+        tenant
+    }
+
+    fn put(&mut self, tenant: Tenant) {
+        if tenant.running == 0 && tenant.waiting.is_empty() {
+            return;
+        }
+        if let Some(rank) = tenant.rank() {
+            self.ranked.insert(rank, tenant.name.clone());
+        }
+        self.running_tenants += usize::from(tenant.running > 0);
+        self.stats.running += tenant.running;
+        self.stats.waiting += tenant.waiting.len();
+        self.tenants.insert(tenant.name.clone(), tenant);
+    }
+
+    fn next_tick(&mut self) -> u64 {
+        self.tick += 1;
+        self.tick
+    }
+
+    #[cfg(test)]
+    pub(super) fn is_empty(&self) -> bool {
+        self.tenants.is_empty() && self.ranked.is_empty() && self.running_tenants == 0
+    }
+}
