@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use quorate_api::ApiError;
+use quorate_backoff::Backoff;
 use quorate_cluster::meta::{Command, LeaseRequest, MetaState, QuotaReturn, Reply};
 use quorate_cluster::{CurrentView, Gate, MetaReplica, Peers, View, level, missing_limits, propose_error};
 use quorate_proto::ErrorCode;
@@ -23,6 +24,8 @@ const RECLAIM_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_RECLAIMS: u32 = 8;
 /// The initial interval for polling a condition that has no notification.
 const PAUSE: Duration = Duration::from_millis(4);
+/// The pauses between two searches for unused quota.
+const RECLAIM_PAUSES: Backoff = Backoff::new(Duration::from_millis(8), Duration::from_secs(1));
 
 /// Sends a request to the leader of a shard, with a deadline.
 type Ask<'a> = dyn Fn(u32, QuotaRequest, Instant) -> BoxFuture<'a, Result<bool, ApiError>> + Sync + 'a;
@@ -195,7 +198,7 @@ impl Quotas {
             }
             if reclaims > 0 {
                 // Other leaders may not have heard yet that the rest is given out.
-                tokio::time::sleep(PAUSE * (1 << reclaims)).await;
+                tokio::time::sleep(RECLAIM_PAUSES.ceiling(reclaims)).await;
             }
             let began = Instant::now();
             if !self.reclaim(tenant, &view, ask, deadline).await? {

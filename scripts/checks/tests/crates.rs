@@ -261,8 +261,8 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "write",
         &[
-            "fault", "series", "proto", "ring", "raft-log", "storage", "ingest", "api", "replica", "cluster",
-            "runtime",
+            "backoff", "fault", "series", "proto", "ring", "raft-log", "storage", "ingest", "api", "replica",
+            "cluster", "runtime",
         ],
     ),
     (

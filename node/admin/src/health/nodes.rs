@@ -191,18 +191,16 @@ fn failing_sources(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<Problem> {
         command: "quorate scrape targets".to_owned(),
         ..problem
     };
-    let sources = |count: u32| counted(count as usize, "discovery or Kafka source");
     let running = facts.failing_sources.iter().filter(|(node, _)| up.contains(node));
     let fewest = running.clone().map(|(_, count)| *count).min().unwrap_or(0);
     let of_all = (fewest > 0).then(|| {
-        let summary = format!("Every node fails to read at least {}.", sources(fewest));
+        let summary = "Every node fails to read some discovery or Kafka source.".to_owned();
         problem::new(Kind::SourcesFailing, Severity::Warning, summary, advice)
     });
-    let of_single = running
-        .filter(|(_, count)| **count > fewest)
-        .map(|(&node, &count)| {
-            let predicate = format!("avoids leadership, because it fails to read {}", sources(count));
-            of_node(node, Kind::SourcesFailing, Severity::Warning, &predicate, advice)
-        });
+    let of_single = running.filter(|(_, count)| **count > fewest).map(|(&node, _)| {
+        let predicate =
+            "avoids leadership, because it fails to read discovery or Kafka sources that others can";
+        of_node(node, Kind::SourcesFailing, Severity::Warning, predicate, advice)
+    });
     of_all.into_iter().chain(of_single).map(with_command).collect()
 }

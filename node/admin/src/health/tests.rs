@@ -284,12 +284,12 @@ fn only_a_node_with_more_failing_sources_than_another_avoids_leadership() {
     scene.failing_sources = vec![(1, 0), (2, 1), (3, 0)];
     assert_eq!(
         summaries(&scene.assess()),
-        ["Node 2 avoids leadership, because it fails to read 1 discovery or Kafka source."]
+        ["Node 2 avoids leadership, because it fails to read discovery or Kafka sources that others can."]
     );
     scene.failing_sources = vec![(1, 2), (2, 2), (3, 2)];
     assert_eq!(
         summaries(&scene.assess()),
-        ["Every node fails to read at least 2 discovery or Kafka sources."]
+        ["Every node fails to read some discovery or Kafka source."]
     );
 }
 

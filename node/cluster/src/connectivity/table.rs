@@ -72,9 +72,9 @@ impl Connectivity {
         }
     }
 
-    /// Notes how many sources of a kind this node can't read.
-    pub fn set_failing_sources(&mut self, kind: &'static str, count: u32) {
-        self.failing_sources.insert(kind, count);
+    /// Notes the weight of the sources of a kind that this node can't read.
+    pub fn set_failing_sources(&mut self, kind: &'static str, weight: u32) {
+        self.failing_sources.insert(kind, weight);
     }
 
     /// Forgets the nodes that aren't members.
@@ -111,7 +111,7 @@ impl Connectivity {
         self.reports.get(&node).map(|report| report.start_count)
     }
 
-    /// How many discovery or Kafka sources `node` can't read, if it has said so lately.
+    /// The weight of the discovery and Kafka sources that `node` can't read, if it has reported that lately.
     pub fn failing_sources(&self, node: u64, now: Duration) -> Option<u32> {
         if node == self.own {
             return Some(

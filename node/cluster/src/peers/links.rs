@@ -46,13 +46,13 @@ impl Peers {
         self.connectivity().round_trip(node, now())
     }
 
-    /// Notes how many sources of a `kind` this node can't read, such as discovery providers. A node with more of them
-    /// than another voter gives up its leadership, and with it the work that depends on them.
-    pub fn note_failing_sources(&self, kind: &'static str, count: u32) {
-        self.connectivity.write().set_failing_sources(kind, count);
+    /// Notes the `weight` of the sources of a `kind` that this node can't read, such as discovery providers. A node with a
+    /// greater sum than another voter gives up its leadership, and with it the work that depends on them.
+    pub fn note_failing_sources(&self, kind: &'static str, weight: u32) {
+        self.connectivity.write().set_failing_sources(kind, weight);
     }
 
-    /// How many sources `node` can't read, if it has said so lately.
+    /// The weight of the sources that `node` can't read, if it has reported that lately.
     pub fn failing_sources(&self, node: u64) -> Option<u32> {
         self.connectivity().failing_sources(node, now())
     }
