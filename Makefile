@@ -192,6 +192,12 @@ jepsen: ## Run real clusters under faults for 90 minutes: make jepsen ARGS="--mi
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-jepsen-like-tests
 	@exec "$(dir $(QUORATE))jepsen" --out "$(CARGO_TARGET_DIR)/jepsen-runs" $(ARGS)
 
+.PHONY: availability
+availability: ## Measure service while links are cut or slow (as root): make availability ARGS="cuts --three 5 --five 0"
+	@scripts/setup.sh test
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-jepsen-like-tests
+	@exec "$(dir $(QUORATE))availability" --out "$(CARGO_TARGET_DIR)/availability-runs" $(ARGS)
+
 .PHONY: fuzz
 fuzz: ## Fuzz each target for 60 seconds, or some for longer: make fuzz ARGS="3600 influx rule-file"
 	@scripts/setup.sh build

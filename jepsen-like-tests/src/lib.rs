@@ -9,6 +9,7 @@
 //! runs up.
 
 pub mod agents;
+pub mod availability;
 pub mod bed;
 pub mod certificates;
 pub mod checker;

@@ -9,7 +9,9 @@ use tokio::time::Instant;
 
 use crate::checker::{self, Verdict};
 use crate::cluster::{Node, client_of};
-use crate::history::{Action, Found, GroupSum, Level, Operation, Outcomes, Recorder, Sorter, Stage};
+use crate::history::{
+    Action, Found, GroupSum, Level, Observation, Operation, Outcomes, Recorder, Sorter, Stage,
+};
 use crate::keeping::Extent;
 use crate::values::SeriesId;
 use crate::wait;
@@ -47,6 +49,14 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
     let outcomes = Outcomes::of(&recorder.operations());
     let keeps = recorder.any_since(0, |operation| matches!(operation.action, Action::Keep { .. }));
     let has_spans = recorder.any_since(0, |operation| matches!(operation.action, Action::Spans(_)));
+    let has_services = recorder.any_since(0, |operation| {
+        matches!(
+            operation.action,
+            Action::Availability {
+                observation: Observation::Began { .. }
+            }
+        )
+    });
     let deadline = Instant::now() + limit;
     loop {
         let before = settled_sums(nodes, limit).await?;
@@ -63,6 +73,10 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
             Some(node) => Some(workload::spans::metrics_size(node, recorder).await?),
             None => None,
         };
+        let of_services = match nodes.first().filter(|_| has_services) {
+            Some(node) => Some(workload::services::stored(node, READ_LIMIT).await?),
+            None => None,
+        };
         let after = settled_sums(nodes, limit).await?;
         if before != after {
             // A late write arrived after its client had given up, and sums and samples are of different times.
@@ -76,6 +90,9 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
         }
         if let Some(size) = span_metrics {
             recorder.record(Stage::Ok, size);
+        }
+        if let Some(stored) = of_services {
+            recorder.observe(stored);
         }
         break;
     }

@@ -55,6 +55,12 @@ pub fn quantile<T: Copy>(sorted: &[T], share: f64) -> Option<T> {
     sorted.get(rank.clamp(1, sorted.len().max(1)) - 1).copied()
 }
 
+/// A line that compares a figure with the most that it should be.
+pub fn against(what: &str, figure: f64, most: f64) -> String {
+    let verdict = if figure <= most { "met" } else { "MISSED" };
+    format!("{what}: {figure:.2} (target: at most {most}, {verdict})")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use quorate_jepsen_like_tests::bed::{Bed, BedOptions, Disturbance, Medium, Peer, Wire, power_off};
+use quorate_jepsen_like_tests::bed::{Bed, BedOptions, Disturbance, Medium, Peer, Refusal, Wire, power_off};
 use quorate_jepsen_like_tests::report::{number_from_env, say, skip};
 use quorate_jepsen_like_tests::wait;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
@@ -304,6 +304,49 @@ fn a_bridged_node_sends_slowly_or_is_reset() -> Result<()> {
 #[ignore = "long: make test-long"]
 fn a_switched_node_sends_slowly_or_is_reset() -> Result<()> {
     check_sending(Wire::Switch)
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn a_port_is_closed_for_one_node_in_one_direction() -> Result<()> {
+    const GRPC_PORT: u16 = 7401;
+    let Some(bed) = bed("bed_wire", &BedOptions::default())? else {
+        return Ok(());
+    };
+    let port_of = |peer| anyhow::Ok(SocketAddr::new(address(&bed, peer)?.ip(), GRPC_PORT));
+    let listen = |peer| inside(&bed, peer, || Ok(TcpListener::bind(port_of(peer)?)?));
+    let dial = |from, to| inside(&bed, from, || Ok(TcpStream::connect_timeout(&port_of(to)?, SOON)));
+    let is_refused = |from, to| {
+        anyhow::Ok(dial(from, to)?.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused))
+    };
+    let (_at_a, at_b, _at_clients) = (listen(A)?, listen(B)?, listen(Peer::Clients)?);
+    let (mut open, mut accepted) = (dial(A, B)??, at_b.accept()?.0);
+    open.set_read_timeout(Some(SOON))?;
+    accepted.set_read_timeout(Some(SOON))?;
+
+    bed.refuse(1, 2, Refusal::Dials)?;
+    ensure!(is_refused(A, B)?, "the port is open");
+    open.write_all(b"1")?;
+    accepted.read_exact(&mut [0])?;
+
+    bed.refuse(1, 2, Refusal::DialsAndConnections)?;
+    open.write_all(b"2")?;
+    let error = open
+        .read_exact(&mut [0])
+        .err()
+        .context("the connection is alive")?;
+    ensure!(error.kind() == ErrorKind::ConnectionReset, "{error}");
+    dial(B, A)??;
+    dial(C, B)??;
+    bed.open_ports(2)?;
+    dial(A, B)??;
+
+    bed.refuse_server(1, GRPC_PORT)?;
+    ensure!(is_refused(A, Peer::Clients)?, "the server's port is open");
+    dial(B, Peer::Clients)??;
+    bed.open_ports(1)?;
+    dial(A, Peer::Clients)??;
+    Ok(())
 }
 
 fn switched_bed(seed: u64) -> Result<Option<Bed>> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use quorate_jepsen_like_tests::bed::{Bed, Medium};
 use quorate_jepsen_like_tests::history::FaultKind;
-use quorate_jepsen_like_tests::nemesis::mixes::{CHAOS, MONTHS, Mix};
+use quorate_jepsen_like_tests::nemesis::mixes::{AVAILABILITY, CHAOS, MONTHS, Mix};
 use quorate_jepsen_like_tests::process::quorate_binary;
 use quorate_jepsen_like_tests::report::{number_from_env, say, seed, skip};
 use quorate_jepsen_like_tests::run::{RunOptions, RunResult, run};
@@ -30,6 +30,15 @@ fn nothing_acknowledged_is_lost_in_chaos() -> Result<()> {
 #[ignore = "long: make test-long"]
 fn nothing_deleted_returns_and_no_limit_is_exceeded_in_months() -> Result<()> {
     run_faults(MONTHS, 15).map(drop)
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn service_goes_on_while_the_network_half_works() -> Result<()> {
+    if let Some(result) = run_faults(AVAILABILITY, 15)? {
+        assert_eq!(result.lasting_faults, result.faults());
+    }
+    Ok(())
 }
 
 /// Begins faults for this many seconds, or as many as `QUORATE_TEST_SECONDS` says. `None` if the machine can't.

@@ -4,6 +4,7 @@
 
 mod alerts;
 mod all_killed;
+mod availability;
 mod bad_input;
 mod balance;
 mod bed;

@@ -5,7 +5,8 @@ use rustix::process::Resource;
 
 use super::network::Network;
 use super::{
-    Bed, Clock, DiskFault, Disturbance, Faked, Peer, Rot, Switched, Tear, Wal, at_once, damage, sending,
+    Bed, Clock, DiskFault, Disturbance, Faked, Peer, Refusal, Rot, Switched, Tear, Wal, at_once, damage,
+    firewall, sending,
 };
 
 /// Resource limits.
@@ -183,6 +184,21 @@ impl Bed {
     /// Ends [`Bed::reset_connections`], and says how many packets were answered by a reset.
     pub fn allow_connections(&self, id: u64) -> Result<u64> {
         sending::connect(&self.names, self.host(id)?.id)
+    }
+
+    /// Closes the gRPC port of node `to` for node `from`. The other direction stays open.
+    pub fn refuse(&self, from: u64, to: u64, refusal: Refusal) -> Result<()> {
+        firewall::refuse_peer(&self.names, self.host(from)?.id, self.host(to)?.id, refusal)
+    }
+
+    /// Closes a port at [`Bed::clients_address`] for one node, also across its restarts.
+    pub fn refuse_server(&self, id: u64, port: u16) -> Result<()> {
+        firewall::refuse_server(&self.names, self.host(id)?.id, port)
+    }
+
+    /// Ends [`Bed::refuse`] of dials to this node, and [`Bed::refuse_server`] of its own.
+    pub fn open_ports(&self, id: u64) -> Result<()> {
+        firewall::open(&self.names, self.host(id)?.id)
     }
 
     /// Disturbs all links, or one; [`Wire::Switch`](super::Wire::Switch) only. Replaces the earlier disturbance of the

@@ -12,6 +12,7 @@ mod command;
 pub(crate) mod damage;
 mod disk;
 mod faults;
+mod firewall;
 mod host;
 mod interfaces;
 mod names;
@@ -42,7 +43,7 @@ use crate::process;
 
 pub use self::disk::power_off;
 pub use self::options::{
-    BedOptions, Clock, DiskFault, Disturbance, Faked, Medium, Peer, Rot, Switched, Tear, Wal, Wire,
+    BedOptions, Clock, DiskFault, Disturbance, Faked, Medium, Peer, Refusal, Rot, Switched, Tear, Wal, Wire,
 };
 
 /// Every node has an address of its own, so all use the same ports.
@@ -71,9 +72,7 @@ impl Bed {
     /// Makes namespaces, wire and disks, and starts the nodes. Doesn't wait for them.
     pub fn start(options: BedOptions) -> Result<Bed> {
         let bed = Bed::prepare(&options)?;
-        bed.hosts
-            .iter()
-            .try_for_each(|host| host.start(&bed.binary, &[]))?;
+        bed.start_all()?;
         Ok(bed)
     }
 
@@ -139,6 +138,18 @@ impl Bed {
         self.hosts.iter().map(|host| host.id).collect()
     }
 
+    /// The address at which nodes reach servers in the orchestrator's process.
+    pub fn clients_address(&self) -> String {
+        self.names.clients_address()
+    }
+
+    /// Adds a variable to the environment of every node that starts from now on.
+    pub fn set_variable(&mut self, name: &str, value: &str) {
+        for host in &mut self.hosts {
+            host.launch.environment.push((name.to_owned(), value.to_owned()));
+        }
+    }
+
     /// Where logs are, and the mounted disks.
     pub fn directory(&self) -> &Path {
         &self.names.directory
@@ -200,6 +211,13 @@ impl Bed {
     pub fn kill_all(&self) -> Result<()> {
         let hosts: Vec<&Host> = self.hosts.iter().collect();
         at_once(&hosts, |host| host.lock().kill()).map(|_| ())
+    }
+
+    /// Starts all nodes of a prepared bed. Doesn't wait for them.
+    pub fn start_all(&self) -> Result<()> {
+        self.hosts
+            .iter()
+            .try_for_each(|host| host.start(&self.binary, &[]))
     }
 
     /// Starts a node that doesn't run. Doesn't wait for it.

@@ -102,6 +102,15 @@ pub struct Disturbance {
     pub only: Option<(Peer, Peer)>,
 }
 
+/// What a closed port refuses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Refusal {
+    /// Only new connections.
+    Dials,
+    /// Open connections too, which are reset when their client next sends.
+    DialsAndConnections,
+}
+
 /// What the switch has done to frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Switched {

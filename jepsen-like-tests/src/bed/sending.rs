@@ -10,7 +10,8 @@ use super::{Peer, command};
 /// The table of packet filters in a node's namespace.
 const TABLE: &str = "inet resets";
 
-fn inside(names: &Names, node: u64, tool: &[&str], input: &str) -> Result<String> {
+/// Runs a tool in the namespace of a node.
+pub(super) fn inside(names: &Names, node: u64, tool: &[&str], input: &str) -> Result<String> {
     let namespace = format!("--net={}", names.namespace_path(node).display());
     let arguments = [&[namespace.as_str(), "--"], tool].concat();
     command::feed("nsenter", &arguments, input)

@@ -6,6 +6,7 @@
 //! one monotonic clock.
 
 mod answers;
+mod availability;
 mod coverage;
 mod expected;
 mod freshness;
@@ -34,6 +35,7 @@ use std::path::Path;
 use crate::history::{Action, Found, Level, Operation, Outcomes, Stage, State, read_file};
 
 pub use answers::{SeenSamples, check_answers};
+pub use availability::{Availability, MAX_DELAY, RECOVERY, REQUEST_TIMEOUT, check_availability};
 pub use coverage::{check_coverage, fired};
 pub use freshness::{check_indexes, check_probes};
 pub use keeping::check_keeping;
@@ -72,6 +74,7 @@ pub fn check_history(history: &[Operation]) -> Verdict {
     let (spans_wrong, spans) = check_spans(history);
     verdict.spans = spans;
     verdict.blame_all(spans_wrong);
+    verdict.blame_all(check_availability(history).violations);
     verdict.blame_all(check_coverage(history));
     verdict
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Violation;
-use crate::history::{Action, Found, GroupSum, Operation, SpanCall};
+use crate::history::{Action, Found, GroupSum, Observation, Operation, SpanCall};
 use crate::keeping::Extent;
 
 /// Checks the newest checksums in a history.
@@ -51,7 +51,7 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
 fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Option<Violation> {
     let mut last: BTreeMap<u32, &Found> = BTreeMap::new();
     let (mut node, mut strangers, mut kept) = (None, 0, None);
-    let mut of_spans = (0, 0);
+    let (mut of_spans, mut of_services) = ((0, 0), (0, 0));
     // The last node's result stands for all, because the others are compared with the same samples.
     for operation in history {
         match &operation.action {
@@ -69,6 +69,9 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
                     of_spans = (series, samples);
                 }
             }
+            Action::Availability {
+                observation: Observation::Stored { series, samples },
+            } => of_services = (*series, *samples),
             _ => {}
         }
     }
@@ -76,8 +79,8 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
         return None;
     }
     let (mut series, mut samples) = kept.map_or((0, 0), |kept| kept.size());
-    series += of_spans.0;
-    samples += of_spans.1;
+    series += of_spans.0 + of_services.0;
+    samples += of_spans.1 + of_services.1;
     for group in last.values().flat_map(|found| &found.groups) {
         let members = group.series().count() as u64;
         series += members;

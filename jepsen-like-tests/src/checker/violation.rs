@@ -253,6 +253,13 @@ pub enum Violation {
     },
     /// A cluster at rest doesn't have the members and replicas that it should have.
     NotReplicated(String),
+    /// The cluster did not serve although its links allowed it.
+    Unavailable {
+        /// The rule of [`super::check_availability`] that is broken.
+        rule: &'static str,
+        /// The faults, the time, and what failed.
+        detail: String,
+    },
     /// A node's answer about spans is wrong.
     Spans {
         /// The rule of [`super::check_spans`] that is broken.
@@ -265,7 +272,7 @@ pub enum Violation {
 }
 
 /// Every name that [`Violation::checker`] gives.
-pub const CHECKERS: [&str; 41] = [
+pub const CHECKERS: [&str; 45] = [
     "lost",
     "invented",
     "altered",
@@ -307,6 +314,10 @@ pub const CHECKERS: [&str; 41] = [
     "span_unfound",
     "span_miscounted",
     "span_refused",
+    "ready_but_failing",
+    "nobody_ready",
+    "not_relayed",
+    "work_stalled",
 ];
 
 impl Violation {
@@ -338,7 +349,9 @@ impl Violation {
             Violation::QuotaLost { .. } => "quota_lost",
             Violation::NeverFired(_) | Violation::Idle(_) => "void",
             Violation::Crashed { .. } => "crashed",
-            Violation::Slot { rule, .. } | Violation::Spans { rule, .. } => rule,
+            Violation::Slot { rule, .. }
+            | Violation::Spans { rule, .. }
+            | Violation::Unavailable { rule, .. } => rule,
             Violation::Untold(_) => "untold",
             Violation::ToldTwice(_) => "told_twice",
             Violation::WrongSum { .. } => "wrong_sum",

@@ -40,6 +40,22 @@ pub enum FaultKind {
     SlowLink,
     /// Connections are reset, again and again.
     ResetConnections,
+    /// A node has 1 Mbit/s to and from the others.
+    NarrowLink,
+    /// A node is a long round trip away from the others.
+    DistantNode,
+    /// A node's port can't be dialled, while open connections live.
+    ClosedPort,
+    /// Dials in one direction are refused, and their open connections are reset.
+    RefusedDials,
+    /// The link between two nodes fails and works in turn, for up to seconds.
+    FlappingPair,
+    /// Any directions between nodes lose all packets or refuse dials.
+    DirectedCuts,
+    /// One node restarts and can't reach the discovery server.
+    NoDiscovery,
+    /// One node can't reach the Kafka brokers.
+    NoKafka,
     /// A process stands still beyond its lease.
     Pause,
     /// The wall clock jumps ahead.
@@ -80,7 +96,7 @@ pub enum FaultKind {
 
 impl FaultKind {
     /// Every kind.
-    pub const ALL: [FaultKind; 35] = [
+    pub const ALL: [FaultKind; 43] = [
         FaultKind::KillLeader,
         FaultKind::KillRandom,
         FaultKind::KillAll,
@@ -98,6 +114,14 @@ impl FaultKind {
         FaultKind::Reorder,
         FaultKind::SlowLink,
         FaultKind::ResetConnections,
+        FaultKind::NarrowLink,
+        FaultKind::DistantNode,
+        FaultKind::ClosedPort,
+        FaultKind::RefusedDials,
+        FaultKind::FlappingPair,
+        FaultKind::DirectedCuts,
+        FaultKind::NoDiscovery,
+        FaultKind::NoKafka,
         FaultKind::Pause,
         FaultKind::ClockForward,
         FaultKind::ClockBack,
@@ -138,6 +162,14 @@ impl FaultKind {
             FaultKind::Reorder => "reorder",
             FaultKind::SlowLink => "slow_link",
             FaultKind::ResetConnections => "reset_connections",
+            FaultKind::NarrowLink => "narrow_link",
+            FaultKind::DistantNode => "distant_node",
+            FaultKind::ClosedPort => "closed_port",
+            FaultKind::RefusedDials => "refused_dials",
+            FaultKind::FlappingPair => "flapping_pair",
+            FaultKind::DirectedCuts => "directed_cuts",
+            FaultKind::NoDiscovery => "no_discovery",
+            FaultKind::NoKafka => "no_kafka",
             FaultKind::Pause => "pause",
             FaultKind::ClockForward => "clock_forward",
             FaultKind::ClockBack => "clock_back",

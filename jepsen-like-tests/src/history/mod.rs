@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::keeping::{Extent, KEPT, Order, Sample, tenant_of};
 use crate::values::Batch;
 
+mod availability;
 mod fault;
 mod file;
 mod found;
@@ -18,6 +19,7 @@ mod recorder;
 mod spans;
 mod zstd;
 
+pub use availability::{Impairment, Latency, Link, Observation, Service, Task};
 pub use fault::{FaultKind, Phase};
 pub use file::{Recorded, read_file};
 pub use found::{Found, Group, GroupSum, Sorter};
@@ -109,6 +111,11 @@ pub enum Action {
     Kept(Box<Kept>),
     /// Spans are written, deleted or read.
     Spans(Box<SpanOperation>),
+    /// The state of the links, or a probe of availability.
+    Availability {
+        /// What was seen.
+        observation: Observation,
+    },
     /// The plan of a run. A run in which a planned fault never happened proves nothing.
     Plan {
         /// The seed of all random choices in the run.

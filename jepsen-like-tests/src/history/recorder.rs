@@ -7,7 +7,7 @@ use std::time::Instant;
 use anyhow::Result;
 
 use super::file::Sink;
-use super::{Action, Operation, Stage};
+use super::{Action, Observation, Operation, Stage};
 
 /// Collects operations of concurrent clients.
 #[derive(Debug, Clone)]
@@ -63,6 +63,11 @@ impl Recorder {
             sink.add(&operation);
         }
         inner.operations.push(operation);
+    }
+
+    /// Adds a line for the checker of availability.
+    pub fn observe(&self, observation: Observation) {
+        self.record(Stage::Info, Action::Availability { observation });
     }
 
     /// Hands everything recorded so far to the kernel. An error means that the file is not complete.

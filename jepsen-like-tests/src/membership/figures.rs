@@ -9,7 +9,7 @@ use quorate_client::{GroupPlacement, Member, MembershipStatus};
 
 use crate::checker::{META_GROUP, RULES_GROUP};
 use crate::history::{Action, Operation, Outcomes, Stage};
-use crate::report::quantile;
+use crate::report::{against, quantile};
 use crate::values::Kind;
 
 fn is_shard(group: u32) -> bool {
@@ -173,12 +173,6 @@ impl fmt::Display for Moved {
             self.bytes_off_percent
         )
     }
-}
-
-/// A line that compares a figure with the most that it should be.
-pub(super) fn against(what: &str, figure: f64, most: f64) -> String {
-    let verdict = if figure <= most { "met" } else { "MISSED" };
-    format!("{what}: {figure:.2} (target: at most {most}, {verdict})")
 }
 
 /// The lines that compare some changes with the targets for moves and for the balance.

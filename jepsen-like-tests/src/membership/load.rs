@@ -9,12 +9,12 @@ use std::time::Duration;
 use anyhow::Result;
 
 use super::change::Change;
-use super::figures::{Queries, Writes, against, against_targets};
+use super::figures::{Queries, Writes, against_targets};
 use super::machines::{Machines, Programs, Shape};
 use super::run::{Demand, Run};
 use crate::history::{Outcomes, Recorder};
 use crate::probes::Probes;
-use crate::report::say;
+use crate::report::{against, say};
 
 const DRAINED: u64 = 1;
 /// Remote write goes to the first two machines, so no sender depends on this node.

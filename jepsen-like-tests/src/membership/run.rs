@@ -90,7 +90,7 @@ impl Run {
             scrapes.await_up(&client, now_ms()).await?;
         }
         Ok(Run {
-            alerts: Alerts::start(&client, demand.alerts).await?,
+            alerts: Alerts::start(&client, "127.0.0.1", demand.alerts).await?,
             deltas: Deltas::start(&nodes, TENANT),
             began_ms: now_ms(),
             machines,

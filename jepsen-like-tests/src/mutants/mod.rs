@@ -3,6 +3,7 @@
 //!
 //! Scenarios are of real nodes. The bugs of the log and the store are run in the simulation as well.
 
+mod links;
 mod operated;
 mod play;
 mod simulated;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use quorate_client::{QueryOptions, RangeWindow, Series, StatusResponse};
 
-use super::spans;
 use super::stage::{READY, SETTLE, Stage, between};
 use super::table::Scenario;
+use super::{links, spans};
 use crate::bed::{Clock, DiskFault, Rot, Wal};
 use crate::cluster::{client_of, client_of_all};
 use crate::history::{Action, Level, Stage as Outcome};
@@ -63,6 +63,9 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
         Scenario::SpanPartsFail => spans::parts_fail(stage).await?,
         Scenario::SpansCutOff => spans::cut_off(stage).await?,
         Scenario::CrashInSpanMetrics => spans::crash_in_metrics(stage).await?,
+        Scenario::UndialledLeader => links::undialled_leader(stage).await?,
+        Scenario::NodeCannotDial => links::node_that_cannot_dial(stage).await?,
+        Scenario::RefusalsInACircle => links::refusals_in_a_circle(stage).await?,
     }
     Ok(extra)
 }
@@ -210,22 +213,25 @@ async fn led_by_another(stage: &Stage, asked: &[u64], than: u64) -> Result<()> {
     .await
 }
 
-/// The leader is cut off from one follower, and the other one, which had just promised not to elect anybody
-/// else for a while, restarts and is cut off as well. Nobody writes until the two elect a leader, so that
-/// both have all of the log.
+/// One follower is cut off. The other one, which had just promised not to elect anybody else for a while, restarts and
+/// changes sides. Nobody writes until the two elect a leader, so that both have all of the log.
 async fn forgotten_lease(stage: &Stage) -> Result<()> {
     let leader = stage.leader_of(1).await?;
     let others = stage.others(leader);
     let (candidate, voter) = (others[0], others[1]);
     probe(stage, leader, 0).await?;
     same_log(stage).await?;
-    stage.bed.cut(&between(leader, candidate))?;
+    // If the voter still reached the candidate, the leader would hand over to it.
+    stage
+        .bed
+        .cut(&[between(leader, candidate), between(voter, candidate)].concat())?;
     // The candidate asks for votes after four to five seconds, in vain, and again as long after that. The voter hears
     // from the leader until one to three seconds before the second time: it is back by then, and the leader's lease
     // has not ended.
     tokio::time::sleep(super::table::LEASE + Duration::from_secs(2)).await;
     stage.bed.cut(&between(leader, voter))?;
     stage.bed.kill(voter)?;
+    stage.bed.heal(&between(voter, candidate))?;
     stage.bed.start_node(voter)?;
     led_by_another(stage, &[candidate], leader).await?;
     for number in 1..=6 {
@@ -445,7 +451,7 @@ async fn far_clock(stage: &Stage) -> Result<()> {
 async fn parts_fail(stage: &Stage) -> Result<Vec<Batch>> {
     let (first, second) = (stage.leader_of(1).await?, leader_of_2_elsewhere(stage).await?);
     ensure!(first != second, "node {first} leads both shards");
-    stage.bed.cut(&between(first, second))?;
+    stage.refuse_in_a_circle(first, second)?;
     let http = Http::new(&stage.node(first)?.http, Duration::from_secs(10));
     let mut given_up = Vec::new();
     for round in 0..4 {

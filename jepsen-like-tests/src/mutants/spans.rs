@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::stage::{READY, SETTLE, Stage, between};
 use crate::cluster::client_of;
+use crate::history::{Action, SpanCall, Stage as Outcome};
 use crate::spans::GROUPS;
 use crate::wait;
 use crate::workload::spans::{self, Spans};
@@ -13,14 +14,28 @@ use crate::workload::spans::{self, Spans};
 const PAUSE: Duration = Duration::from_millis(50);
 const CRASH_POINT: &str = "span_metrics_before_mark";
 
-/// Node 1 reaches the leaders of two groups, but not that of the third. So does node 2.
+/// Each node reaches the leaders of two groups, but not that of the third.
 pub(super) async fn parts_fail(stage: &Stage) -> Result<()> {
     let load = start(stage).await?;
     for (group, node) in GROUPS.zip(stage.bed.ids()) {
         move_leader(stage, group, node).await?;
     }
-    stage.bed.cut(&between(1, 2))?;
-    spans::await_writes(&stage.recorder, 12, READY).await?;
+    stage.refuse_in_a_circle(1, 2)?;
+    let from = stage.recorder.len();
+    // No node can acknowledge a request that concerns all groups, so failed attempts count too.
+    wait::until_async("attempts to write spans", READY, async || {
+        let ended = stage
+            .recorder
+            .count_since(from, |operation| match &operation.action {
+                Action::Spans(spans) => {
+                    operation.stage != Outcome::Invoke && matches!(spans.call, SpanCall::Write(_))
+                }
+                _ => false,
+            });
+        ensure!(ended >= 12, "only {ended} have ended");
+        Ok(())
+    })
+    .await?;
     finish(stage, load).await
 }
 
@@ -61,7 +76,7 @@ async fn start(stage: &Stage) -> Result<Spans> {
 }
 
 async fn finish(stage: &Stage, load: Spans) -> Result<()> {
-    stage.bed.heal_network()?;
+    stage.heal_network()?;
     spans::await_writes(&stage.recorder, 10, READY).await?;
     load.stop().await?;
     spans::read_back(&stage.bed.nodes(), &stage.recorder, SETTLE).await

@@ -8,7 +8,7 @@ use quorate_client::StatusResponse;
 use tokio::sync::Mutex;
 
 use super::Scenario;
-use crate::bed::{Bed, BedOptions, Peer};
+use crate::bed::{Bed, BedOptions, Peer, Refusal};
 use crate::cluster::{self, Node, client_of};
 use crate::history::{Recorder, Stage as Outcome};
 use crate::wait;
@@ -54,7 +54,10 @@ impl Stage {
         let bed = Bed::start(BedOptions {
             binary: program.to_owned(),
             settings: settings.map(|(key, value)| (key.into(), value.into())).collect(),
-            environment: vec![("QUORATE_MUTANT".into(), mutant.unwrap_or_default().into())],
+            environment: vec![
+                ("QUORATE_MUTANT".into(), mutant.unwrap_or_default().into()),
+                ("QUORATE_PEER_RELAY".into(), scenario.has_relay().to_string()),
+            ],
             seed,
             ..BedOptions::default()
         })?;
@@ -136,6 +139,26 @@ impl Stage {
     /// Every node but this one.
     pub(super) fn others(&self, id: u64) -> Vec<u64> {
         self.bed.ids().into_iter().filter(|other| *other != id).collect()
+    }
+
+    /// Refuses the dials of `from` to `to`, and likewise around the circle of the three nodes. Every leader keeps a
+    /// majority. With only one broken link, the leaders would hand over to the node that all reach.
+    pub(super) fn refuse_in_a_circle(&self, from: u64, to: u64) -> Result<()> {
+        let third = self.others(from).into_iter().find(|id| *id != to);
+        let third = third.context("there is no third node")?;
+        for (from, to) in [(from, to), (to, third), (third, from)] {
+            self.bed.refuse(from, to, Refusal::DialsAndConnections)?;
+        }
+        Ok(())
+    }
+
+    /// Ends all cuts and refusals.
+    pub(super) fn heal_network(&self) -> Result<()> {
+        self.bed.heal_network()?;
+        self.bed
+            .ids()
+            .into_iter()
+            .try_for_each(|id| self.bed.open_ports(id))
     }
 
     /// Starts nodes that were killed, and waits until they and everybody are back.

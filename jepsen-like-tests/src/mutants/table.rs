@@ -52,7 +52,7 @@ pub enum Scenario {
     RottenLog,
     /// A node's clock is an hour behind.
     FarClock,
-    /// Two nodes do not reach each other, so of most requests a part fails.
+    /// Each node can't dial the next, and none relays, so of most requests a part fails.
     PartsFail,
     /// A tenant is sent more new series than it may have, through all nodes at once.
     ManySeries,
@@ -60,16 +60,22 @@ pub enum Scenario {
     LateSamples,
     /// The load of the mix `months`, without its faults.
     Months,
-    /// Two leaders of spans do not reach each other, so of most requests a part fails.
+    /// The same with the leaders of spans.
     SpanPartsFail,
     /// Spans are read from a node that is cut off from the others.
     SpansCutOff,
     /// A leader dies between the write of span metrics and the entry that marks them as written.
     CrashInSpanMetrics,
+    /// Dials to a leader are refused, while its own work.
+    UndialledLeader,
+    /// The dials of a node are refused, while those to it work.
+    NodeCannotDial,
+    /// Each node's dials to the next one are refused.
+    RefusalsInACircle,
 }
 
 /// Every scenario.
-pub const SCENARIOS: [Scenario; 22] = [
+pub const SCENARIOS: [Scenario; 25] = [
     Scenario::Calm,
     Scenario::Overwrites,
     Scenario::PowerCuts,
@@ -92,6 +98,9 @@ pub const SCENARIOS: [Scenario; 22] = [
     Scenario::SpanPartsFail,
     Scenario::SpansCutOff,
     Scenario::CrashInSpanMetrics,
+    Scenario::UndialledLeader,
+    Scenario::NodeCannotDial,
+    Scenario::RefusalsInACircle,
 ];
 
 const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) -> Mutant {
@@ -104,7 +113,7 @@ const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) 
 
 /// The planted bugs that real nodes show, each with the invariant that it breaks. Where something else would hide a
 /// bug, that is switched off too.
-pub const MUTANTS: [Mutant; 35] = [
+pub const MUTANTS: [Mutant; 38] = [
     // ACK-1: the leader answers when the entry is in its own log.
     mutant("ack_before_quorum", Scenario::DeafLeader, "lost"),
     // ACK-1, RFT-3: the log writer reports entries as synced that are only written.
@@ -196,6 +205,20 @@ pub const MUTANTS: [Mutant; 35] = [
         Scenario::CrashInSpanMetrics,
         "span_miscounted",
     ),
+    // AVL-2: a leader that the other nodes can't dial goes on leading.
+    mutant(
+        "unreachable_leader_stays",
+        Scenario::UndialledLeader,
+        "nobody_ready",
+    ),
+    // AVL-4: a node is ready although it can't reach the leaders.
+    mutant(
+        "ready_without_leaders",
+        Scenario::NodeCannotDial,
+        "ready_but_failing",
+    ),
+    // AVL-3: a node that can't dial a peer doesn't go through a third node.
+    mutant("no_relay", Scenario::RefusalsInACircle, "not_relayed"),
 ];
 
 /// The mutant of this name.
@@ -258,7 +281,19 @@ impl Scenario {
             self,
             Scenario::ForgottenLease | Scenario::ReadsInTurn | Scenario::Months
         );
-        !has_own && !self.has_spans()
+        !has_own && !self.has_spans() && !self.checks_availability()
+    }
+
+    fn checks_availability(self) -> bool {
+        matches!(
+            self,
+            Scenario::UndialledLeader | Scenario::NodeCannotDial | Scenario::RefusalsInACircle
+        )
+    }
+
+    /// Whether nodes may get round a broken link. They may not where the scenario needs requests to fail on it.
+    pub(super) fn has_relay(self) -> bool {
+        !matches!(self, Scenario::PartsFail | Scenario::SpanPartsFail)
     }
 
     fn has_spans(self) -> bool {

@@ -138,7 +138,7 @@ pub(super) async fn judge(stage: &Stage, played: Result<Extra>) -> Result<(Findi
 }
 
 fn heal(stage: &Stage) -> Result<()> {
-    stage.bed.heal_network()?;
+    stage.heal_network()?;
     for id in stage.bed.ids() {
         stage.bed.clock(id, Clock::TRUE)?;
         stage.bed.disk_fault(id, DiskFault::None)?;

@@ -25,6 +25,8 @@ pub enum Claim {
     Rate,
     /// Which connections are reset.
     Resets,
+    /// Which ports are closed.
+    Firewall,
     /// The disk of a node misbehaves.
     Disk(u64),
     /// The leadership of shards, moved on purpose.

@@ -8,6 +8,7 @@ use rand::rngs::StdRng;
 
 use super::claims::Claim;
 use super::scene::Scene;
+use crate::history::Impairment;
 
 /// One fault, with its victims chosen. It begins, lasts, and is undone.
 pub(super) trait Fault: Send {
@@ -17,6 +18,11 @@ pub(super) trait Fault: Send {
     /// Details besides the kind and the victims.
     fn detail(&self) -> String {
         String::new()
+    }
+
+    /// All that it breaks while it lasts. With `None`, availability is not checked in that time.
+    fn impairments(&self, _scene: &Scene<'_>) -> Option<Vec<Impairment>> {
+        None
     }
 
     /// What no other fault may break meanwhile.

@@ -9,6 +9,7 @@ use rand::seq::SliceRandom as _;
 use super::claims::Claim;
 use super::fault::{Fault, processes};
 use super::scene::Scene;
+use crate::history::Impairment;
 
 /// How long a graceful shutdown may take: the configured 20 s, and a margin for a busy machine.
 const STOP: Duration = Duration::from_secs(40);
@@ -45,6 +46,10 @@ impl Kill {
 impl Fault for Kill {
     fn victims(&self) -> Vec<u64> {
         vec![self.victim]
+    }
+
+    fn impairments(&self, _scene: &Scene<'_>) -> Option<Vec<Impairment>> {
+        Some(self.victims().into_iter().map(Impairment::Down).collect())
     }
 
     fn claims(&self) -> Vec<Claim> {

@@ -23,6 +23,8 @@ pub struct Mix {
     pub max_gap: Duration,
     /// Whether the load is months of short-lived series, whose retention changes, instead of many current samples.
     pub months: bool,
+    /// If it is `Some(n)`, availability is checked, and every nth fault runs alone and lasts long enough for that.
+    pub lasting_every: Option<u64>,
 }
 
 /// One fault at a time, all of one kind, for undisturbed measurements.
@@ -41,11 +43,12 @@ const fn mix(name: &'static str, kinds: &'static [FaultKind]) -> Mix {
         small_logs: false,
         max_gap: GAP,
         months: false,
+        lasting_every: None,
     }
 }
 
 /// The mixes that `make jepsen` runs in turn.
-pub const ROTATION: [Mix; 13] = [
+pub const ROTATION: [Mix; 14] = [
     Mix {
         lanes: ALONE,
         ..mix("kills", &[KillLeader])
@@ -68,6 +71,7 @@ pub const ROTATION: [Mix; 13] = [
     },
     Mix {
         max_gap: SHORT_GAP,
+        lasting_every: Some(5),
         ..mix(
             "partitions",
             &[
@@ -85,11 +89,13 @@ pub const ROTATION: [Mix; 13] = [
     },
     Mix {
         wire: Wire::Switch,
+        lasting_every: Some(5),
         ..mix(
             "wire",
             &[Delay, Loss, Duplicate, Reorder, PartitionMinority, KillLeader],
         )
     },
+    AVAILABILITY,
     mix(
         "clocks",
         &[
@@ -173,6 +179,14 @@ pub const ROTATION: [Mix; 13] = [
                 Reorder,
                 SlowLink,
                 ResetConnections,
+                NarrowLink,
+                DistantNode,
+                ClosedPort,
+                RefusedDials,
+                FlappingPair,
+                DirectedCuts,
+                NoDiscovery,
+                NoKafka,
                 Pause,
                 ClockForward,
                 ClockBack,
@@ -194,6 +208,27 @@ pub const ROTATION: [Mix; 13] = [
         )
     },
 ];
+
+/// A network that half works, one fault at a time. Each lasts long enough for availability to be checked.
+pub const AVAILABILITY: Mix = Mix {
+    lanes: ALONE,
+    wire: Wire::Switch,
+    lasting_every: Some(1),
+    ..mix(
+        "availability",
+        &[
+            NarrowLink,
+            DistantNode,
+            ClosedPort,
+            RefusedDials,
+            FlappingPair,
+            DirectedCuts,
+            NoDiscovery,
+            NoKafka,
+            PartitionBridge,
+        ],
+    )
+};
 
 /// Retention, backfill, deletions and a limit of series, while replicas die, fall behind and are filled by snapshots.
 pub const MONTHS: Mix = Mix {
@@ -277,7 +312,7 @@ mod tests {
     #[test]
     fn only_a_switch_disturbs_packets() {
         for mix in ROTATION.into_iter().chain([CRASH_POINTS, POWER_CUTS, CHAOS]) {
-            let disturbs = [Delay, Loss, Duplicate, Reorder]
+            let disturbs = [Delay, Loss, Duplicate, Reorder, DistantNode]
                 .iter()
                 .any(|kind| mix.kinds.contains(kind));
             assert!(!disturbs || matches!(mix.wire, Wire::Switch), "{}", mix.name);

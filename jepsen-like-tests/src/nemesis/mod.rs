@@ -14,6 +14,7 @@ mod crash;
 mod damage;
 mod disk;
 mod fault;
+mod impair;
 mod kill;
 mod leadership;
 mod network;
@@ -31,12 +32,17 @@ use anyhow::{Result, bail};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 
+use claims::Claim;
 use fault::Fault;
+use impair::Impair;
 use mixes::Mix;
 use plan::{Plan, Planned};
 use scene::Scene;
 
-use crate::history::{Action, FaultKind, Phase, Stage};
+use crate::checker::RECOVERY;
+use crate::history::{Action, FaultKind, Impairment, Observation, Phase, Stage};
+
+pub use impair::{DISTANCES_MS, NARROW_KBIT_PER_S, random_cuts};
 
 /// How long a fault may wait for others to end.
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
@@ -131,7 +137,11 @@ impl<'a> Nemesis<'a> {
         let mut rng = StdRng::seed_from_u64(planned.seed);
         for choice in 1..=CHOICES {
             let mut fault = choose(planned.kind, self.scene, &mut rng)?;
-            let Some(_held) = self.scene.claims.take(fault.claims(), WAIT_LIMIT) else {
+            let Some(_held) = self
+                .scene
+                .claims
+                .take(self.claims(planned, fault.as_ref()), WAIT_LIMIT)
+            else {
                 bail!("what it needs was not free for {WAIT_LIMIT:?}");
             };
             if self.is_over_before(planned) {
@@ -145,39 +155,118 @@ impl<'a> Nemesis<'a> {
     }
 
     fn inject(&self, planned: &Planned, fault: &mut dyn Fault) -> Result<()> {
-        let victims = fault.victims();
-        let orphaned = match ends_processes(planned.kind) {
-            true => self.scene.led_by_any(&victims),
-            false => Vec::new(),
-        };
-        let note = |phase, detail, orphaned| {
-            let action = Action::Fault {
-                id: planned.number,
-                kind: planned.kind,
-                phase,
-                victims: victims.clone(),
-                detail,
-                orphaned,
-            };
-            self.scene.recorder.record(Stage::Info, action);
-        };
-        note(Phase::Begin, fault.detail(), orphaned);
-        let done = fault
-            .begin(self.scene)
-            .and_then(|()| fault.during(self.scene, planned.hold));
-        let undone = fault.end(self.scene);
-        let trouble = done.and(undone);
-        let detail = match &trouble {
-            Ok(()) => fault.detail(),
-            Err(error) => format!("{}; {error:#}", fault.detail()),
-        };
-        note(Phase::End, detail, Vec::new());
+        let trouble = inject(self.scene, planned.number, planned.kind, fault, planned.hold);
         if fault.had_effect() {
             let mut fired = self.fired.lock().unwrap_or_else(PoisonError::into_inner);
             *fired.entry(planned.kind).or_default() += 1;
         }
         trouble
     }
+
+    /// A lasting fault excludes all others of its mix, because each change would restart the time for recovery.
+    fn claims(&self, planned: &Planned, fault: &dyn Fault) -> Vec<Claim> {
+        let mut claims = fault.claims();
+        if planned.is_lasting {
+            claims.extend([
+                Claim::Cuts,
+                Claim::Wire,
+                Claim::Rate,
+                Claim::Resets,
+                Claim::Firewall,
+            ]);
+            claims.extend(self.scene.ids().into_iter().map(Claim::Process));
+        }
+        claims
+    }
+}
+
+/// Runs a fault from its beginning to its end, and records it.
+fn inject(scene: &Scene<'_>, id: u64, kind: FaultKind, fault: &mut dyn Fault, hold: Duration) -> Result<()> {
+    let victims = fault.victims();
+    let orphaned = match ends_processes(kind) {
+        true => scene.led_by_any(&victims),
+        false => Vec::new(),
+    };
+    let note = |phase, detail, orphaned| {
+        let action = Action::Fault {
+            id,
+            kind,
+            phase,
+            victims: victims.clone(),
+            detail,
+            orphaned,
+        };
+        scene.recorder.record(Stage::Info, action);
+    };
+    let note_effect = |impairments| {
+        scene.recorder.observe(Observation::Impaired {
+            fault: id,
+            impairments,
+        })
+    };
+    note(Phase::Begin, fault.detail(), orphaned);
+    let done = fault.begin(scene).and_then(|()| {
+        note_effect(fault.impairments(scene));
+        fault.during(scene, hold)
+    });
+    // The links change again while the fault is undone.
+    note_effect(None);
+    let undone = fault.end(scene);
+    let trouble = done.and(undone);
+    let detail = match &trouble {
+        Ok(()) => fault.detail(),
+        Err(error) => format!("{}; {error:#}", fault.detail()),
+    };
+    note(Phase::End, detail, Vec::new());
+    trouble
+}
+
+/// Applies impairments for the time `hold`, outside of any plan.
+pub fn impair(
+    scene: &Scene<'_>,
+    kind: FaultKind,
+    impairments: Vec<Impairment>,
+    hold: Duration,
+    seed: u64,
+) -> Result<()> {
+    // No earlier fault has this id.
+    let id = scene.recorder.len() as u64;
+    inject(scene, id, kind, &mut Impair::new(impairments, seed), hold)
+}
+
+/// The elections while links were slow.
+#[derive(Debug, Clone, Copy)]
+pub struct Elections {
+    /// Those within the time that a cluster has for recovery.
+    pub adapting: u64,
+    /// Those after that time.
+    pub adapted: u64,
+}
+
+/// Slows links for the time of recovery, and then for the time `counted`.
+pub fn count_elections(
+    scene: &Scene<'_>,
+    links: Vec<Impairment>,
+    counted: Duration,
+    seed: u64,
+) -> Result<Elections> {
+    let before = scene.elections()?;
+    std::thread::scope(|scope| {
+        // The links are healed only after the last look at the terms.
+        let hold = RECOVERY + counted + Duration::from_secs(1);
+        let fault = scope.spawn(move || impair(scene, FaultKind::Delay, links, hold, seed));
+        std::thread::sleep(RECOVERY);
+        let recovered = scene.elections()?;
+        std::thread::sleep(counted);
+        let elections = Elections {
+            adapting: recovered - before,
+            adapted: scene.elections()? - recovered,
+        };
+        fault
+            .join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+        Ok(elections)
+    })
 }
 
 /// Whether the victims of this kind all stop leading as soon as it begins.
@@ -217,6 +306,14 @@ fn choose(kind: FaultKind, scene: &Scene<'_>, rng: &mut StdRng) -> Result<Box<dy
         Kind::Reorder => Box::new(wire::Disturb::reorder(scene, rng)),
         Kind::SlowLink => Box::new(sending::SlowLink::new(scene, rng)),
         Kind::ResetConnections => Box::new(sending::Resets::new(scene, rng)),
+        Kind::NarrowLink => Box::new(Impair::narrow_link(scene, rng)),
+        Kind::DistantNode => Box::new(Impair::distant_node(scene, rng)),
+        Kind::ClosedPort => Box::new(Impair::closed_port(scene, rng)),
+        Kind::RefusedDials => Box::new(Impair::refused_dials(scene, rng)),
+        Kind::FlappingPair => Box::new(Impair::flapping_pair(scene, rng)),
+        Kind::DirectedCuts => Box::new(Impair::directed_cuts(scene, rng)),
+        Kind::NoDiscovery => Box::new(Impair::no_discovery(scene, rng)),
+        Kind::NoKafka => Box::new(Impair::no_kafka(scene, rng)),
         Kind::Pause => Box::new(kill::Pause::new(scene, rng)),
         Kind::ClockForward => Box::new(clock::WrongClock::jump(scene, rng, 1)),
         Kind::ClockBack => Box::new(clock::WrongClock::jump(scene, rng, -1)),

@@ -11,6 +11,7 @@ use super::claims::Claim;
 use super::fault::Fault;
 use super::scene::Scene;
 use crate::bed::Peer;
+use crate::history::{Impairment, Link};
 
 /// How long a flapping link is up or down at a time, in milliseconds.
 const FLAP_MS: std::ops::RangeInclusive<u64> = 50..=500;
@@ -115,6 +116,15 @@ impl Fault for Partition {
         self.what.clone()
     }
 
+    fn impairments(&self, _scene: &Scene<'_>) -> Option<Vec<Impairment>> {
+        let impairment = |pair: &(Peer, Peer)| match *pair {
+            (Peer::Node(from), Peer::Node(to)) => Some(Impairment::Lost(Link { from, to })),
+            (Peer::Node(node), Peer::Clients) => Some(Impairment::NoClients(node)),
+            (Peer::Clients, _) => None,
+        };
+        Some(self.pairs.iter().filter_map(impairment).collect())
+    }
+
     fn claims(&self) -> Vec<Claim> {
         vec![Claim::Cuts]
     }
@@ -152,6 +162,15 @@ impl Fault for Flapping {
 
     fn detail(&self) -> String {
         format!("{} times", self.flaps)
+    }
+
+    fn impairments(&self, scene: &Scene<'_>) -> Option<Vec<Impairment>> {
+        let from = self.victim;
+        let links = scene
+            .others(&[from])
+            .into_iter()
+            .map(|to| Impairment::Flapping(Link { from, to }));
+        Some(links.chain([Impairment::NoClients(from)]).collect())
     }
 
     fn claims(&self) -> Vec<Claim> {

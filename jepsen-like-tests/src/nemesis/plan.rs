@@ -10,6 +10,9 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::mixes::Mix;
 use crate::history::FaultKind;
 
+/// How long a lasting fault lasts, in milliseconds: the time for recovery, and then more than a request may take.
+const LASTING_MS: RangeInclusive<u64> = 22_000..=28_000;
+
 /// A fault to come.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Planned {
@@ -21,6 +24,8 @@ pub struct Planned {
     pub gap: Duration,
     /// How long it lasts.
     pub hold: Duration,
+    /// Whether it runs alone, and long enough for availability to be checked.
+    pub is_lasting: bool,
     /// The seed of its other random choices: victims, sides and sizes.
     pub seed: u64,
 }
@@ -31,6 +36,7 @@ pub struct Plan {
     rng: StdRng,
     kinds: Vec<FaultKind>,
     max_gap: Duration,
+    lasting_every: Option<u64>,
     round: Vec<FaultKind>,
     number: u64,
 }
@@ -42,6 +48,7 @@ impl Plan {
             rng: StdRng::seed_from_u64(seed),
             kinds: mix.kinds.to_vec(),
             max_gap: mix.max_gap,
+            lasting_every: mix.lasting_every,
             round: Vec::new(),
             number: 0,
         }
@@ -59,11 +66,16 @@ impl Iterator for Plan {
         let kind = self.round.pop()?;
         self.number += 1;
         let max_gap_ms = u64::try_from(self.max_gap.as_millis()).unwrap_or(u64::MAX);
+        let is_lasting = self
+            .lasting_every
+            .is_some_and(|every| self.number.is_multiple_of(every));
+        let hold_ms = if is_lasting { LASTING_MS } else { hold_ms(kind) };
         Some(Planned {
             number: self.number,
             kind,
             gap: Duration::from_millis(self.rng.random_range(max_gap_ms / 5..=max_gap_ms)),
-            hold: Duration::from_millis(self.rng.random_range(hold_ms(kind))),
+            hold: Duration::from_millis(self.rng.random_range(hold_ms)),
+            is_lasting,
             seed: self.rng.random(),
         })
     }

@@ -330,6 +330,17 @@ impl<'a> Scene<'a> {
         ids.iter().map(|id| self.status(*id)).collect()
     }
 
+    /// The sum of the newest terms of the meta group and the shards. Each election raises it.
+    pub fn elections(&self) -> Result<u64> {
+        let statuses = wait::until("the status of all nodes", BACK, || self.statuses(&self.ids()))?;
+        let mut terms: BTreeMap<u32, u64> = BTreeMap::new();
+        for group in statuses.iter().flat_map(|status| &status.groups) {
+            let term = terms.entry(group.group).or_default();
+            *term = group.term.max(*term);
+        }
+        Ok(terms.values().sum())
+    }
+
     /// The positions up to which a node has applied its shards.
     pub fn applied(&self, id: u64) -> Result<BTreeMap<u32, u64>> {
         let shards = self

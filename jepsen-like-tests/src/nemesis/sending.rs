@@ -10,6 +10,7 @@ use super::claims::Claim;
 use super::fault::Fault;
 use super::scene::Scene;
 use crate::bed::Peer;
+use crate::history::{Impairment, Link};
 
 /// From less than the load, which leaves a node behind, to some times more.
 const KBIT_PER_S: std::ops::RangeInclusive<u32> = 1_000..=20_000;
@@ -61,6 +62,15 @@ impl Fault for SlowLink {
         )
     }
 
+    fn impairments(&self, _scene: &Scene<'_>) -> Option<Vec<Impairment>> {
+        let narrow = Impairment::Narrow(self.victim, self.kbit_per_s);
+        let clients = self
+            .to
+            .contains(&Peer::Clients)
+            .then_some(Impairment::NoClients(self.victim));
+        Some([narrow].into_iter().chain(clients).collect())
+    }
+
     fn claims(&self) -> Vec<Claim> {
         vec![Claim::Rate]
     }
@@ -106,6 +116,15 @@ impl Fault for Resets {
 
     fn detail(&self) -> String {
         format!("to {:?}, {} packets", self.to, self.packets)
+    }
+
+    fn impairments(&self, _scene: &Scene<'_>) -> Option<Vec<Impairment>> {
+        let from = self.victim;
+        let impairment = |peer: &Peer| match *peer {
+            Peer::Node(to) => Impairment::Flapping(Link { from, to }),
+            Peer::Clients => Impairment::NoClients(from),
+        };
+        Some(self.to.iter().map(impairment).collect())
     }
 
     fn claims(&self) -> Vec<Claim> {

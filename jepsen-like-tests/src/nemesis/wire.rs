@@ -8,6 +8,7 @@ use super::claims::Claim;
 use super::fault::Fault;
 use super::scene::Scene;
 use crate::bed::{Disturbance, Peer, Switched};
+use crate::history::{Impairment, Latency, Link};
 
 /// Disturbs every link, or one way of one link.
 pub(super) struct Disturb {
@@ -125,6 +126,21 @@ impl Fault for Disturb {
         match self.frames {
             0 => self.what.clone(),
             frames => format!("{}: {frames} frames", self.what),
+        }
+    }
+
+    fn impairments(&self, scene: &Scene<'_>) -> Option<Vec<Impairment>> {
+        // TCP hides duplicates and reordering, so only delay and loss count.
+        let latency = Latency {
+            delay_ms: self.disturbance.delay_ms,
+            jitter_ms: self.disturbance.jitter_ms,
+            loss_percent: self.disturbance.loss_percent.ceil() as u32,
+        };
+        match self.disturbance.only {
+            Some((Peer::Node(from), Peer::Node(to))) => Some(Impairment::slow([Link { from, to }], latency)),
+            None if latency.loss_percent == 0 => Some(Impairment::slow(Link::among(&scene.ids()), latency)),
+            // The clients' own packets are lost, so a failed request says nothing about the cluster.
+            _ => None,
         }
     }
 

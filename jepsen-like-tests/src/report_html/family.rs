@@ -32,9 +32,9 @@ impl Family {
             PowerCutOne | PowerCutAll => Family::Power,
             KillLeader | KillRandom | KillAll | Pause | CrashPoint => Family::Process,
             PartitionMajority | PartitionMinority | PartitionOneWay | PartitionBridge | PartitionClients
-            | FlappingLink | Delay | Loss | Duplicate | Reorder | SlowLink | ResetConnections => {
-                Family::Network
-            }
+            | FlappingLink | Delay | Loss | Duplicate | Reorder | SlowLink | ResetConnections
+            | NarrowLink | DistantNode | ClosedPort | RefusedDials | FlappingPair | DirectedCuts
+            | NoDiscovery | NoKafka => Family::Network,
             DiskFull | SlowDisk | HungDisk | FsyncEio | TornLogTail | BitRot | WipedDisk => Family::Disk,
             ClockForward | ClockBack | ClockDrift => Family::Clock,
             FdExhaustion | CpuStarvation | MemoryPressure => Family::Scarcity,

@@ -103,7 +103,7 @@ pub struct Coverage {
 }
 
 /// Every checker, with what it verifies.
-pub const CHECKERS: [(&str, &str); 31] = [
+pub const CHECKERS: [(&str, &str); 35] = [
     ("lost", "Every acknowledged sample is returned by every node."),
     (
         "invented",
@@ -189,6 +189,19 @@ pub const CHECKERS: [(&str, &str); 31] = [
     (
         "span_refused",
         "No valid write or deletion of spans is refused permanently.",
+    ),
+    (
+        "ready_but_failing",
+        "A ready node serves writes, linearizable queries and spans.",
+    ),
+    ("nobody_ready", "Some node of a connected majority is ready."),
+    (
+        "not_relayed",
+        "All nodes are ready if each can reach each other through a third.",
+    ),
+    (
+        "work_stalled",
+        "Rules, notifications, scrapes and Kafka go on while a majority is connected.",
     ),
     ("crashed", "No node exits unless it is stopped or killed."),
     ("void", "Every planned fault happened, and the load ran under it."),

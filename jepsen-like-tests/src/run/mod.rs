@@ -7,7 +7,7 @@
 mod monitor;
 mod outcome;
 mod totals;
-mod verify;
+pub(crate) mod verify;
 
 pub use outcome::RunResult;
 pub use totals::Totals;
@@ -27,6 +27,7 @@ use crate::nemesis::mixes::Mix;
 use crate::nemesis::scene::Scene;
 use crate::nemesis::{Injected, Nemesis, RESERVE_BYTES};
 use crate::report_html;
+use crate::workload::services::{Brokers, Services};
 use crate::workload::spans::{self, Spans};
 use crate::workload::{self, Keeping, MONTHS_SETTINGS, Workload, WorkloadOptions};
 
@@ -62,14 +63,20 @@ pub struct RunOptions {
 /// The variable that tells nodes which file names the place where to crash.
 pub const CRASH_FILE: &str = "QUORATE_CRASH_FILE";
 /// Everything that happened, in the directory of the run.
-const HISTORY: &str = "history.jsonl.zst";
+pub(crate) const HISTORY: &str = "history.jsonl.zst";
 
 /// Runs and checks. An error means that the run proves nothing: the machine or the harness failed, or a kind of fault
 /// never happened. Violations are in the result.
 pub fn run(options: &RunOptions) -> Result<RunResult> {
     std::fs::create_dir_all(&options.out_dir)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let bed = Bed::start(bed_options(options)).context("the bed")?;
+    let mut bed = Bed::prepare(&bed_options(options)).context("the bed")?;
+    let brokers = options
+        .mix
+        .lasting_every
+        .map(|_| Brokers::start(&mut bed))
+        .transpose()?;
+    bed.start_all().context("the bed")?;
     let recorder = Recorder::to_file(&options.out_dir.join(HISTORY))?;
     recorder.record(
         Stage::Info,
@@ -78,7 +85,7 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
             wished: options.mix.kinds.to_vec(),
         },
     );
-    let judged = inject_and_judge(options, &bed, &recorder, &runtime);
+    let judged = inject_and_judge(options, &bed, brokers, &recorder, &runtime);
     runtime.shutdown_timeout(Duration::from_secs(10));
     recorder.finish()?;
     if !judged.as_ref().is_ok_and(RunResult::is_good) {
@@ -124,6 +131,7 @@ fn bed_options(options: &RunOptions) -> BedOptions {
 fn inject_and_judge(
     options: &RunOptions,
     bed: &Bed,
+    brokers: Option<Brokers>,
     recorder: &Recorder,
     runtime: &Runtime,
 ) -> Result<RunResult> {
@@ -134,6 +142,11 @@ fn inject_and_judge(
     let mut scene = Scene::new(bed, recorder.clone(), runtime.handle().clone())?;
     let variable = options.environment.iter().find(|(name, _)| name == CRASH_FILE);
     scene.crash_file = variable.map(|(_, path)| PathBuf::from(path));
+    let services = options
+        .mix
+        .lasting_every
+        .map(|_| Services::start(bed, brokers, recorder));
+    let services = services.map(|start| runtime.block_on(start)).transpose()?;
     let (workload, keeping) = runtime.block_on(start_load(options, &nodes, shards, recorder))?;
     // The shards of `months` have no room for span metrics.
     let spans = (!options.mix.months).then(|| Spans::start(&nodes, SPAN_PAUSE, options.seed, recorder));
@@ -149,12 +162,15 @@ fn inject_and_judge(
             .block_on(verify::await_writes(recorder, from, shards))
             .context("after healing")
     });
+    let probed = services.map_or(Ok(()), |services| runtime.block_on(services.stop()));
     let (stopped, concluded) = runtime.block_on(async { tokio::join!(workload.stop(), keeping.stop()) });
     stopped?;
     let sent = spans.map_or(Ok(()), |spans| runtime.block_on(spans.stop()));
     result.loaded_s = recorder.now_us() as f64 / 1e6;
     result.troubles.append(&mut troubles);
-    let errors = [writes, concluded, sent].into_iter().filter_map(Result::err);
+    let errors = [writes, probed, concluded, sent]
+        .into_iter()
+        .filter_map(Result::err);
     result.troubles.extend(errors.map(|error| format!("{error:#}")));
     if is_whole {
         judge(options, &scene, runtime, &nodes, &mut result)?;
@@ -179,7 +195,11 @@ async fn start_load(
         shards,
         seed,
     };
-    let workload = workload::start_all(nodes, load, recorder).await?;
+    // The probes of shards send most of the requests. They measure failovers, and would only slow the other probes down.
+    let workload = match options.mix.lasting_every {
+        Some(1) => workload::start_without_probes(nodes, load, recorder)?,
+        _ => workload::start_all(nodes, load, recorder).await?,
+    };
     Ok((workload, Keeping::start(nodes, seed, recorder).await?))
 }
 
@@ -231,7 +251,7 @@ fn run_faults(options: &RunOptions, scene: &Scene<'_>) -> (Result<()>, Injected,
 }
 
 /// Copies the nodes' logs to the output directory.
-fn keep_texts(bed: &Bed, out_dir: &Path) -> Result<()> {
+pub(crate) fn keep_texts(bed: &Bed, out_dir: &Path) -> Result<()> {
     for id in bed.ids() {
         let log = bed.log(id)?;
         std::fs::copy(&log, out_dir.join(format!("node-{id}.log")))

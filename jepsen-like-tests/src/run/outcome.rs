@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use serde::Serialize;
 
 use super::RunOptions;
-use crate::checker::Verdict;
+use crate::checker::{Verdict, check_availability};
 use crate::failover::{Times, stalls, write_failovers};
 use crate::history::{Action, FaultKind, Operation};
 use crate::nemesis::Injected;
@@ -34,6 +34,8 @@ pub struct RunResult {
     pub unknown_stored: u64,
     /// Samples of unknown outcome that are not.
     pub unknown_absent: u64,
+    /// Faults that lasted long enough for availability to be checked.
+    pub lasting_faults: u64,
     /// Seconds under load.
     pub loaded_s: f64,
     /// Violations, by the name of the rule that found them.
@@ -62,6 +64,7 @@ impl RunResult {
             spans: 0,
             unknown_stored: 0,
             unknown_absent: 0,
+            lasting_faults: 0,
             loaded_s: 0.0,
             violations: BTreeMap::new(),
             shown: Vec::new(),
@@ -146,6 +149,7 @@ impl RunResult {
         self.failover_unfinished = times.unfinished;
         self.failover_ms = times.sorted_ms().to_vec();
         self.stalls = stalls(history);
+        self.lasting_faults = check_availability(history).periods;
     }
 }
 
@@ -221,6 +225,9 @@ impl fmt::Display for RunResult {
             self.faults(),
             fired.join(", ")
         )?;
+        if self.lasting_faults > 0 {
+            write!(f, "availability was checked in {} of them; ", self.lasting_faults)?;
+        }
         match (self.violations.is_empty(), self.troubles.is_empty()) {
             (true, true) => write!(f, "no violation"),
             (false, _) => write!(f, "VIOLATIONS {:?}", self.violations),

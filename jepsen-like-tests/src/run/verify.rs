@@ -17,13 +17,14 @@ use crate::{readback, wait};
 const HEAL: Duration = Duration::from_secs(120);
 
 /// Undoes every fault once more, whatever state its end left, and waits until all nodes are ready.
-pub(super) fn heal(bed: &Bed, scene: &Scene<'_>) -> Result<()> {
+pub(crate) fn heal(bed: &Bed, scene: &Scene<'_>) -> Result<()> {
     bed.heal_network()?;
     bed.calm()?;
     for id in bed.ids() {
         bed.link_up(id)?;
         bed.uncap_rate(id)?;
         bed.allow_connections(id)?;
+        bed.open_ports(id)?;
         bed.clock(id, Clock::TRUE)?;
         bed.disk_fault(id, DiskFault::None)?;
         bed.free_disk(id)?;
@@ -47,7 +48,7 @@ fn all_ready(nodes: &[Node]) -> Result<()> {
 }
 
 /// Waits until some node knows a leader of every group, and returns the number of shards.
-pub(super) async fn await_leaders(nodes: &[Node]) -> Result<u32> {
+pub(crate) async fn await_leaders(nodes: &[Node]) -> Result<u32> {
     let client = client_of_all(nodes).timeout(Duration::from_secs(5)).connect()?;
     wait::until_async("a leader of every group", HEAL, async || {
         let status = client.status().await?;

@@ -37,9 +37,10 @@ pub struct Alerts {
 }
 
 impl Alerts {
-    /// Applies a rule and a receiver to the client's tenant, and keeps `concurrent` alerts changing.
-    pub async fn start(client: &Client, concurrent: u64) -> Result<Alerts> {
-        let listener = TcpListener::bind("127.0.0.1:0").await?;
+    /// Applies a rule and a receiver to the client's tenant, and keeps `concurrent` alerts changing. The webhook
+    /// listens at `host`.
+    pub async fn start(client: &Client, host: &str, concurrent: u64) -> Result<Alerts> {
+        let listener = TcpListener::bind((host, 0)).await?;
         let config = format!(
             "route: {{receiver: nobody, routes: [{{matchers: [alertname=Broken], receiver: hook, group_by: [alert], \
              group_wait: 0s, group_interval: 1s}}]}}\n\

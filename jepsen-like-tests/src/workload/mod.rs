@@ -8,11 +8,13 @@ pub mod deltas;
 mod keeping;
 mod overwrite;
 mod pace;
+mod pages;
 pub mod probes;
 mod questions;
 mod readers;
 pub mod scrapes;
 mod send;
+pub mod services;
 pub mod spans;
 mod storm;
 
@@ -117,6 +119,39 @@ pub async fn start_light(nodes: &[Node], shards: u32, recorder: &Recorder) -> Re
     })
 }
 
+/// Only a few writers that append, and readers that ask seldom. That shows lost samples and stale reads, and leaves the
+/// processors to whatever is measured.
+pub fn start_appends(
+    nodes: &[Node],
+    samples_per_second: u64,
+    seed: u64,
+    recorder: &Recorder,
+) -> Result<Workload> {
+    let load = LoadOptions {
+        samples_per_second,
+        writers: LOAD_WRITERS,
+        series: LOAD_SERIES,
+    };
+    let ((stop, stopped), mut tasks) = (watch::channel(false), JoinSet::new());
+    let mut catalogue = Catalogue::default();
+    (0..load.writers).for_each(|writer| catalogue.add(writer, load.series));
+    readers::start(
+        &mut tasks,
+        nodes,
+        catalogue,
+        5 * readers::INTERVAL,
+        seed,
+        recorder,
+        &stopped,
+    )?;
+    Ok(Workload {
+        load: Load::start(nodes, load, recorder)?,
+        probes: None,
+        stop,
+        tasks,
+    })
+}
+
 /// As [`start_all`], for runs that measure no outages. Probes send most of the requests.
 pub fn start_without_probes(
     nodes: &[Node],
@@ -154,7 +189,15 @@ pub fn start_without_probes(
     for writer in 0..LOAD_WRITERS {
         catalogue.add(writer, LOAD_SERIES);
     }
-    readers::start(&mut tasks, nodes, catalogue, rng.random(), recorder, &stopped)?;
+    readers::start(
+        &mut tasks,
+        nodes,
+        catalogue,
+        readers::INTERVAL,
+        rng.random(),
+        recorder,
+        &stopped,
+    )?;
     let sides: u32 = SIDES
         .iter()
         .map(|side| side.writers * side.series * side.batches_per_second)

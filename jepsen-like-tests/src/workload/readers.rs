@@ -16,7 +16,7 @@ use crate::history::{Action, Level, Outcomes, Read, Recorder, Stage};
 use crate::values::Kind;
 
 /// Between questions of a session.
-const INTERVAL: Duration = Duration::from_millis(400);
+pub(super) const INTERVAL: Duration = Duration::from_millis(400);
 /// After this time there is no answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long an answer may take when all is healed.
@@ -30,6 +30,7 @@ pub(super) fn start(
     tasks: &mut JoinSet<()>,
     nodes: &[Node],
     catalogue: Catalogue,
+    interval: Duration,
     seed: u64,
     recorder: &Recorder,
     stopped: &watch::Receiver<bool>,
@@ -51,7 +52,7 @@ pub(super) fn start(
         let mut questions = Questions::new(catalogue.clone(), seed.wrapping_add(at as u64));
         let mut stopped = stopped.clone();
         tasks.spawn(async move {
-            let mut ticks = tokio::time::interval(INTERVAL);
+            let mut ticks = tokio::time::interval(interval);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             while !*stopped.borrow() {
                 tokio::select! {

@@ -7,12 +7,11 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use parking_lot::Mutex;
 use quorate_client::{Client, ReadLevel, Series};
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::now_ms;
+use super::{now_ms, pages};
 use crate::checker::Violation;
 use crate::checker::scrapes::{History, INTERVAL_MS, Span, check, is_steady, turn_of};
 use crate::wait;
@@ -192,33 +191,24 @@ async fn probe(client: Client, stalls: Arc<Mutex<Vec<Span>>>) {
 
 /// All targets, each at its path.
 async fn serve(listener: TcpListener) {
-    let pages = Arc::<Mutex<BTreeMap<u64, u64>>>::default();
-    while let Ok((stream, _)) = listener.accept().await {
-        let (pages, mut lines) = (pages.clone(), BufReader::new(stream).lines());
-        tokio::spawn(async move {
-            while let Some(line) = lines.next_line().await? {
-                let path = line.strip_prefix("GET /").and_then(|rest| rest.split(' ').next());
-                if let Some(target) = path.and_then(|path| path.parse::<u64>().ok()) {
-                    let page = *pages
-                        .lock()
-                        .entry(target)
-                        .and_modify(|page| *page += 1)
-                        .or_default();
-                    sleep(if is_steady(target) {
-                        STEADY_PAGE_TAKES
-                    } else {
-                        PAGE_TAKES
-                    })
-                    .await;
-                    let body = format!("page {page}\n{} {page}\n", turn_of(target, page));
-                    let answer = format!(
-                        "HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ncontent-length: {}\r\n\r\n{body}",
-                        body.len()
-                    );
-                    lines.get_mut().write_all(answer.as_bytes()).await?;
-                }
-            }
-            std::io::Result::Ok(())
-        });
-    }
+    let numbers = Arc::<Mutex<BTreeMap<u64, u64>>>::default();
+    let page = move |path: String| {
+        let numbers = numbers.clone();
+        async move {
+            let target: u64 = path.parse().ok()?;
+            let page = *numbers
+                .lock()
+                .entry(target)
+                .and_modify(|page| *page += 1)
+                .or_default();
+            sleep(if is_steady(target) {
+                STEADY_PAGE_TAKES
+            } else {
+                PAGE_TAKES
+            })
+            .await;
+            Some(format!("page {page}\n{} {page}\n", turn_of(target, page)))
+        }
+    };
+    pages::serve(listener, "text/plain", page).await;
 }

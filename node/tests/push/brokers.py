@@ -1,6 +1,7 @@
 """Two of librdkafka's mock brokers, and its producer. Arguments: a folder, and a SASL mechanism or nothing.
 
 With a mechanism, the brokers stand behind TLS and a login, which the mock lacks. librdkafka's producer passes both too.
+Without one, two further arguments are addresses to serve them at, because the mock listens only on loopback.
 Prints the brokers' addresses. Then each line of input is a command, answered by a line when it is done.
 """
 
@@ -106,6 +107,29 @@ def stand_before(broker: int, address: str) -> str:
     return f"{HOST}:{listener.getsockname()[1]}"
 
 
+def copy(source: socket.socket, sink: socket.socket) -> None:
+    with contextlib.suppress(OSError):
+        while data := source.recv(65536):
+            sink.sendall(data)
+    with contextlib.suppress(OSError):
+        sink.shutdown(socket.SHUT_RDWR)
+
+
+def publish(broker: int, address: str, public: str) -> str:
+    host, port = public.split(":")
+    listener = socket.create_server((host, int(port)))
+
+    def accept() -> None:
+        while True:
+            ends = listener.accept()[0], socket.create_connection((HOST, int(address.split(":")[1])))
+            for source, sink in ends, ends[::-1]:
+                threading.Thread(target=copy, args=(source, sink), daemon=True).start()
+
+    threading.Thread(target=accept, daemon=True).start()
+    lib.rd_kafka_mock_broker_set_host_port(mock, broker, host.encode(), int(port))
+    return public
+
+
 def lead(broker: int) -> None:
     for topic, partitions in TOPICS.items():
         for partition in range(partitions):
@@ -124,6 +148,8 @@ def main() -> None:
         addresses = [stand_before(broker, address) for broker, address in enumerate(addresses, 1)]
         settings = {"security.protocol": "SASL_SSL", "ssl.ca.location": str(FOLDER / "broker.crt"), "sasl.mechanism": MECHANISM}
         settings |= {"sasl.username": USER.decode(), "sasl.password": PASSWORD.decode()}
+    elif sys.argv[3:]:
+        addresses = [publish(broker, *pair) for broker, pair in enumerate(zip(addresses, sys.argv[3:]), 1)]
     settings |= {"bootstrap.servers": ",".join(addresses), "linger.ms": 1_000, "max.in.flight": 1}
     producers = [Producer(settings | {"compression.type": codec}) for codec in CODECS]
     print(",".join(addresses), flush=True)

@@ -141,7 +141,7 @@ pub async fn stop_metrics(nodes: &[Node]) -> Result<()> {
     stop_metrics_of(nodes, COUNTED).await
 }
 
-async fn stop_metrics_of(nodes: &[Node], tenant: &str) -> Result<()> {
+pub(super) async fn stop_metrics_of(nodes: &[Node], tenant: &str) -> Result<()> {
     let limit = [("max_span_operations".to_owned(), Some(0))];
     let client = client_of_all(nodes).connect()?;
     client.set_limits(Some(tenant), &limit).await?;

@@ -1,0 +1,188 @@
+//! Measures how a cluster serves while its network half works. `src/bin/availability.rs` prints the figures.
+//!
+//! Each measurement has one cluster with default settings, under a light load and the probes of
+//! [`crate::workload::services`]. Faults follow each other, and in the end all checkers run.
+
+mod cuts;
+mod latency;
+
+use std::fmt;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use tokio::runtime::Runtime;
+
+pub use cuts::{Cut, cuts};
+pub use latency::{distant, regions};
+
+use crate::bed::{Bed, BedOptions, Wire};
+use crate::checker::{Availability, MAX_DELAY, RECOVERY, Verdict, Violation, check_availability};
+use crate::history::{FaultKind, Impairment, Operation, Recorder};
+use crate::nemesis::scene::Scene;
+use crate::report::{against, say};
+use crate::run::{HISTORY, keep_texts, verify};
+use crate::workload::services::{Brokers, Services};
+use crate::{nemesis, readback, workload};
+
+/// The shortest fault that is worth checking: a request that is sent within two seconds after the recovery has
+/// the time to hang.
+pub const MIN_HOLD: Duration = RECOVERY
+    .saturating_add(MAX_DELAY)
+    .saturating_add(Duration::from_secs(2));
+/// How long a healed cluster may take until its replicas are equal.
+const CONVERGENCE: Duration = Duration::from_secs(120);
+
+/// What all measurements have in common.
+#[derive(Debug, Clone)]
+pub struct Options {
+    /// The `quorate` under test.
+    pub binary: PathBuf,
+    /// The seed of all random choices.
+    pub seed: u64,
+    /// The load beside the probes, in samples per second.
+    pub rate: u64,
+    /// Whether the cluster consumes from Kafka, whose mock needs packages from PyPI.
+    pub kafka: bool,
+    /// Each cluster leaves its history and logs in a directory below this one.
+    pub out_dir: PathBuf,
+}
+
+/// A measured value, and the max that it should have.
+#[derive(Debug, Clone)]
+pub struct Figure {
+    /// What was measured.
+    pub name: String,
+    /// The value.
+    pub value: f64,
+    /// The bar.
+    pub max: f64,
+}
+
+/// The result of one cluster.
+#[derive(Debug)]
+pub struct Report {
+    /// What the checker of availability found.
+    pub availability: Availability,
+    /// What all checkers found.
+    pub verdict: Verdict,
+    /// The figures that depend on the machine's speed.
+    pub figures: Vec<Figure>,
+    /// Where the history and the logs are.
+    pub directory: PathBuf,
+}
+
+impl Report {
+    /// Whether no rule was broken and every bar is met.
+    pub fn is_good(&self) -> bool {
+        self.verdict.violations == 0 && self.figures.iter().all(|figure| figure.value <= figure.max)
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (availability, verdict) = (&self.availability, &self.verdict);
+        writeln!(
+            f,
+            "{} faults were checked, {} of them with a connected majority; {} samples were acknowledged",
+            availability.periods, availability.with_majority, verdict.acked
+        )?;
+        for violation in &availability.violations {
+            if let Violation::Unavailable { rule, detail } = violation {
+                writeln!(f, "  {rule}: {detail}")?;
+            }
+        }
+        for violation in &verdict.shown {
+            if !matches!(violation, Violation::Unavailable { .. }) {
+                writeln!(f, "  {}: {violation:?}", violation.checker())?;
+            }
+        }
+        let outages = availability.violations.len() as f64;
+        writeln!(f, "{}", against("violations of availability", outages, 0.0))?;
+        let others = verdict.violations as f64 - outages;
+        writeln!(f, "{}", against("violations of safety", others, 0.0))?;
+        for figure in &self.figures {
+            writeln!(f, "{}", against(&figure.name, figure.value, figure.max))?;
+        }
+        write!(f, "the history and the logs are in {}", self.directory.display())
+    }
+}
+
+/// A cluster under load, to which faults are applied one after another.
+struct Experiment<'a> {
+    scene: Scene<'a>,
+    seed: u64,
+}
+
+impl Experiment<'_> {
+    /// Lets a fault last, heals it, and waits until the cluster is whole again.
+    fn impair(&self, kind: FaultKind, impairments: Vec<Impairment>, hold: Duration) -> Result<()> {
+        let scene = &self.scene;
+        say(format_args!("{hold:?} of {}", Impairment::describe(&impairments)));
+        nemesis::impair(scene, kind, impairments, hold, self.seed)?;
+        if let Some(dead) = scene.ids().into_iter().find(|id| !scene.bed.is_running(*id)) {
+            bail!("node {dead} has exited: {:?}", scene.bed.exit_of(dead));
+        }
+        verify::heal(scene.bed, scene).context("after healing")
+    }
+}
+
+/// Starts a cluster in which every node votes in every group, runs `faults`, and checks it. `figures` gets the result of
+/// `faults`, and the history once every request has ended.
+fn measure<T>(
+    options: &Options,
+    name: &str,
+    (nodes, network): (usize, Wire),
+    faults: impl FnOnce(&Experiment<'_>) -> Result<T>,
+    figures: impl FnOnce(T, &[Operation]) -> Vec<Figure>,
+) -> Result<Report> {
+    let directory = options.out_dir.join(format!("{}-{name}", options.seed));
+    std::fs::create_dir_all(&directory)?;
+    // The bed would otherwise change the default of `spread`.
+    let settings = [("replication_factor", nodes), ("spread", 1)];
+    let mut bed = Bed::prepare(&BedOptions {
+        nodes,
+        network,
+        binary: options.binary.clone(),
+        settings: Vec::from(settings.map(|(key, value)| (key.to_owned(), value.to_string()))),
+        seed: options.seed,
+        ..BedOptions::default()
+    })?;
+    let brokers = options.kafka.then(|| Brokers::start(&mut bed)).transpose()?;
+    bed.start_all()?;
+    let (runtime, recorder) = (Runtime::new()?, Recorder::to_file(&directory.join(HISTORY))?);
+    let outcome = (|| {
+        let (scene, nodes) = (
+            Scene::new(&bed, recorder.clone(), runtime.handle().clone())?,
+            bed.nodes(),
+        );
+        verify::heal(&bed, &scene).context("at the start")?;
+        let services = runtime.block_on(Services::start(&bed, brokers, &recorder))?;
+        let workload = runtime
+            .block_on(async { workload::start_appends(&nodes, options.rate, options.seed, &recorder) })?;
+        let seed = options.seed;
+        let measured = faults(&Experiment { scene, seed })?;
+        runtime.block_on(async { tokio::try_join!(services.stop(), workload.stop()) })?;
+        let verdict = runtime.block_on(readback::final_check(&nodes, &recorder, CONVERGENCE))?;
+        anyhow::Ok((measured, verdict))
+    })();
+    runtime.shutdown_timeout(Duration::from_secs(10));
+    recorder.finish()?;
+    keep_texts(&bed, &directory)?;
+    let history = recorder.operations();
+    let availability = check_availability(&history);
+    let (measured, verdict) = outcome.with_context(|| {
+        format!(
+            "the run in {} ended early, after {:#?}",
+            directory.display(),
+            availability.violations
+        )
+    })?;
+    bed.stop()?;
+    Ok(Report {
+        availability,
+        verdict,
+        figures: figures(measured, &history),
+        directory,
+    })
+}

@@ -1,0 +1,45 @@
+//! Packet filters in a node's own kernel that refuse connections to a port.
+
+use anyhow::Result;
+
+use super::names::Names;
+use super::sending::inside;
+use super::{GRPC_PORT, Refusal};
+
+const TABLE: &str = "inet firewall";
+
+fn reject(names: &Names, node: u64, hook: &str, packets: &str) -> Result<()> {
+    let rules = format!(
+        "table {TABLE} {{\n\
+         chain on_{hook} {{\n\
+         type filter hook {hook} priority 0\n\
+         {packets} reject with tcp reset\n\
+         }}\n\
+         }}\n"
+    );
+    inside(names, node, &["nft", "-f", "-"], &rules).map(drop)
+}
+
+/// Closes the gRPC port of node `to` for node `from`. Connections that `to` has dialled use other ports, and live.
+pub(super) fn refuse_peer(names: &Names, from: u64, to: u64, refusal: Refusal) -> Result<()> {
+    let flags = match refusal {
+        Refusal::Dials => "tcp flags & (syn | ack) == syn",
+        Refusal::DialsAndConnections => "",
+    };
+    let source = names.node_address(from);
+    let packets = format!("ip saddr {source} tcp dport {GRPC_PORT} {flags}");
+    reject(names, to, "input", &packets)
+}
+
+/// Closes a port of the orchestrator for one node, and resets its connections there.
+pub(super) fn refuse_server(names: &Names, node: u64, port: u16) -> Result<()> {
+    let packets = format!("ip daddr {} tcp dport {port}", names.clients_address());
+    reject(names, node, "output", &packets)
+}
+
+/// Removes all filters of a node.
+pub(super) fn open(names: &Names, node: u64) -> Result<()> {
+    // Deleting a table that doesn't exist would be refused.
+    let script = format!("add table {TABLE}\ndelete table {TABLE}\n");
+    inside(names, node, &["nft", "-f", "-"], &script).map(drop)
+}

@@ -1,0 +1,107 @@
+//! Which nodes can talk to each other under some impairments.
+
+use std::collections::BTreeSet;
+
+use crate::history::{Impairment, Latency, Link};
+
+/// The max round trip that the default settings support.
+const MAX_ROUND_TRIP_MS: u64 = 200;
+/// A link that loses more doesn't count as working.
+const MAX_LOSS_PERCENT: u32 = 1;
+
+/// The state of the links.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Links<'a>(pub(super) &'a [Impairment]);
+
+impl Links<'_> {
+    fn latency(self, link: Link) -> Latency {
+        let of_link = |impairment: &Impairment| match impairment {
+            Impairment::Slow(slow, latency) if *slow == link => Some(*latency),
+            _ => None,
+        };
+        self.0.iter().find_map(of_link).unwrap_or_default()
+    }
+
+    fn round_trip_ms(self, link: Link) -> u64 {
+        let both = [link, link.reversed()].map(|link| self.latency(link));
+        both.iter().map(|one| one.delay_ms + one.jitter_ms).sum()
+    }
+
+    /// The longest round trip from a node, or between any two nodes.
+    pub(super) fn max_round_trip_ms(self, node: Option<u64>) -> u64 {
+        let round_trip = |impairment: &Impairment| match impairment {
+            Impairment::Slow(link, _) if node.is_none_or(|node| link.touches(node)) => {
+                self.round_trip_ms(*link)
+            }
+            _ => 0,
+        };
+        self.0.iter().map(round_trip).max().unwrap_or(0)
+    }
+
+    /// Whether a connection that is dialled in this direction works well.
+    fn can_dial(self, link: Link) -> bool {
+        let is_pair = |other: &Link| *other == link || *other == link.reversed();
+        let breaks = |impairment: &Impairment| match impairment {
+            Impairment::Lost(other) | Impairment::Flapping(other) => is_pair(other),
+            Impairment::Refused(other) | Impairment::Closed(other) => *other == link,
+            Impairment::Slow(other, latency) => is_pair(other) && latency.loss_percent > MAX_LOSS_PERCENT,
+            Impairment::Narrow(node, _) | Impairment::Down(node) => link.touches(*node),
+            Impairment::NoDiscovery(_) | Impairment::NoKafka(_) | Impairment::NoClients(_) => false,
+        };
+        !self.0.iter().any(breaks) && self.round_trip_ms(link) <= MAX_ROUND_TRIP_MS
+    }
+
+    /// The voters that belong to a majority in which each can dial each other.
+    pub(super) fn connected_majority(self, voters: &[u64]) -> BTreeSet<u64> {
+        let subset = |bits: u32| -> Vec<u64> {
+            let chosen = voters.iter().enumerate().filter(|(at, _)| bits >> at & 1 == 1);
+            chosen.map(|(_, voter)| *voter).collect()
+        };
+        let is_connected = |nodes: &Vec<u64>| {
+            let runs = |node: &u64| !self.0.contains(&Impairment::Down(*node));
+            nodes.iter().all(runs) && Link::among(nodes).into_iter().all(|link| self.can_dial(link))
+        };
+        let subsets = (0..1 << voters.len()).map(subset);
+        let majorities = subsets.filter(|nodes| nodes.len() > voters.len() / 2);
+        majorities.filter(is_connected).flatten().collect()
+    }
+
+    /// Whether links are only cut, and each node can dial each other one directly or through a third.
+    pub(super) fn can_relay_all(self, nodes: &[u64]) -> bool {
+        let is_cut = |impairment: &Impairment| {
+            matches!(
+                impairment,
+                Impairment::Lost(_) | Impairment::Refused(_) | Impairment::Closed(_)
+            )
+        };
+        let has_route = |link: Link| {
+            let mut thirds = nodes.iter().filter(|node| !link.touches(**node));
+            let relays = |&third: &u64| {
+                self.can_dial(Link { to: third, ..link }) && self.can_dial(Link { from: third, ..link })
+            };
+            self.can_dial(link) || thirds.any(relays)
+        };
+        self.0.iter().all(is_cut) && Link::among(nodes).into_iter().all(has_route)
+    }
+
+    /// Whether clients can tell how a node is doing.
+    pub(super) fn is_observable(self, node: u64) -> bool {
+        !self.0.contains(&Impairment::NoClients(node)) && !self.0.contains(&Impairment::Down(node))
+    }
+
+    /// Whether a link of a node changes all the time, so that the node learns of an outage only after it began.
+    pub(super) fn is_unsteady(self, node: u64) -> bool {
+        self.0.iter().any(|impairment| match impairment {
+            Impairment::Flapping(link) => link.touches(node),
+            Impairment::Slow(link, latency) => link.touches(node) && latency.loss_percent > MAX_LOSS_PERCENT,
+            Impairment::Narrow(narrow, _) => *narrow == node,
+            _ => false,
+        })
+    }
+
+    /// Whether every node that runs reaches the targets and the receiver.
+    pub(super) fn all_reach_clients(self) -> bool {
+        let is_cut_off = |impairment: &Impairment| matches!(impairment, Impairment::NoClients(_));
+        !self.0.iter().any(is_cut_off)
+    }
+}

@@ -1,0 +1,347 @@
+//! If a majority of a group's voters can talk to each other both ways, the group works within 10 s and keeps working.
+//! A node that says "ready" takes writes and answers linearizable queries. Work that one node can't do goes to a node
+//! that can (AVL-1 to AVL-4).
+//!
+//! The history is divided into *periods* in which no fault begins or ends. Only periods with a known state of the links
+//! are checked, from [`RECOVERY`] after their start. A request that hangs counts as failed even if it succeeds once the
+//! fault is healed.
+
+mod links;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::Duration;
+
+use links::Links;
+
+use super::Violation;
+use crate::history::{Action, Impairment, Observation, Operation, Phase, Service, Task};
+
+/// How long a cluster may take to work again after a change of its links.
+pub const RECOVERY: Duration = Duration::from_secs(10);
+/// How long a request or a task may take on links without delay. It is far more than they need on a busy machine.
+pub const MAX_DELAY: Duration = Duration::from_secs(5);
+/// The default of `write.request_timeout`. No request may take longer, however slow the links are.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The round trips that are allowed on top of [`MAX_DELAY`].
+const ROUND_TRIPS: u64 = 4;
+/// Nodes are polled at different moments. Responses that are this close count as simultaneous.
+const POLL_SKEW_US: u64 = 1_000_000;
+
+const RECOVERY_US: u64 = RECOVERY.as_micros() as u64;
+const MAX_DELAY_US: u64 = MAX_DELAY.as_micros() as u64;
+const REQUEST_TIMEOUT_US: u64 = REQUEST_TIMEOUT.as_micros() as u64;
+
+/// The result of [`check_availability`].
+#[derive(Debug, Default)]
+pub struct Availability {
+    /// The periods with a fault that were long enough to be checked.
+    pub periods: u64,
+    /// Those of them with a connected majority.
+    pub with_majority: u64,
+    /// At most one for each period, rule, node and service.
+    pub violations: Vec<Violation>,
+}
+
+/// Checks a history. One without probes of availability has no violation.
+pub fn check_availability(history: &[Operation]) -> Availability {
+    let mut result = Availability::default();
+    let Some(observed) = Observed::of(history) else {
+        return result;
+    };
+    for period in periods(history) {
+        let check = Check {
+            observed: &observed,
+            links: Links(&period.impairments),
+            period: &period,
+            checked_us: period.span_us.start + RECOVERY_US..period.span_us.end,
+        };
+        if check.checked_us.start + MAX_DELAY_US >= check.checked_us.end {
+            continue;
+        }
+        let majority = check.majority();
+        if !period.impairments.is_empty() {
+            result.periods += 1;
+            result.with_majority += u64::from(majority.is_some());
+        }
+        result.violations.extend(check.all(majority.as_ref()));
+    }
+    result
+}
+
+/// A time in which the links don't change.
+#[derive(Debug)]
+struct Period {
+    span_us: Range<u64>,
+    impairments: Vec<Impairment>,
+}
+
+/// The periods in which services were probed and the effect of every fault is known.
+fn periods(history: &[Operation]) -> Vec<Period> {
+    let mut periods = Vec::new();
+    let mut faults: BTreeMap<u64, Option<&[Impairment]>> = BTreeMap::new();
+    let (mut is_probed, mut since_us) = (false, 0);
+    for operation in history {
+        let before = (is_probed, faults.clone());
+        match &operation.action {
+            Action::Fault { id, phase, .. } => match phase {
+                Phase::Begin => _ = faults.insert(*id, None),
+                Phase::End => _ = faults.remove(id),
+            },
+            Action::Availability { observation } => match observation {
+                Observation::Began { .. } => is_probed = true,
+                Observation::Ended => is_probed = false,
+                Observation::Impaired { fault, impairments } => {
+                    faults.insert(*fault, impairments.as_deref());
+                }
+                _ => continue,
+            },
+            _ => continue,
+        }
+        let known: Option<Vec<&[Impairment]>> = before.1.into_values().collect();
+        periods.extend(known.filter(|_| before.0).map(|known| Period {
+            span_us: since_us..operation.time_us,
+            impairments: known.concat(),
+        }));
+        since_us = operation.time_us;
+    }
+    periods
+}
+
+/// A response at `/-/ready`.
+#[derive(Debug)]
+struct Poll<'a> {
+    time_us: u64,
+    error: Option<&'a str>,
+}
+
+#[derive(Debug)]
+struct Request<'a> {
+    span_us: Range<u64>,
+    error: Option<&'a str>,
+}
+
+/// What the probes saw.
+#[derive(Debug, Default)]
+struct Observed<'a> {
+    /// The start of the history, in milliseconds since the Unix epoch.
+    start_ms: i64,
+    voters: &'a [Vec<u64>],
+    polls: BTreeMap<u64, Vec<Poll<'a>>>,
+    requests: BTreeMap<(u64, Service), Vec<Request<'a>>>,
+    /// When each result was seen and when it was due, in the order of the former.
+    progress: BTreeMap<Task, Vec<(u64, u64)>>,
+}
+
+impl<'a> Observed<'a> {
+    fn of(history: &'a [Operation]) -> Option<Observed<'a>> {
+        let mut observed = Observed::default();
+        for operation in history {
+            let (time_us, Action::Availability { observation }) = (operation.time_us, &operation.action)
+            else {
+                continue;
+            };
+            match observation {
+                Observation::Began { at_ms, voters, tasks } => {
+                    (observed.start_ms, observed.voters) = (at_ms - (time_us / 1_000) as i64, voters);
+                    for task in tasks {
+                        observed.progress.entry(*task).or_default();
+                    }
+                }
+                Observation::Readiness { node, error } => {
+                    let error = error.as_deref();
+                    let polls = observed.polls.entry(*node).or_default();
+                    polls.push(Poll { time_us, error });
+                }
+                Observation::Request {
+                    node,
+                    service,
+                    began_us,
+                    error,
+                } => {
+                    let (span_us, error) = (*began_us..time_us, error.as_deref());
+                    let requests = observed.requests.entry((*node, *service)).or_default();
+                    requests.push(Request { span_us, error });
+                }
+                Observation::Progress {
+                    task,
+                    due_us,
+                    seen_us,
+                } => {
+                    let progress = observed.progress.entry(*task).or_default();
+                    progress.push((*seen_us, *due_us));
+                }
+                Observation::Impaired { .. } | Observation::Ended | Observation::Stored { .. } => {}
+            }
+        }
+        observed.progress.values_mut().for_each(|all| all.sort_unstable());
+        (!observed.voters.is_empty()).then_some(observed)
+    }
+
+    fn nodes(&self) -> Vec<u64> {
+        Vec::from_iter(BTreeSet::from_iter(self.voters.iter().flatten().copied()))
+    }
+
+    fn polls_in(&self, node: u64, span_us: &Range<u64>) -> &[Poll<'a>] {
+        let polls = self.polls.get(&node).map_or(&[][..], Vec::as_slice);
+        let position = |time_us| polls.partition_point(|poll| poll.time_us < time_us);
+        let found = polls.get(position(span_us.start)..position(span_us.end));
+        found.unwrap_or_default()
+    }
+
+    /// Whether the last response before this time was "ready".
+    fn was_ready(&self, node: u64, time_us: u64) -> bool {
+        let last = self.polls_in(node, &(0..time_us)).last();
+        last.is_some_and(|poll| poll.error.is_none())
+    }
+}
+
+/// The check of one period.
+struct Check<'a> {
+    observed: &'a Observed<'a>,
+    period: &'a Period,
+    links: Links<'a>,
+    checked_us: Range<u64>,
+}
+
+impl Check<'_> {
+    /// The nodes that are in a connected majority of some group, if every group has one.
+    fn majority(&self) -> Option<BTreeSet<u64>> {
+        let mut all = BTreeSet::new();
+        for voters in self.observed.voters {
+            let connected = self.links.connected_majority(voters);
+            if connected.is_empty() {
+                return None;
+            }
+            all.extend(connected);
+        }
+        Some(all)
+    }
+
+    fn all(&self, majority: Option<&BTreeSet<u64>>) -> Vec<Violation> {
+        let (nodes, mut violations) = (self.observed.nodes(), Vec::new());
+        for &node in nodes.iter().filter(|node| self.links.is_observable(**node)) {
+            if self.observed.polls_in(node, &self.checked_us).is_empty() {
+                violations.push(Violation::Idle("a node's readiness was not polled"));
+            }
+            violations.extend(self.serves_if_ready(node, Service::Write));
+            violations.extend(self.serves_if_ready(node, Service::Query));
+            // Readiness is about shards, so it promises nothing about span groups without a majority.
+            violations.extend(majority.and_then(|_| self.serves_if_ready(node, Service::Spans)));
+            if !self.period.impairments.is_empty() && self.links.can_relay_all(&nodes) {
+                violations.extend(self.one_is_ready("not_relayed", &[node]));
+            }
+        }
+        let Some(majority) = majority else {
+            return violations;
+        };
+        if majority.iter().all(|node| self.links.is_observable(*node)) {
+            violations.extend(self.one_is_ready("nobody_ready", &Vec::from_iter(majority.iter().copied())));
+        }
+        if self.links.all_reach_clients() {
+            violations.extend(self.tasks_go_on());
+        }
+        violations
+    }
+
+    fn max_delay_us(&self, node: Option<u64>) -> u64 {
+        if node.is_some_and(|node| self.links.is_unsteady(node)) {
+            return REQUEST_TIMEOUT_US;
+        }
+        (MAX_DELAY_US + ROUND_TRIPS * 1_000 * self.links.max_round_trip_ms(node)).min(REQUEST_TIMEOUT_US)
+    }
+
+    fn serves_if_ready(&self, node: u64, service: Service) -> Option<Violation> {
+        let (observed, max_us) = (self.observed, self.max_delay_us(Some(node)));
+        let has_warned = |request: &Request<'_>| {
+            let polls = observed.polls_in(node, &(request.span_us.start..request.span_us.end + POLL_SKEW_US));
+            self.links.is_unsteady(node) && polls.iter().any(|poll| poll.error.is_some())
+        };
+        let is_promised = |request: &&Request<'_>| {
+            let began_us = request.span_us.start;
+            self.checked_us.contains(&began_us) && observed.was_ready(node, began_us) && !has_warned(request)
+        };
+        let has_failed = |request: &&Request<'_>| {
+            let Range { start, end } = request.span_us;
+            // What happens after the period may be due to the next change.
+            let is_late = end.min(self.checked_us.end) > start + max_us;
+            is_late || (request.error.is_some() && end < self.checked_us.end)
+        };
+        let promised = Vec::from_iter(
+            observed
+                .requests
+                .get(&(node, service))?
+                .iter()
+                .filter(is_promised),
+        );
+        let failed = Vec::from_iter(promised.iter().copied().filter(has_failed));
+        let first = failed.iter().min_by_key(|request| request.span_us.start)?;
+        let what = format!(
+            "node {node} was ready, but {} of {} requests of the kind {service:?} failed or hung; the first ended after \
+             {:.1} s: {}",
+            failed.len(),
+            promised.len(),
+            seconds(first.span_us.end - first.span_us.start),
+            first.error.unwrap_or("success")
+        );
+        Some(self.violation("ready_but_failing", first.span_us.start, &what))
+    }
+
+    /// At any time, at least one of these nodes has to be ready.
+    fn one_is_ready(&self, rule: &'static str, nodes: &[u64]) -> Option<Violation> {
+        let is_covered = |poll: &Poll<'_>| {
+            let around_us = poll.time_us - POLL_SKEW_US..poll.time_us + POLL_SKEW_US;
+            let mut polls = nodes
+                .iter()
+                .flat_map(|node| self.observed.polls_in(*node, &around_us));
+            polls.any(|poll| poll.error.is_none())
+        };
+        let polls = nodes.iter().flat_map(|node| {
+            let polls = self.observed.polls_in(*node, &self.checked_us);
+            polls.iter().map(move |poll| (node, poll))
+        });
+        let (node, poll) = polls
+            .filter(|(_, poll)| !is_covered(poll))
+            .min_by_key(|(_, poll)| poll.time_us)?;
+        let reason = poll.error.unwrap_or_default();
+        let what = format!("none of the nodes {nodes:?} was ready; node {node}: {reason}");
+        Some(self.violation(rule, poll.time_us, &what))
+    }
+
+    fn tasks_go_on(&self) -> Option<Violation> {
+        let max_us = self.max_delay_us(None);
+        let stalled_since = |progress: &[(u64, u64)]| {
+            // Nothing is demanded of the time in which the cluster may still recover.
+            let mut done_until_us = self.checked_us.start;
+            for (seen_us, due_us) in progress {
+                if *seen_us > done_until_us + max_us {
+                    break;
+                }
+                done_until_us = done_until_us.max(*due_us);
+            }
+            (done_until_us + max_us < self.checked_us.end).then_some(done_until_us)
+        };
+        let tasks = self.observed.progress.iter();
+        let stalled = tasks.filter_map(|(task, progress)| Some((*task, stalled_since(progress)?)));
+        let (tasks, times_us): (Vec<Task>, Vec<u64>) = stalled.unzip();
+        let what = format!("{tasks:?} made no progress for {:.1} s", seconds(max_us));
+        Some(self.violation("work_stalled", times_us.into_iter().min()?, &what))
+    }
+
+    fn violation(&self, rule: &'static str, time_us: u64, what: &str) -> Violation {
+        let time = jiff::Timestamp::from_millisecond(self.observed.start_ms + (time_us / 1_000) as i64);
+        let detail = format!(
+            "[{}] at {}, {:.1} s after the change: {what}",
+            Impairment::describe(&self.period.impairments),
+            time.unwrap_or_default(),
+            seconds(time_us - self.period.span_us.start)
+        );
+        Violation::Unavailable { rule, detail }
+    }
+}
+
+fn seconds(us: u64) -> f64 {
+    us as f64 / 1e6
+}

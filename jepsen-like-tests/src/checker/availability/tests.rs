@@ -1,0 +1,289 @@
+use super::*;
+use crate::checker::{CHECKERS, check_history};
+use crate::history::Impairment::{Closed, Down, Flapping, Lost, NoClients, NoDiscovery, Refused};
+use crate::history::{FaultKind, Latency, Link, Stage, read_lines, write_lines};
+
+const SECOND_US: u64 = 1_000_000;
+const TASKS: [Task; 4] = [
+    Task::Rule,
+    Task::Notifications,
+    Task::Target(7),
+    Task::Partition(2),
+];
+const NEVER: Range<u64> = 0..0;
+const ALWAYS: Range<u64> = 0..60;
+
+/// A made-up run. Its fault lasts from second 0 to second 30, and every node is probed once a second until second 60.
+#[derive(Clone)]
+struct Run {
+    nodes: u64,
+    impairments: Option<Vec<Impairment>>,
+    unready: (Vec<u64>, Range<u64>),
+    /// Requests that are sent in these seconds fail.
+    failing: (Vec<u64>, Service, Range<u64>),
+    /// Requests to node 1 that are sent in these seconds succeed after that many seconds.
+    slow: (Range<u64>, u64),
+    /// What is due in these seconds is done only at their end.
+    stalled: (Task, Range<u64>),
+}
+
+fn link(from: u64, to: u64) -> Link {
+    Link { from, to }
+}
+
+fn run(impairments: &[Impairment]) -> Run {
+    Run {
+        nodes: 3,
+        impairments: Some(impairments.to_vec()),
+        unready: (Vec::new(), NEVER),
+        failing: (Vec::new(), Service::Write, NEVER),
+        slow: (NEVER, 0),
+        stalled: (Task::Rule, NEVER),
+    }
+}
+
+fn isolated() -> Run {
+    run(&[Lost(link(1, 2)), Lost(link(3, 1))])
+}
+
+fn without_majority() -> Run {
+    run(&[Lost(link(1, 2)), Lost(link(2, 3)), Lost(link(3, 1))])
+}
+
+impl Run {
+    fn unready(mut self, nodes: &[u64], seconds: Range<u64>) -> Run {
+        self.unready = (nodes.to_vec(), seconds);
+        self
+    }
+
+    fn failing(mut self, nodes: &[u64], service: Service, seconds: Range<u64>) -> Run {
+        self.failing = (nodes.to_vec(), service, seconds);
+        self
+    }
+
+    fn slow(mut self, seconds: Range<u64>, takes_s: u64) -> Run {
+        self.slow = (seconds, takes_s);
+        self
+    }
+
+    fn stalled(mut self, task: Task, seconds: Range<u64>) -> Run {
+        self.stalled = (task, seconds);
+        self
+    }
+
+    fn observations_of(&self, second: u64) -> Vec<(u64, Observation)> {
+        let (now_us, mut all) = (second * SECOND_US + 10, Vec::new());
+        for node in 1..=self.nodes {
+            let is_unready = self.unready.0.contains(&node) && self.unready.1.contains(&second);
+            let error = is_unready.then(|| "no leader".to_owned());
+            all.push((now_us, Observation::Readiness { node, error }));
+            for service in [Service::Write, Service::Query, Service::Spans] {
+                let (nodes, failing, seconds) = &self.failing;
+                let fails = nodes.contains(&node) && *failing == service && seconds.contains(&second);
+                let is_slow = node == 1 && self.slow.0.contains(&second);
+                let request = Observation::Request {
+                    node,
+                    service,
+                    began_us: now_us + 1,
+                    error: fails.then(|| "503".to_owned()),
+                };
+                all.push((now_us + 2 + u64::from(is_slow) * self.slow.1 * SECOND_US, request));
+            }
+        }
+        for task in TASKS {
+            let is_stalled = task == self.stalled.0 && self.stalled.1.contains(&second);
+            let seen_us = now_us.max(u64::from(is_stalled) * self.stalled.1.end * SECOND_US);
+            let progress = Observation::Progress {
+                task,
+                due_us: now_us,
+                seen_us,
+            };
+            all.push((seen_us, progress));
+        }
+        all
+    }
+
+    fn history(&self) -> Vec<Operation> {
+        let began = Observation::Began {
+            at_ms: 0,
+            voters: vec![Vec::from_iter(1..=self.nodes)],
+            tasks: TASKS.to_vec(),
+        };
+        let impaired = Observation::Impaired {
+            fault: 1,
+            impairments: self.impairments.clone(),
+        };
+        let mut observations = vec![(0, began), (2, impaired), (60 * SECOND_US, Observation::Ended)];
+        observations.extend(ALWAYS.flat_map(|second| self.observations_of(second)));
+        let fault = |phase| Action::Fault {
+            id: 1,
+            kind: FaultKind::DirectedCuts,
+            phase,
+            victims: Vec::new(),
+            detail: String::new(),
+            orphaned: Vec::new(),
+        };
+        let mut lines = vec![(1, fault(Phase::Begin)), (30 * SECOND_US, fault(Phase::End))];
+        let line = |(time_us, observation)| (time_us, Action::Availability { observation });
+        lines.extend(observations.into_iter().map(line));
+        lines.sort_by_key(|(time_us, _)| *time_us);
+        let operation = |(index, (time_us, action))| Operation {
+            index,
+            time_us,
+            stage: Stage::Info,
+            action,
+        };
+        (0..).zip(lines).map(operation).collect()
+    }
+
+    fn broken(&self) -> Vec<&'static str> {
+        let violations = check_availability(&self.history()).violations;
+        let rules = Vec::from_iter(violations.iter().map(Violation::checker));
+        assert!(rules.iter().all(|rule| CHECKERS.contains(rule)));
+        rules
+    }
+}
+
+#[test]
+fn a_cluster_that_recovers_within_ten_seconds_passes() {
+    let recovers = isolated()
+        .unready(&[1, 2, 3], 0..10)
+        .failing(&[1, 2, 3], Service::Write, 0..10)
+        .stalled(Task::Rule, 0..10);
+    let result = check_availability(&recovers.history());
+    assert_eq!(result.violations, []);
+    assert_eq!((result.periods, result.with_majority), (1, 1));
+}
+
+#[test]
+fn a_ready_node_has_to_serve_every_kind_of_request() {
+    for service in [Service::Write, Service::Query, Service::Spans] {
+        // These are the first second that counts, a relapse, and a failure after the healing.
+        for seconds in [0..11, 25..26, 45..46] {
+            let run = isolated().failing(&[1], service, seconds.clone());
+            assert_eq!(run.broken(), ["ready_but_failing"], "{service:?} {seconds:?}");
+        }
+        let honest = isolated().failing(&[1], service, 0..40).unready(&[1], 5..40);
+        assert!(honest.broken().is_empty(), "{service:?}");
+    }
+}
+
+#[test]
+fn a_request_that_hangs_until_the_healing_has_failed() {
+    assert_eq!(isolated().slow(22..23, 9).broken(), ["ready_but_failing"; 3]);
+    assert!(isolated().slow(22..23, 4).broken().is_empty());
+    assert!(isolated().slow(27..28, 9).broken().is_empty());
+    let distant = run(&Impairment::distant(1, &[1, 2, 3], 2_000));
+    assert!(distant.clone().slow(12..13, 9).broken().is_empty());
+    assert_eq!(distant.slow(12..13, 11).broken(), ["ready_but_failing"; 3]);
+}
+
+#[test]
+fn a_connected_majority_needs_a_ready_node() {
+    assert_eq!(isolated().unready(&[2, 3], 0..20).broken(), ["nobody_ready"]);
+    assert!(isolated().unready(&[1, 2], 0..30).broken().is_empty());
+    let undialled = run(&[Closed(link(2, 1)), Closed(link(3, 1))]);
+    assert_eq!(undialled.unready(&[2, 3], 0..30).broken(), ["nobody_ready"]);
+}
+
+#[test]
+fn without_a_majority_only_readiness_has_to_be_true() {
+    let down = without_majority().stalled(Task::Rule, 0..35);
+    let down = down.failing(&[1, 2, 3], Service::Query, 0..35);
+    assert!(down.clone().unready(&[1, 2, 3], 5..35).broken().is_empty());
+    assert_eq!(down.unready(&[1, 2], 5..35).broken(), ["ready_but_failing"]);
+}
+
+#[test]
+fn every_task_has_to_go_on_and_catching_up_is_no_excuse() {
+    for task in TASKS {
+        let run = || run(&[NoDiscovery(1)]);
+        assert_eq!(run().stalled(task, 0..30).broken(), ["work_stalled"], "{task:?}");
+        assert_eq!(run().stalled(task, 15..22).broken(), ["work_stalled"], "{task:?}");
+        assert!(run().stalled(task, 15..18).broken().is_empty(), "{task:?}");
+    }
+}
+
+#[test]
+fn a_node_with_a_route_through_a_third_one_has_to_be_ready() {
+    let cycle = run(&[Refused(link(1, 2)), Refused(link(2, 3)), Refused(link(3, 1))]);
+    assert_eq!(cycle.unready(&[3], 0..30).broken(), ["not_relayed"]);
+    let bridged = run(&[Lost(link(1, 2))]);
+    assert_eq!(bridged.unready(&[1], 0..30).broken(), ["not_relayed"]);
+    let mute = run(&[Refused(link(1, 2)), Refused(link(1, 3))]);
+    assert!(mute.unready(&[1], 0..30).broken().is_empty());
+}
+
+#[test]
+fn a_node_on_a_flapping_link_may_notice_an_outage_late() {
+    let failing = |run: Run| run.failing(&[1], Service::Write, 15..16);
+    let flapping = || failing(run(&[Flapping(link(1, 2))]));
+    assert!(flapping().unready(&[1], 16..17).broken().is_empty());
+    assert_eq!(flapping().broken(), ["ready_but_failing"]);
+    let steady = failing(isolated()).unready(&[1], 16..17);
+    assert_eq!(steady.broken(), ["ready_but_failing"]);
+}
+
+#[test]
+fn nothing_is_demanded_of_what_is_unknown_or_out_of_reach() {
+    let mut unknown = run(&[]).failing(&[1, 2, 3], Service::Write, 0..40);
+    unknown.impairments = None;
+    assert!(unknown.broken().is_empty());
+    assert_eq!(check_availability(&unknown.history()).periods, 0);
+    for impairment in [NoClients(1), Down(1)] {
+        let run = |node| run(&[impairment]).failing(&[node], Service::Write, 0..30);
+        assert!(run(1).broken().is_empty());
+        assert_eq!(run(2).broken(), ["ready_but_failing"]);
+    }
+}
+
+#[test]
+fn majorities_talk_both_ways_within_the_supported_round_trip() {
+    let majority = |impairments: &[Impairment], nodes: &[u64]| {
+        Vec::from_iter(Links(impairments).connected_majority(nodes))
+    };
+    let (three, five) = ([1, 2, 3], [1, 2, 3, 4, 5]);
+    assert_eq!(majority(&[Refused(link(2, 1)), Lost(link(1, 3))], &three), [2, 3]);
+    assert_eq!(majority(&Impairment::distant(1, &three, 200), &three), three);
+    assert_eq!(majority(&Impairment::distant(1, &three, 202), &three), [2, 3]);
+    for (loss_percent, connected) in [(1, 3), (2, 0)] {
+        let latency = Latency {
+            loss_percent,
+            ..Latency::default()
+        };
+        let lossy = Impairment::slow(Link::among(&three), latency);
+        assert_eq!(majority(&lossy, &three).len(), connected);
+    }
+    // The old leader, node 1, reaches only node 2.
+    let cuts = [Down(5), Lost(link(1, 3)), Lost(link(1, 4))];
+    assert_eq!(majority(&cuts, &five), [2, 3, 4]);
+    // In a ring, no three nodes all reach each other.
+    let ring = [(1, 3), (1, 4), (2, 4), (2, 5), (3, 5)].map(|(from, to)| Lost(link(from, to)));
+    assert!(majority(&ring, &five).is_empty());
+}
+
+#[test]
+fn a_period_without_polls_proves_nothing() {
+    let mut history = isolated().history();
+    history.retain(|operation| {
+        !matches!(
+            operation.action,
+            Action::Availability {
+                observation: Observation::Readiness { node: 2, .. }
+            }
+        )
+    });
+    assert!(check_history(&history).is_void());
+}
+
+#[test]
+fn a_violation_names_the_cut_the_node_and_the_time_also_from_a_file() {
+    let mut text = Vec::new();
+    let run = isolated().failing(&[2], Service::Query, 12..14);
+    write_lines(&run.history(), &mut text).unwrap();
+    let verdict = check_history(&read_lines(text.as_slice()).unwrap());
+    let detail = "[1-2 lost; 3-1 lost] at 1970-01-01T00:00:12Z, 12.0 s after the change: node 2 was ready, but 2 of 20 \
+                  requests of the kind Query failed or hung; the first ended after 0.0 s: 503";
+    let (rule, detail) = ("ready_but_failing", detail.to_owned());
+    assert_eq!(verdict.shown, [Violation::Unavailable { rule, detail }]);
+}

@@ -1,0 +1,38 @@
+//! The scenarios of a network that half works. The checker of availability judges their histories.
+
+use anyhow::Result;
+use tokio::runtime::Handle;
+use tokio::task::block_in_place;
+
+use super::stage::Stage;
+use crate::availability::MIN_HOLD;
+use crate::history::{FaultKind, Impairment, Link};
+use crate::nemesis::{self, scene::Scene};
+use crate::workload::services::Services;
+
+/// No other node can dial the leader of a shard, so none can relay to it either.
+pub(super) async fn undialled_leader(stage: &Stage) -> Result<()> {
+    refuse(stage, |leader, link| link.to == leader).await
+}
+
+/// A node hears from all leaders, but can dial nobody.
+pub(super) async fn node_that_cannot_dial(stage: &Stage) -> Result<()> {
+    refuse(stage, |leader, link| link.from == leader).await
+}
+
+/// Each node can't dial the next. All have equally good links, and whichever leads, one needs the relay to reach it.
+pub(super) async fn refusals_in_a_circle(stage: &Stage) -> Result<()> {
+    refuse(stage, |_, link| link.to == link.from % 3 + 1).await
+}
+
+/// Refuses the dials on the links that `is_refused` chooses. It also gets the leader of shard 1.
+async fn refuse(stage: &Stage, is_refused: impl Fn(u64, Link) -> bool) -> Result<()> {
+    let services = Services::start(&stage.bed, None, &stage.recorder).await?;
+    let leader = stage.leader_of(1).await?;
+    let links = Link::among(&stage.bed.ids()).into_iter();
+    let refused = links.filter(|link| is_refused(leader, *link));
+    let refused = refused.map(Impairment::Refused).collect();
+    let scene = Scene::new(&stage.bed, stage.recorder.clone(), Handle::current())?;
+    block_in_place(|| nemesis::impair(&scene, FaultKind::RefusedDials, refused, MIN_HOLD, stage.seed))?;
+    services.stop().await
+}

@@ -1,0 +1,249 @@
+//! Faults after which the network half works. Each is a list of impairments, so the checker of availability knows
+//! exactly what was broken.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, bail};
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+
+use super::claims::Claim;
+use super::fault::Fault;
+use super::scene::Scene;
+use crate::bed::{Disturbance, Peer, Refusal};
+use crate::history::{Impairment, Link};
+use crate::workload::services::{BROKER_PORTS, DISCOVERY_PORT};
+
+/// The bandwidth of a narrow link.
+pub const NARROW_KBIT_PER_S: u32 = 1_000;
+/// The round trips to a distant node: within what the default settings support, beyond it, and beyond any timeout of Raft.
+pub const DISTANCES_MS: [u64; 3] = [100, 400, 2_000];
+/// How long a flapping link is up or down at a time: from less than an election timeout to more than nodes need to react.
+const FLAP_MS: std::ops::RangeInclusive<u64> = 200..=4_000;
+
+/// Some impairments that begin and end together.
+pub(super) struct Impair {
+    impairments: Vec<Impairment>,
+    /// A node that is killed and started once the impairments are in place.
+    restarted: Option<u64>,
+    seed: u64,
+}
+
+impl Impair {
+    pub(super) fn new(impairments: Vec<Impairment>, seed: u64) -> Impair {
+        Impair {
+            impairments,
+            restarted: None,
+            seed,
+        }
+    }
+
+    /// A leader has little bandwidth in both directions.
+    pub(super) fn narrow_link(scene: &Scene<'_>, rng: &mut StdRng) -> Impair {
+        let narrow = Impairment::Narrow(scene.some_leader(rng), NARROW_KBIT_PER_S);
+        Impair::new(vec![narrow], rng.random())
+    }
+
+    /// A leader is far from the other nodes.
+    pub(super) fn distant_node(scene: &Scene<'_>, rng: &mut StdRng) -> Impair {
+        let round_trip_ms = DISTANCES_MS[rng.random_range(0..DISTANCES_MS.len())];
+        let distant = Impairment::distant(scene.some_leader(rng), &scene.ids(), round_trip_ms);
+        Impair::new(distant, rng.random())
+    }
+
+    /// No node can dial a leader, while open connections live.
+    pub(super) fn closed_port(scene: &Scene<'_>, rng: &mut StdRng) -> Impair {
+        let inbound = inbound_links(scene, rng).into_iter();
+        Impair::new(inbound.map(Impairment::Closed).collect(), rng.random())
+    }
+
+    /// The dials to a leader or those from it are refused, on one link or on all.
+    pub(super) fn refused_dials(scene: &Scene<'_>, rng: &mut StdRng) -> Impair {
+        let mut links = inbound_links(scene, rng);
+        if rng.random_ratio(1, 3) {
+            links = Vec::from_iter(links.choose(rng).copied());
+        }
+        if rng.random() {
+            links = links.into_iter().map(Link::reversed).collect();
+        }
+        Impair::new(links.into_iter().map(Impairment::Refused).collect(), rng.random())
+    }
+
+    /// The link between a leader and one other node flaps.
+    pub(super) fn flapping_pair(scene: &Scene<'_>, rng: &mut StdRng) -> Impair {
+        let link = inbound_links(scene, rng).choose(rng).copied();
+        Impair::new(Vec::from_iter(link.map(Impairment::Flapping)), rng.random())
+    }
+
+    /// Random directions lose all packets, or refuse dials.
+    pub(super) fn directed_cuts(scene: &Scene<'_>, rng: &mut StdRng) -> Impair {
+        Impair::new(random_cuts(&scene.ids(), rng), rng.random())
+    }
+
+    /// A leader restarts without discovery, so it knows no target.
+    pub(super) fn no_discovery(scene: &Scene<'_>, rng: &mut StdRng) -> Impair {
+        let victim = scene.some_leader(rng);
+        Impair {
+            restarted: Some(victim),
+            ..Impair::new(vec![Impairment::NoDiscovery(victim)], rng.random())
+        }
+    }
+
+    /// A leader can't reach the brokers.
+    pub(super) fn no_kafka(scene: &Scene<'_>, rng: &mut StdRng) -> Impair {
+        Impair::new(vec![Impairment::NoKafka(scene.some_leader(rng))], rng.random())
+    }
+
+    fn flapping_pairs(&self) -> Vec<(Peer, Peer)> {
+        let pairs = |impairment: &Impairment| match impairment {
+            Impairment::Flapping(link) => vec![pair(*link), pair(link.reversed())],
+            _ => Vec::new(),
+        };
+        self.impairments.iter().flat_map(pairs).collect()
+    }
+}
+
+/// Cuts between some nodes, all of one sort. Up to about a third of the links are cut, because more seldom leave a majority.
+pub fn random_cuts(nodes: &[u64], rng: &mut StdRng) -> Vec<Impairment> {
+    let links = Link::among(nodes);
+    let count = rng.random_range(1..=(links.len() / 3 + 1));
+    let mut cut: Vec<Link> = links.sample(rng, count).copied().collect();
+    cut.sort_unstable();
+    let sort = if rng.random() {
+        Impairment::Lost
+    } else {
+        Impairment::Refused
+    };
+    cut.into_iter().map(sort).collect()
+}
+
+/// The links to some leader.
+fn inbound_links(scene: &Scene<'_>, rng: &mut StdRng) -> Vec<Link> {
+    let to = scene.some_leader(rng);
+    let others = scene.others(&[to]).into_iter();
+    others.map(|from| Link { from, to }).collect()
+}
+
+fn pair(link: Link) -> (Peer, Peer) {
+    (Peer::Node(link.from), Peer::Node(link.to))
+}
+
+fn apply(impairment: Impairment, scene: &Scene<'_>) -> Result<()> {
+    let bed = scene.bed;
+    match impairment {
+        Impairment::Lost(link) => bed.cut(&[pair(link)]),
+        Impairment::Refused(link) => bed.refuse(link.from, link.to, Refusal::DialsAndConnections),
+        Impairment::Closed(link) => bed.refuse(link.from, link.to, Refusal::Dials),
+        Impairment::Flapping(_) => Ok(()),
+        Impairment::Slow(link, latency) => bed.disturb(Disturbance {
+            delay_ms: latency.delay_ms,
+            jitter_ms: latency.jitter_ms,
+            loss_percent: latency.loss_percent.into(),
+            only: Some(pair(link)),
+            ..Disturbance::default()
+        }),
+        Impairment::Narrow(node, kbit_per_s) => {
+            let others = scene.others(&[node]);
+            let peers: Vec<Peer> = others.iter().copied().map(Peer::Node).collect();
+            bed.cap_rate(node, &peers, kbit_per_s)?;
+            // Only a sender can queue packets, so each gets an equal share of the way in.
+            let share = kbit_per_s / u32::try_from(others.len().max(1))?;
+            let mut others = others.into_iter();
+            others.try_for_each(|other| bed.cap_rate(other, &[Peer::Node(node)], share))
+        }
+        Impairment::NoDiscovery(node) => bed.refuse_server(node, DISCOVERY_PORT),
+        Impairment::NoKafka(node) => BROKER_PORTS
+            .into_iter()
+            .try_for_each(|port| bed.refuse_server(node, port)),
+        Impairment::NoClients(_) | Impairment::Down(_) => bail!("other faults cause \"{impairment}\""),
+    }
+}
+
+fn undo(impairment: Impairment, scene: &Scene<'_>) -> Result<()> {
+    let bed = scene.bed;
+    match impairment {
+        Impairment::Lost(link) | Impairment::Flapping(link) => bed.heal(&[pair(link), pair(link.reversed())]),
+        Impairment::Refused(link) | Impairment::Closed(link) => bed.open_ports(link.to),
+        Impairment::Slow(..) => bed.calm(),
+        Impairment::Narrow(..) => bed
+            .ids()
+            .into_iter()
+            .try_for_each(|id| bed.uncap_rate(id).map(drop)),
+        Impairment::NoDiscovery(node) | Impairment::NoKafka(node) => bed.open_ports(node),
+        Impairment::NoClients(_) | Impairment::Down(_) => Ok(()),
+    }
+}
+
+impl Fault for Impair {
+    fn victims(&self) -> Vec<u64> {
+        let nodes = |impairment: &Impairment| match *impairment {
+            Impairment::Lost(link)
+            | Impairment::Refused(link)
+            | Impairment::Closed(link)
+            | Impairment::Flapping(link)
+            | Impairment::Slow(link, _) => [link.from, link.to],
+            Impairment::Narrow(node, _)
+            | Impairment::NoDiscovery(node)
+            | Impairment::NoKafka(node)
+            | Impairment::NoClients(node)
+            | Impairment::Down(node) => [node; 2],
+        };
+        Vec::from_iter(BTreeSet::from_iter(self.impairments.iter().flat_map(nodes)))
+    }
+
+    fn detail(&self) -> String {
+        Impairment::describe(&self.impairments)
+    }
+
+    fn impairments(&self, _scene: &Scene<'_>) -> Option<Vec<Impairment>> {
+        Some(self.impairments.clone())
+    }
+
+    fn claims(&self) -> Vec<Claim> {
+        let claim = |impairment: &Impairment| match impairment {
+            Impairment::Lost(_) | Impairment::Flapping(_) | Impairment::NoClients(_) => Claim::Cuts,
+            Impairment::Slow(..) => Claim::Wire,
+            Impairment::Narrow(..) => Claim::Rate,
+            Impairment::Down(node) => Claim::Process(*node),
+            Impairment::Refused(_)
+            | Impairment::Closed(_)
+            | Impairment::NoDiscovery(_)
+            | Impairment::NoKafka(_) => Claim::Firewall,
+        };
+        let restart = self.restarted.map(|node| [Claim::Process(node), Claim::Majority]);
+        let claims = self.impairments.iter().map(claim);
+        claims.chain(restart.into_iter().flatten()).collect()
+    }
+
+    fn begin(&mut self, scene: &Scene<'_>) -> Result<()> {
+        for impairment in &self.impairments {
+            apply(*impairment, scene)?;
+        }
+        if let Some(node) = self.restarted {
+            scene.will_be_down(&[node]);
+            scene.bed.kill(node)?;
+            scene.start_sound(node)?;
+        }
+        Ok(())
+    }
+
+    fn during(&mut self, scene: &Scene<'_>, hold: Duration) -> Result<()> {
+        let (pairs, mut rng) = (self.flapping_pairs(), StdRng::seed_from_u64(self.seed));
+        let until = Instant::now() + hold;
+        let is_over = || Instant::now() >= until;
+        while !is_over() {
+            scene.bed.cut(&pairs)?;
+            scene.hold(Duration::from_millis(rng.random_range(FLAP_MS)), is_over);
+            scene.bed.heal(&pairs)?;
+            scene.hold(Duration::from_millis(rng.random_range(FLAP_MS)), is_over);
+        }
+        Ok(())
+    }
+
+    fn end(&mut self, scene: &Scene<'_>) -> Result<()> {
+        let mut impairments = self.impairments.iter();
+        impairments.try_for_each(|impairment| undo(*impairment, scene))
+    }
+}

@@ -1,0 +1,79 @@
+//! A cluster goes on serving while its network half works. These are short versions of `make availability`. They print
+//! its figures, and assert only what the checkers find.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use quorate_jepsen_like_tests::availability::{self, Cut, MIN_HOLD, Options, Report};
+use quorate_jepsen_like_tests::bed::Bed;
+use quorate_jepsen_like_tests::process::quorate_binary;
+use quorate_jepsen_like_tests::report::{number_from_env, say, seed, skip};
+use quorate_jepsen_like_tests::turn;
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+
+fn check(name: &str, measure: impl FnOnce(&Options) -> Result<Report>) -> Result<()> {
+    if let Some(missing) = Bed::missing() {
+        skip(name, missing);
+        return Ok(());
+    }
+    let _turn = turn::take()?;
+    let report = measure(&Options {
+        binary: quorate_binary()?,
+        seed: seed(name),
+        rate: number_from_env("QUORATE_TEST_RATE", 1_000),
+        kafka: true,
+        out_dir: Path::new(env!("CARGO_TARGET_TMPDIR")).join("availability"),
+    })?;
+    say(&report);
+    ensure!(report.availability.periods > 0, "no fault was checked");
+    report.verdict.into_result().map(drop)
+}
+
+fn seconds(default: u64) -> Duration {
+    Duration::from_secs(number_from_env("QUORATE_TEST_SECONDS", default))
+}
+
+/// Node 1 leads some shards, and its own connections work, so its followers have no reason to elect another leader.
+#[test]
+fn two_nodes_go_on_when_they_cannot_dial_the_third() -> Result<()> {
+    check("undialled node", |options| {
+        availability::cuts(options, &["refused:2-1,3-1".parse()?], MIN_HOLD)
+    })
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn three_nodes_serve_under_directed_cuts() -> Result<()> {
+    check("cuts of three", |options| {
+        let mut cuts = Cut::all_of_three(&mut StdRng::seed_from_u64(options.seed));
+        cuts.truncate(4);
+        cuts.push("lost:1-2,2-1".parse()?);
+        availability::cuts(options, &cuts, MIN_HOLD)
+    })
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn five_nodes_serve_under_directed_cuts() -> Result<()> {
+    check("cuts of five", |options| {
+        let mut rng = StdRng::seed_from_u64(options.seed);
+        // Node 5 is alone, and node 1 reaches only node 2, which must not keep its vote for it.
+        let first = "lost:5-1,5-2,5-3,5-4,1-3,1-4".parse()?;
+        let cuts = [first, Cut::of_five(&mut rng), Cut::of_five(&mut rng)];
+        availability::cuts(options, &cuts, MIN_HOLD)
+    })
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn three_regions_serve_with_default_settings() -> Result<()> {
+    check("regions", |options| availability::regions(options, seconds(30)))
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn a_distant_node_does_not_stop_the_others() -> Result<()> {
+    check("distant", |options| availability::distant(options, seconds(12)))
+}
