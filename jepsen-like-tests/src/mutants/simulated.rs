@@ -27,7 +27,7 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
 /// Every planted bug of the log and the store, but for those that take what the simulation leaves out: a crash
 /// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) and bit rot (`wal_checksum_skipped`).
 /// Those that real nodes show too are explained at [`MUTANTS`](super::MUTANTS).
-pub const SIMULATED: [Simulated; 30] = [
+const SIMULATED: [Simulated; 30] = [
     // After a power cut, a node may itself find that its log lacks what it has acknowledged, and refuse to go on.
     bug(
         "ack_before_fsync",
@@ -106,7 +106,7 @@ pub const SIMULATED: [Simulated; 30] = [
 
 /// The planted bugs that take availability away while the network half works. They are tried on the simulation's named
 /// network cases.
-pub const NETWORK_BUGS: [Simulated; 7] = [
+const NETWORK_BUGS: [Simulated; 7] = [
     // AVL-1: a leader without a quorum goes on sending heartbeats, so the follower that hears them votes for nobody.
     bug("heartbeats_without_quorum", &["unavailable"]),
     // AVL-1: the response to a heartbeat counts only within the heartbeat interval.
@@ -127,7 +127,7 @@ pub const NETWORK_BUGS: [Simulated; 7] = [
 ];
 
 /// The planted bugs of the rules group, which has a simulation of its own among the tests of its crate.
-pub const RULER_BUGS: [Simulated; 8] = [
+const RULER_BUGS: [Simulated; 8] = [
     // An acknowledgement is confirmed before it is in the log.
     bug("acknowledged_before_commit", &["escalated_after_acknowledgement"]),
     // Under a new leader, alerts wait for their escalation from the start.

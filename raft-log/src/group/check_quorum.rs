@@ -11,10 +11,14 @@ use std::sync::atomic::Ordering::Relaxed;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use openraft::AsyncRuntime;
+use openraft::raft::VoteRequest;
 use quorate_fault::mutant;
 
-use super::{Group, GroupInner};
+use super::{Group, GroupInner, LastVote};
+use crate::log::StoredVote;
+use crate::net::frame;
 use crate::position::ReplicaId;
+use crate::type_config::log_id;
 
 impl<R: AsyncRuntime> GroupInner<R> {
     /// Probes the voters if this replica leads without a quorum. Returns whether it has to send nothing else.
@@ -41,7 +45,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
 impl<R: AsyncRuntime> Group<R> {
     async fn probe_voters(&self) {
         let (inner, is_paused) = (&self.inner, &self.inner.peers.flags.is_paused);
-        let pauses = !self.is_worth_heartbeats().await && inner.leads_without_quorum();
+        let pauses = !self.majority_responds().await && inner.leads_without_quorum();
         let was_paused = is_paused.swap(pauses, Relaxed);
         if pauses && !was_paused {
             tracing::debug!(log = %inner.log, "no majority responds to this leader; it lets the others elect");
@@ -50,8 +54,8 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Whether a majority responds, or a voter is in a later term, which a heartbeat would make this leader learn.
-    async fn is_worth_heartbeats(&self) -> bool {
+    /// Whether a majority responds. If a voter is in a later term, this leader steps down.
+    async fn majority_responds(&self) -> bool {
         let status = self.status();
         let voters: BTreeSet<ReplicaId> = status.voters.iter().flatten().copied().collect();
         let others = voters.into_iter().filter(|voter| *voter != status.replica);
@@ -59,13 +63,34 @@ impl<R: AsyncRuntime> Group<R> {
         let mut responded = BTreeSet::from([status.replica]);
         while let Some(response) = requests.next().await {
             let Some(vote) = response else { continue };
+            if vote.term > status.term && vote.leader != status.replica {
+                self.enter_term_of(vote).await;
+                return false;
+            }
             responded.insert(vote.replica);
             let is_majority =
                 |set: &Vec<ReplicaId>| set.iter().filter(|id| responded.contains(id)).count() * 2 > set.len();
-            if vote.term > status.term || status.voters.iter().all(is_majority) {
+            if status.voters.iter().all(is_majority) {
                 return true;
             }
         }
         false
+    }
+
+    /// Has the effect of a rejected heartbeat. openraft sends none once it has offered its leadership, so a leader that
+    /// its successor can't connect to would never learn of it. The vote is sent to nobody, so it elects nobody.
+    async fn enter_term_of(&self, later: LastVote) {
+        let vote = StoredVote {
+            term: later.term,
+            voted_for: later.leader,
+            committed: false,
+        };
+        let request = VoteRequest {
+            vote: frame::from_stored(vote),
+            last_log_id: self.last_position().map(log_id),
+            leadership_transfer: true,
+        };
+        // If this fails, the next probe finds the same term.
+        let _ = self.inner.raft.vote(request).await;
     }
 }

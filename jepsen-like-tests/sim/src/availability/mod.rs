@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_raft_log::AsyncRuntime;
+use quorate_raft_log::{AsyncRuntime, Role};
 
 use self::agent::{Agent, Agents};
 use crate::clients::Worker;
@@ -180,6 +180,20 @@ async fn serves(world: &Arc<World>, node: Place, agent: &Arc<Agent>) -> bool {
     false
 }
 
+/// A node that leads in an earlier term, although it can call every voter.
+fn stale_leader(world: &World, case: &Case) -> Option<Place> {
+    let (Trouble::Refused(links), Some(leader)) = (&case.trouble, world.leader()) else {
+        return None;
+    };
+    let leads = |node| {
+        world.running(node).is_some_and(|running| {
+            running.group.status().role == Role::Leader && running.group.quorum_age() > REQUEST_TIMEOUT
+        })
+    };
+    let calls_all = |node| links.iter().all(|(from, _)| *from != node);
+    (world.nodes().into_iter()).find(|node| *node != leader && calls_all(*node) && leads(*node))
+}
+
 /// The checker of a broken rule, and the details.
 type Broken = (&'static str, String);
 
@@ -218,6 +232,12 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
         let state = format!("after {at:.1?} node {leader:?} leads, and nodes {served:?} serve");
         if !is_enough {
             return Err(("unavailable", state));
+        }
+        if let Some(stale) = stale_leader(world, case) {
+            return Err((
+                "stale_leader",
+                format!("{state}, but node {stale} still takes itself for the leader"),
+            ));
         }
         let has_to_give_way = matches!(
             case.trouble,
