@@ -17,6 +17,8 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use crate::catch_up::CatchUp;
+
 /// How often the leaders are asked.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The poll interval while no query asks for staleness. A query that needs a fresher replica then asks the leader
@@ -83,6 +85,7 @@ pub struct Freshness {
     asked: RwLock<Duration>,
     /// Notified when a query asks again after [`IDLE_AFTER`].
     asked_again: Notify,
+    pub(crate) catch_up: CatchUp,
 }
 
 impl Freshness {

@@ -4,6 +4,7 @@ mod activity;
 mod ask;
 mod by_message;
 mod cache;
+mod catch_up;
 mod columns;
 mod extras;
 mod fits;

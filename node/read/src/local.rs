@@ -30,10 +30,6 @@ pub(super) struct Selection<'a> {
     pub limits: &'a SelectLimits,
 }
 
-/// How long a replica may take to catch up before another one is asked: one that is cut off, or out of space, may
-/// never.
-const CATCH_UP: Duration = Duration::from_secs(1);
-
 /// Waits until the local replica satisfies the read level.
 pub(super) async fn fresh_enough(
     replica: &ShardReplica,
@@ -52,8 +48,16 @@ pub(super) async fn fresh_enough(
             Ok(())
         }
         Level::Linearizable => {
-            let wait = remaining.min(CATCH_UP);
-            let waited = replica.group().wait_applied(min_applied, wait).await;
+            let wait = freshness
+                .catch_up
+                .timeout(replica.group().quorum_lost().is_some());
+            let waited = replica
+                .group()
+                .wait_applied(min_applied, wait.min(remaining))
+                .await;
+            if waited.is_err() && wait <= remaining {
+                freshness.catch_up.timed_out(wait);
+            }
             waited.map_err(|e| ApiError::new(ErrorCode::TooStale, format!("shard {}: {e}", replica.id())))
         }
         Level::Bounded(bound) => match age(replica, freshness) {

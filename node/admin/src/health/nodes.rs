@@ -9,7 +9,7 @@ use quorate_proto::v1::Problem;
 use quorate_proto::v1::problem::{Kind, Severity};
 
 use super::facts::Facts;
-use super::problem::{self, counted, sentence};
+use super::problem::{self, sentence};
 
 /// The standard alert on clocks has the same threshold.
 const MAX_CLOCK_SKEW_MS: u64 = 1_000;

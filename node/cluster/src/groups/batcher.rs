@@ -12,7 +12,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::RwLock;
+use futures_util::FutureExt as _;
+use parking_lot::{Mutex, RwLock};
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
@@ -28,6 +29,10 @@ use super::replica::Replica;
 const LARGE_ENTRY_BYTES: usize = 1 << 10;
 /// No entry of several parts is larger, whatever is configured. The log takes 4 MiB in one, and 8 MiB in flight.
 const MAX_BATCH_BYTES: usize = 2_000 << 10;
+/// A commit that takes longer than this waits for a distant follower, so more entries have to be in flight.
+const DISTANT_COMMIT: Duration = Duration::from_millis(50);
+/// The factor by which there are more of them then, while they are small.
+const DISTANT_FACTOR: usize = 8;
 /// The steps from one tick to the next.
 const STEPS: u32 = 5;
 
@@ -49,6 +54,22 @@ impl BatchLimits {
     pub fn step(&self) -> Duration {
         self.linger / STEPS
     }
+
+    /// The entries that may be in flight. Parts that waited for one of a few would take another round trip.
+    fn max_in_flight(&self, pace: &Pace) -> usize {
+        if pace.last_commit > DISTANT_COMMIT && pace.bytes_in_flight < MAX_BATCH_BYTES / 2 {
+            return self.in_flight * DISTANT_FACTOR;
+        }
+        self.in_flight
+    }
+}
+
+/// How the entries of one group fare.
+#[derive(Default)]
+struct Pace {
+    /// How long the last one took.
+    last_commit: Duration,
+    bytes_in_flight: usize,
 }
 
 /// Makes the entries of a kind of group.
@@ -167,7 +188,7 @@ struct Task<P: Proposer> {
 impl<P: Proposer> Task<P> {
     async fn run(mut self) {
         let mut in_flight: JoinSet<()> = JoinSet::new();
-        let replica = self.replica.clone();
+        let (replica, pace) = (self.replica.clone(), Arc::new(Mutex::new(Pace::default())));
         loop {
             if self.gathered.is_empty() {
                 tokio::select! {
@@ -181,14 +202,21 @@ impl<P: Proposer> Task<P> {
             }
             self.gather().await;
             while in_flight.try_join_next().is_some() {}
-            while in_flight.len() >= self.limits.in_flight {
+            while in_flight.len() >= self.limits.max_in_flight(&pace.lock()) {
                 tokio::select! {
                     _ = in_flight.join_next() => {}
                     Some(part) = self.parts.recv(), if self.bytes < self.limits.bytes => self.push(part),
                 }
             }
             let batch = self.take();
-            in_flight.spawn(propose(self.replica.clone(), batch, self.proposer.clone()));
+            let bytes: usize = batch.iter().map(|submitted| submitted.part.len()).sum();
+            pace.lock().bytes_in_flight += bytes;
+            let (began, pace) = (Instant::now(), pace.clone());
+            let proposed = propose(self.replica.clone(), batch, self.proposer.clone());
+            in_flight.spawn(proposed.map(move |()| {
+                let mut pace = pace.lock();
+                (pace.last_commit, pace.bytes_in_flight) = (began.elapsed(), pace.bytes_in_flight - bytes);
+            }));
         }
         while in_flight.join_next().await.is_some() {}
     }
@@ -262,6 +290,25 @@ async fn propose<P: Proposer>(replica: Arc<Replica>, batch: Vec<Submitted<P>>, p
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn more_entries_are_in_flight_only_while_commits_are_slow_and_they_are_small() {
+        let ms = Duration::from_millis;
+        let limits = BatchLimits {
+            bytes: MAX_BATCH_BYTES,
+            linger: ms(10),
+            in_flight: 4,
+            queue: 1,
+        };
+        let states = [(5, 0), (150, 100_000), (150, 2 << 20)];
+        assert_eq!(
+            states.map(|(took_ms, bytes_in_flight)| limits.max_in_flight(&Pace {
+                last_commit: ms(took_ms),
+                bytes_in_flight
+            })),
+            [4, 32, 4]
+        );
+    }
 
     #[test]
     fn a_large_entry_closes_at_a_step_and_a_small_one_at_the_tick() {

@@ -25,6 +25,9 @@ const LOCAL_TRIES: u32 = 10;
 /// How long a node that was guessed may take for a request, when the local replica has lost its quorum.
 const GUESS_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// A leader that has lost its quorum says that it leads for up to the default quorum timeout and a round more.
+const CLAIM_OUTLIVES_QUORUM: Duration = Duration::from_millis(2_500);
+
 /// Where a group is led, as far as this node knows.
 pub enum Leader {
     /// By this node's own replica.
@@ -145,7 +148,12 @@ impl Leaders {
                 _ => {}
             }
         }
-        if let Some(node) = self.hinted(group) {
+        // A claim may be out of date, so it is tried only once.
+        let claimed = || Some(self.peers.claimed_leader(group).filter(|_| attempt == 0)?.0);
+        if let Some(node) = self
+            .hinted(group)
+            .or_else(|| claimed().filter(|node| self.peers.is_usable(*node)))
+        {
             return Some((node, None));
         }
         let pick = self.guess(group)?;
@@ -196,9 +204,19 @@ impl Leaders {
             .or_else(|| self.guess(group).map(|pick| pick.target))
     }
 
-    /// For how long the local replica heard of no majority of its group, if that is too long.
+    /// For how long the local replica heard of no majority of its group, if that is too long, and no other node is known
+    /// to have one.
     pub fn lost(&self, group: GroupId) -> Option<Duration> {
-        self.replicas.get(group)?.group().quorum_lost()
+        let lost = self.replicas.get(group)?.group().quorum_lost()?;
+        self.leader_without_this_node(group, lost)
+            .is_none()
+            .then_some(lost)
+    }
+
+    /// The node that leads `group` with a quorum, although the local replica has been cut off for the time `lost`.
+    fn leader_without_this_node(&self, group: GroupId, lost: Duration) -> Option<u64> {
+        let (node, age) = self.peers.claimed_leader(group)?;
+        (lost > age + CLAIM_OUTLIVES_QUORUM && self.peers.is_usable(node)).then_some(node)
     }
 
     pub(super) fn no_leader(&self, group: GroupId) -> ApiError {
@@ -220,7 +238,12 @@ impl Leaders {
             Some(replica) if replica.group().quorum_lost().is_none() => {
                 replica.group().until_quorum_lost().await;
             }
-            Some(_) => tokio::time::sleep(GUESS_TIMEOUT).await,
+            Some(_) => loop {
+                tokio::time::sleep(GUESS_TIMEOUT).await;
+                if self.lost(group).is_some() {
+                    return;
+                }
+            },
             None => std::future::pending().await,
         }
     }
@@ -292,7 +315,7 @@ impl Search<'_> {
         }
         match failure {
             Some(failure) => self.leaders.hint(self.group, failure.leader),
-            None if guess.is_some() => self.leaders.hint(self.group, Some(node)),
+            None if self.leaders.node(self.group).is_none() => self.leaders.hint(self.group, Some(node)),
             None => {}
         }
     }

@@ -30,6 +30,21 @@ impl Peers {
         led.map(|(groups, _)| groups.clone()).unwrap_or_default()
     }
 
+    /// The other node that has lately said that it leads `group`, and how long ago it said so.
+    pub(crate) fn claimed_leader(&self, group: GroupId) -> Option<(u64, Duration)> {
+        let table = self.table.read();
+        let claims = table
+            .iter()
+            .filter(|(node, _)| **node != self.own)
+            .filter_map(|(node, peer)| {
+                let (groups, at) = peer.led.as_ref()?;
+                groups.contains(&group).then(|| (*node, at.elapsed()))
+            });
+        claims
+            .filter(|(_, age)| *age < VALID_FOR)
+            .min_by_key(|(_, age)| *age)
+    }
+
     /// The groups that other nodes have lately said that they lead, each with that node.
     pub(crate) fn led_by_peers(&self) -> BTreeMap<GroupId, u64> {
         let mut leaders = BTreeMap::new();

@@ -1,0 +1,56 @@
+//! How long a read waits for a replica on this node to catch up, before another one is asked.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// A replica that is cut off, or out of space, may never catch up.
+const TIMEOUT: Duration = Duration::from_secs(1);
+/// A query reads its shards one after the other, so it can't wait that long for each.
+const SHORT_TIMEOUT: Duration = Duration::from_millis(10);
+/// What holds one replica back usually holds back all of a node, so a timeout shortens the waits for this long.
+const SHORT_FOR: Duration = Duration::from_secs(5);
+
+/// Remembers when a replica of this node last failed to catch up.
+#[derive(Default)]
+pub(crate) struct CatchUp(Mutex<Option<Instant>>);
+
+impl CatchUp {
+    /// How long to wait for a replica. One that `is_cut_off` from its group gets no entries.
+    pub(crate) fn timeout(&self, is_cut_off: bool) -> Duration {
+        let has_failed = self.0.lock().is_some_and(|at| at.elapsed() < SHORT_FOR);
+        if is_cut_off || has_failed {
+            SHORT_TIMEOUT
+        } else {
+            TIMEOUT
+        }
+    }
+
+    /// Notes that a replica has not caught up within `timeout`. A short one proves nothing, or the waits would stay short.
+    pub(crate) fn timed_out(&self, timeout: Duration) {
+        if timeout == TIMEOUT {
+            *self.0.lock() = Some(Instant::now());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_query_waits_long_for_one_shard_at_most() {
+        let catch_up = CatchUp::default();
+        assert_eq!(catch_up.timeout(true), SHORT_TIMEOUT);
+        let began = Instant::now();
+        for _ in 0..128 {
+            let timeout = catch_up.timeout(false);
+            tokio::time::advance(timeout).await;
+            catch_up.timed_out(timeout);
+        }
+        assert_eq!(began.elapsed(), TIMEOUT + 127 * SHORT_TIMEOUT);
+        tokio::time::advance(SHORT_FOR - 127 * SHORT_TIMEOUT).await;
+        assert_eq!(catch_up.timeout(false), TIMEOUT);
+    }
+}
