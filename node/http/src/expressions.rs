@@ -9,7 +9,7 @@ use quorate_query::parse::{MAX_PRETTY_HEIGHT, prettify};
 use quorate_query::parse_with;
 use serde_json::Value;
 
-use super::app::{App, tenant};
+use super::app::{App, grant};
 use super::params::invalid;
 use super::{ast, query};
 
@@ -28,11 +28,12 @@ pub(super) async fn parse(State(app): State<App>, request: Request) -> Response 
 
 async fn answer(app: &App, request: Request, make: impl FnOnce(&Expr) -> Option<Value>) -> Response {
     let made = async {
-        let tenant = tenant(request.extensions())?;
+        // These routes have no tenant, so each sender waits under a name that no tenant can have.
+        let sender = format!("sender {}", grant(request.extensions())?.who);
         let params = query::params(app, request).await?;
         let text = params.get("query").unwrap_or_default().to_owned();
         let features = app.limits.features;
-        let expr = parsing::parse(&tenant, parsing::is_quick(&text), move || {
+        let expr = parsing::parse(&sender, parsing::is_quick(&text), move || {
             parse_with(&text, features).map_err(|e| invalid("query", &e.to_string()))
         })
         .await?;

@@ -23,7 +23,7 @@ pub(crate) struct Facts<'a> {
     pub voters: BTreeMap<u32, Vec<u64>>,
     /// The links of this node, and those that its peers have lately reported.
     pub links: Vec<LinkStatus>,
-    /// By node, how many discovery or Kafka sources it can't read. Nodes that don't report this are missing.
+    /// By node, the weight of the discovery and Kafka sources that it can't read. Nodes that don't report this are missing.
     pub failing_sources: BTreeMap<u64, u32>,
     /// `None` if the format level has no membership changes yet.
     pub membership: Option<Result<MembershipStatus, String>>,

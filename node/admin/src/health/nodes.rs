@@ -198,8 +198,10 @@ fn failing_sources(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<Problem> {
         problem::new(Kind::SourcesFailing, Severity::Warning, summary, advice)
     });
     let of_single = running.filter(|(_, count)| **count > fewest).map(|(&node, _)| {
-        let predicate =
-            "avoids leadership, because it fails to read discovery or Kafka sources that others can";
+        let predicate = match fewest {
+            0 => "avoids leadership, because it fails to read discovery or Kafka sources that others can",
+            _ => "avoids leadership, because it knows less of its discovery or Kafka sources than others",
+        };
         of_node(node, Kind::SourcesFailing, Severity::Warning, predicate, advice)
     });
     of_all.into_iter().chain(of_single).map(with_command).collect()

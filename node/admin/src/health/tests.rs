@@ -286,6 +286,12 @@ fn only_a_node_with_more_failing_sources_than_another_avoids_leadership() {
         summaries(&scene.assess()),
         ["Node 2 avoids leadership, because it fails to read discovery or Kafka sources that others can."]
     );
+    scene.failing_sources = vec![(1, 1), (2, 1_000), (3, 1)];
+    assert!(
+        summaries(&scene.assess())
+            .iter()
+            .any(|text| text.contains("it knows less of its"))
+    );
     scene.failing_sources = vec![(1, 2), (2, 2), (3, 2)];
     assert_eq!(
         summaries(&scene.assess()),

@@ -26,6 +26,8 @@ const REFRESH: Duration = Duration::from_secs(2);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(4));
 /// A broker that hasn't responded for this long is unreachable.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(5);
+/// A node without Kafka has nothing to fall back on, so it weighs as much as one that has never read a discovery source.
+const FAILURE_WEIGHT: u32 = 1_000;
 /// Metadata has a budget of its own, so that a node which is busy with writes doesn't take the brokers for unreachable.
 const MAX_METADATA_BYTES: u64 = 64 << 20;
 
@@ -73,7 +75,7 @@ pub(crate) async fn run(
     loop {
         let new = monitor.failures();
         if failures.replace(new) != Some(new) && !mutant!("unreachable_kafka_not_reported") {
-            peers.note_failing_sources("kafka", new);
+            peers.note_failing_sources("kafka", new * FAILURE_WEIGHT);
         }
         tokio::select! {
             Some((broker, event)) = received.recv() => monitor.apply(&broker, event),

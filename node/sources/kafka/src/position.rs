@@ -86,7 +86,9 @@ pub(crate) async fn find_truncation(log: &mut Log, offset: &Offset) -> io::Resul
 /// Finds the offset to use after the leader has refused this one as out of range.
 pub(crate) async fn bring_into_range(log: &mut Log, offset: &Offset) -> io::Result<Option<Reset>> {
     let earliest = log.offset(KafkaStart::Earliest).await?;
-    if offset.next < earliest || mutant!("truncated_log_read_from_start") {
+    // Releases before 0.7 store no epoch. Without one, the end would skip what the log has got since it was truncated.
+    let lacks_epoch = offset.epoch.is_none() && log.leader_epoch.is_some();
+    if offset.next < earliest || lacks_epoch || mutant!("truncated_log_read_from_start") {
         return Ok(Some(Reset {
             cause: Cause::Expired,
             next: earliest,
