@@ -61,13 +61,13 @@ pub(crate) trait Directory: Sync {
 }
 
 /// Has the leader of a group carry out a request, through changes of leadership. It may be carried out more than once.
-/// At least one round is made, and after the deadline the last error is returned.
+/// At least one node is asked, and after the deadline the last error is returned.
 pub(crate) async fn call_leader<T, F: Future<Output = Result<T, CallError>>>(
     directory: &impl Directory,
     deadline: Instant,
     ask: impl Fn(u64) -> F,
 ) -> Result<T, ApiError> {
-    let round = |round| ask_in_turn(directory, round, &ask);
+    let round = |round| ask_in_turn(directory, round, deadline, &ask);
     retry(deadline, round, |round, _| directory.hopeless(round)).await
 }
 
@@ -75,20 +75,24 @@ pub(crate) async fn call_leader<T, F: Future<Output = Result<T, CallError>>>(
 async fn ask_in_turn<T, F: Future<Output = Result<T, CallError>>>(
     directory: &impl Directory,
     round: u32,
+    deadline: Instant,
     ask: &impl Fn(u64) -> F,
 ) -> Result<T, ApiError> {
     let (mut nodes, mut redirects) = (VecDeque::from(directory.candidates(round)?), 0);
-    let mut last = None;
+    // The first candidate, and a node that a response names, are taken for the leader.
+    let (mut last, mut is_guess) = (None, false);
     while let Some(node) = nodes.pop_front() {
         let CallError { error, leader } = match ask(node).await {
             Ok(response) => return Ok(response),
             Err(failure) => failure,
         };
-        if !directory.passes_on(error.code) {
+        let passes_on = directory.passes_on(error.code) || (is_guess && error.code.retryable());
+        if !passes_on || Instant::now() >= deadline {
             return Err(error);
         }
+        is_guess = true;
         if let Some(leader) = leader.filter(|leader| *leader != node && redirects < MAX_REDIRECTS) {
-            redirects += 1;
+            (redirects, is_guess) = (redirects + 1, false);
             nodes.retain(|other| *other != leader);
             nodes.push_front(leader);
         }
@@ -182,7 +186,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn redirects_in_a_circle_end() {
-        let (asked, outcome) = call(Duration::ZERO, |node| {
+        let (asked, outcome) = call(Duration::from_millis(1), |node| {
             Err((ErrorCode::NotLeader, Some(node % 2 + 1)))
         })
         .await;
@@ -191,6 +195,25 @@ mod tests {
             (nodes, outcome),
             (vec![1, 2, 1, 2, 1, 3], Err(ErrorCode::NotLeader))
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_holder_that_fails_is_passed_over_unless_it_is_named_as_the_leader() {
+        let outcome = |named| {
+            call(MINUTE, move |node| match node {
+                1 => Err((ErrorCode::NotLeader, named)),
+                2 => Err((ErrorCode::Overloaded, None)),
+                _ => Ok(()),
+            })
+        };
+        assert_eq!(outcome(None).await.1, Ok(()));
+        assert_eq!(outcome(Some(2)).await.1, Err(ErrorCode::Overloaded));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn no_node_is_asked_after_the_deadline() {
+        let late = call(Duration::ZERO, |_| Err((ErrorCode::Timeout, None))).await;
+        assert_eq!(late, (vec![(1, 0)], Err(ErrorCode::Timeout)));
     }
 
     #[tokio::test(start_paused = true)]

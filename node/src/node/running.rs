@@ -234,6 +234,12 @@ fn pending(readiness: &Readiness, gate: &Gate, availability: &Availability) -> V
         pending.push("the disk does not answer".into());
     }
     pending.extend(gate.second_cluster());
+    if availability.misses_meta_entries() {
+        pending.push(
+            "this node is cut off from the leader of the meta group; `quorate cluster status` names the link"
+                .into(),
+        );
+    }
     pending.extend(availability.unavailable().as_ref().map(describe));
     pending
 }

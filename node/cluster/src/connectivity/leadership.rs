@@ -19,6 +19,19 @@ fn min_lead_time(drawback: Drawback) -> Duration {
     }
 }
 
+/// A source that has failed for two nodes alike for this long is down for all.
+const OUTAGE_AFTER: Duration = Duration::from_secs(5);
+/// After such an outage, nodes back off for different times, of up to 30 s.
+const RECOVERY_SPREAD: Duration = Duration::from_secs(35);
+
+/// A time in which the sources of two nodes have failed alike.
+#[derive(Debug, Clone, Copy)]
+struct SharedFailure {
+    weight: u32,
+    began: Duration,
+    last_seen: Duration,
+}
+
 /// A node to which a leader should give its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Handover {
@@ -51,6 +64,29 @@ struct Rival {
     better_since: Option<Duration>,
     /// Why this node should give way to it now.
     outdoes_by: Option<Drawback>,
+    has_more_cut_links: bool,
+    shared_failure: Option<SharedFailure>,
+}
+
+impl Rival {
+    /// Whether it has only recovered sooner than this node from an outage that both had.
+    fn has_just_recovered(&mut self, own: &Rating, now: Duration) -> bool {
+        let weight = own.failing_sources.unwrap_or(0);
+        let shared = (self.shared_failure.take()).filter(|shared| {
+            weight > 0 && weight <= shared.weight && now < shared.last_seen + RECOVERY_SPREAD
+        });
+        let is_alike = weight > 0 && self.rating.failing_sources == Some(weight);
+        self.shared_failure = if is_alike {
+            Some(SharedFailure {
+                weight,
+                began: shared.map_or(now, |shared| shared.began),
+                last_seen: now,
+            })
+        } else {
+            shared.filter(|shared| shared.last_seen >= shared.began + OUTAGE_AFTER)
+        };
+        self.shared_failure.is_some()
+    }
 }
 
 /// Compares this node with the others, round by round.
@@ -86,8 +122,13 @@ impl LeaderChoice {
             let drawback = own.drawback(&rival.rating).filter(|_| is_able);
             rival.better_since = drawback.map(|_| rival.better_since.unwrap_or(now));
             let better_for = now.saturating_sub(rival.better_since.unwrap_or(now));
+            rival.has_more_cut_links = rival.rating.cut_links > own.cut_links;
+            let has_just_recovered = rival.has_just_recovered(&own, now);
             let is_trusted = |drawback| match drawback {
                 Drawback::CutOff => true,
+                // A release that reports no links would give the groups back at once.
+                _ if start_count.is_none() => false,
+                Drawback::FailingSources if has_just_recovered => false,
                 // Relays keep the group working, and two nodes may be blamed in turn for a narrow link to a third.
                 Drawback::BrokenLinks => rival.is_steady,
                 Drawback::FailingSources | Drawback::SlowLinks => rival.hold_down.has_worked_lately(now),
@@ -100,6 +141,13 @@ impl LeaderChoice {
     /// Whether [`choose`](Self::choose) may give a group to a node other than its preferred one.
     pub fn is_outdone(&self) -> bool {
         self.rivals.values().any(|rival| rival.outdoes_by.is_some())
+    }
+
+    /// Whether `node` would give a group back at once, because more nodes are cut off from it than from this one.
+    pub fn would_give_back(&self, node: u64) -> bool {
+        self.rivals
+            .get(&node)
+            .is_some_and(|rival| rival.has_more_cut_links)
     }
 
     /// Of these nodes, those that no other of them is clearly better than.

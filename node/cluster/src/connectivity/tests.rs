@@ -15,6 +15,8 @@ struct Cluster {
     choices: BTreeMap<u64, LeaderChoice>,
     /// The round trips that aren't 1 ms; `None` for a link that is cut.
     links: BTreeMap<(u64, u64), Option<Duration>>,
+    /// A node that sends no reports.
+    old_release: Option<u64>,
 }
 
 impl Cluster {
@@ -31,6 +33,7 @@ impl Cluster {
                 .map(|node| (*node, LeaderChoice::default()))
                 .collect(),
             links: BTreeMap::new(),
+            old_release: None,
             nodes,
         };
         cluster.run(10);
@@ -57,6 +60,9 @@ impl Cluster {
         self.table(from).dialled(to, true, now, now);
         self.table(from).responded(to, now, now + round_trip);
         for (sender, receiver) in [(from, to), (to, from)] {
+            if self.old_release == Some(sender) {
+                continue;
+            }
             let report = self.table(sender).report(1, now);
             self.table(receiver).reported(sender, &report, now);
         }
@@ -107,6 +113,10 @@ fn a_leader_that_nobody_can_dial_gives_way() {
         Some(Handover::GiveWay(2, Drawback::CutOff))
     );
     assert_eq!((cluster.handover(2, 1), cluster.handover(3, 1)), (None, None));
+    assert_eq!(
+        [1, 3].map(|node| cluster.choices[&2].would_give_back(node)),
+        [true, false]
+    );
 }
 
 #[test]
@@ -284,4 +294,27 @@ fn a_slow_node_gives_way_also_to_nodes_that_it_has_often_lost() {
     cluster.set_all(1, Some(ms(100)));
     let gives_way = Some(Handover::GiveWay(2, Drawback::SlowLinks));
     assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 6);
+}
+
+#[test]
+fn nodes_that_recover_from_a_shared_outage_at_different_times_keep_their_groups() {
+    let mut cluster = Cluster::new(3);
+    (1..=3).for_each(|node| cluster.table(node).set_failing_sources("discovery", 1));
+    cluster.run(60);
+    cluster.table(2).set_failing_sources("discovery", 0);
+    let gives_way = Some(Handover::GiveWay(2, Drawback::FailingSources));
+    assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 35);
+}
+
+#[test]
+fn a_slow_node_gives_way_to_no_release_that_would_give_the_group_back() {
+    let mut cluster = Cluster::new(3);
+    cluster.old_release = Some(2);
+    cluster.tables = (1..=3).map(|node| (node, Connectivity::new(node))).collect();
+    cluster.set_all(1, Some(ms(100)));
+    cluster.run(20);
+    assert_eq!(
+        cluster.handover(1, 1),
+        Some(Handover::GiveWay(3, Drawback::SlowLinks))
+    );
 }

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use super::leaders::Leaders;
 use super::read_index::ReadIndexes;
 use super::replicas::Replicas;
+use crate::meta::META_GROUP;
 use crate::peers::{Peers, now};
 use crate::view::CurrentView;
 
@@ -77,6 +78,11 @@ impl Availability {
         })
     }
 
+    /// Whether the meta group goes on without this node, which then knows neither new tokens nor revoked ones.
+    pub fn misses_meta_entries(&self) -> bool {
+        self.leaders.works_without_this_node(META_GROUP)
+    }
+
     /// Notes the shards that are known to work without a request, and returns the others.
     fn look(&self) -> Vec<GroupId> {
         let Some(view) = self.view.get() else {
@@ -128,7 +134,7 @@ impl Availability {
                 let takes_writes = |shard: &GroupId| {
                     self.leaders
                         .node(*shard)
-                        .is_some_and(|node| self.peers.is_usable(node))
+                        .is_none_or(|node| self.peers.is_usable(node))
                 };
                 self.note_working(found.into_keys().filter(takes_writes).collect::<Vec<_>>());
             }

@@ -170,7 +170,9 @@ impl GroupNetwork for Grpc {
 
     fn is_gone(&self, node: u64) -> BoxFuture<'_, bool> {
         async move {
-            let Some(node) = self.peers.info(node) else {
+            // A firewall refuses the direct connection to a node that has a relay.
+            let has_relay = self.peers.connectivity().relay(node).is_some();
+            let Some(node) = self.peers.info(node).filter(|_| !has_relay) else {
                 return false;
             };
             let connected = tokio::net::TcpStream::connect(node.grpc).await;

@@ -208,15 +208,19 @@ impl Leaders {
     /// to have one.
     pub fn lost(&self, group: GroupId) -> Option<Duration> {
         let lost = self.replicas.get(group)?.group().quorum_lost()?;
-        self.leader_without_this_node(group, lost)
-            .is_none()
-            .then_some(lost)
+        (!self.works_without_this_node(group)).then_some(lost)
     }
 
-    /// The node that leads `group` with a quorum, although the local replica has been cut off for the time `lost`.
-    fn leader_without_this_node(&self, group: GroupId, lost: Duration) -> Option<u64> {
-        let (node, age) = self.peers.claimed_leader(group)?;
-        (lost > age + CLAIM_OUTLIVES_QUORUM && self.peers.is_usable(node)).then_some(node)
+    /// Whether the local replica is cut off from a group that another node leads with a quorum.
+    pub(super) fn works_without_this_node(&self, group: GroupId) -> bool {
+        let lost = self
+            .replicas
+            .get(group)
+            .and_then(|replica| replica.group().quorum_lost());
+        lost.is_some_and(|lost| {
+            let claim = self.peers.claimed_leader(group);
+            claim.is_some_and(|(node, age)| lost > age + CLAIM_OUTLIVES_QUORUM && self.peers.is_usable(node))
+        })
     }
 
     pub(super) fn no_leader(&self, group: GroupId) -> ApiError {

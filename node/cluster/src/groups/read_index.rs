@@ -226,9 +226,10 @@ impl ReadIndexes {
             let what = format!("read index from node {node}: {}", status.message());
             (groups, ApiError::new(ErrorCode::NoLeader, what))
         })?;
+        // A follower responds too, after it has asked its leader. Releases before 0.7 don't say which node that is.
         for found in response.groups.iter().filter(|found| found.code.is_empty()) {
-            if self.leaders.node(found.group) != Some(node) {
-                self.leaders.hint(found.group, Some(node));
+            if found.leader_node.is_some() && found.leader_node != self.leaders.node(found.group) {
+                self.leaders.hint(found.group, found.leader_node);
             }
         }
         Ok(response)
@@ -310,11 +311,11 @@ impl ReadIndexes {
         });
         let others: Vec<LastVote> = others.collect();
         if let Some(index) = replica.group().read_index_with(&others) {
-            answer.index = index;
+            (answer.index, answer.leader_node) = (index, Some(self.peers.own()));
             return answer;
         }
         match replica.group().read_index(timeout).await {
-            Ok(index) => answer.index = index,
+            Ok(index) => (answer.index, answer.leader_node) = (index, self.leaders.node(group)),
             Err(error) => {
                 let code = match error {
                     ReadError::NotLeader { .. } | ReadError::Stalled => ErrorCode::NotLeader,

@@ -15,8 +15,10 @@ use crate::leader_call::{CallError, Directory, call_leader};
 use crate::meta::{Command, Reply, decode_reply, encode_command};
 use crate::peers::{Peers, Purpose};
 
-/// The longest wait at each node that is asked, and the time after which no further round begins.
+/// The longest wait at each node that is asked.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
+/// No further node is asked after this time. It leaves room for one that is frozen.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Finds the meta group's leader by the peer table, because the placement is part of what that group holds.
 struct MetaDirectory<'a> {
@@ -77,7 +79,7 @@ pub(crate) async fn propose(
     };
     let reply = call_leader(
         &MetaDirectory { peers, group },
-        Instant::now() + COMMAND_TIMEOUT,
+        Instant::now() + SEARCH_TIMEOUT,
         ask,
     )
     .await;

@@ -7,8 +7,8 @@ use quorate_raft_log::GroupId;
 
 use super::Peers;
 
-/// An idle node asks its peers every two seconds.
-const VALID_FOR: Duration = Duration::from_millis(2_500);
+/// A node that waits for one peer asks the others only every three seconds.
+const VALID_FOR: Duration = Duration::from_millis(3_500);
 
 impl Peers {
     /// Notes the groups that `node` leads with a quorum.

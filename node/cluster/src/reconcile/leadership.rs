@@ -60,8 +60,16 @@ impl Handovers {
             // A leader is the source of snapshots, so a damaged one hands over even during a move.
             let is_damaged = |voter| view.members.scrubs.is_damaged(replica.id(), voter);
             if is_damaged(replica.replica()) {
+                let keeps_it = |other| {
+                    info.node_of(other)
+                        .is_some_and(|node| !self.choice.lock().would_give_back(node))
+                };
                 let other = self.any_other(&replica.group().status());
-                others.extend(other.filter(|other| !is_damaged(*other)).map(|to| (replica, to)));
+                others.extend(
+                    other
+                        .filter(|other| !is_damaged(*other) && keeps_it(*other))
+                        .map(|to| (replica, to)),
+                );
                 continue;
             }
             match self.choose(view, &replica, info) {
