@@ -111,9 +111,10 @@ paths:
   /-/ready:
     get:
       description: >-
-        A node that is not ready returns 503, with a line for each thing that it waits
-        for. With `?exclude=quorum`, a node that has caught up once stays ready while the
-        cluster has no quorum.
+        A node is ready while it can write to every shard and read it linearizably.
+        Otherwise it returns 503, with a line for each thing that it waits for. With
+        `?exclude=quorum`, a node that has caught up once stays ready while shards have no
+        quorum.
       operationId: get_ready
       responses:
         "200":
@@ -174,9 +175,10 @@ paths:
   /alertmanager/-/ready:
     get:
       description: >-
-        A node that is not ready returns 503, with a line for each thing that it waits
-        for. With `?exclude=quorum`, a node that has caught up once stays ready while the
-        cluster has no quorum.
+        A node is ready while it can write to every shard and read it linearizably.
+        Otherwise it returns 503, with a line for each thing that it waits for. With
+        `?exclude=quorum`, a node that has caught up once stays ready while shards have no
+        quorum.
       operationId: get_alertmanager_ready
       responses:
         "200":
