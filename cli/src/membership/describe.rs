@@ -46,6 +46,30 @@ fn name_group(group: u32) -> String {
     }
 }
 
+/// Corrects the status of a node that takes the running `up_nodes` for down because it can't connect to them.
+pub(super) fn count_as_up(status: &mut MembershipStatus, up_nodes: &[u64]) {
+    let mut corrected = Vec::new();
+    let mut down = Vec::new();
+    for member in status.members.iter_mut().filter(|member| !member.up) {
+        if up_nodes.contains(&member.id) {
+            (member.up, member.healing) = (true, None);
+            corrected.push(member.id);
+        } else {
+            down.push(member.id);
+        }
+    }
+    status
+        .blocked
+        .retain(|blocked| blocked.node.is_none_or(|node| !corrected.contains(&node)));
+    let wanted = status.settings.unwrap_or_default().replication_factor as usize;
+    let whole = status.groups.iter().filter(|group| {
+        let has_any = |nodes: &[u64]| group.voters.iter().any(|voter| nodes.contains(voter));
+        has_any(&corrected) && !has_any(&down) && (group.group == META_GROUP || group.voters.len() >= wanted)
+    });
+    let whole: BTreeSet<u32> = whole.map(|group| group.group).collect();
+    status.under_replicated.retain(|group| !whole.contains(group));
+}
+
 /// The part of `quorate cluster status`.
 pub(super) fn status(status: &MembershipStatus) -> String {
     let mut members = table::table(["node", "membership", "replicas", "size", "remarks"], &[2, 3]);
@@ -265,6 +289,36 @@ mod tests {
     use quorate_client::{GroupPlacement, Healing, member};
 
     use super::*;
+
+    #[test]
+    fn a_broken_link_excuses_only_the_replicas_behind_it() {
+        let member = |id| Member {
+            id,
+            up: id <= 2,
+            ..Member::default()
+        };
+        let group = |group, voters: &[u64]| GroupPlacement {
+            group,
+            voters: voters.to_vec(),
+            ..GroupPlacement::default()
+        };
+        let mut status = MembershipStatus {
+            members: (1..=4).map(member).collect(),
+            groups: vec![
+                group(1, &[1, 2, 3]),
+                group(2, &[1, 3, 4]),
+                group(3, &[1, 3]),
+                group(4, &[1, 2]),
+            ],
+            under_replicated: vec![1, 2, 3, 4],
+            ..MembershipStatus::default()
+        };
+        status.settings.get_or_insert_default().replication_factor = 3;
+        count_as_up(&mut status, &[1, 2, 3]);
+        assert_eq!(status.under_replicated, [2, 3, 4]);
+        let up: Vec<bool> = status.members.iter().map(|member| member.up).collect();
+        assert_eq!(up, [true, true, true, false]);
+    }
 
     #[test]
     fn the_status_shows_states_moves_and_what_is_in_the_way() {

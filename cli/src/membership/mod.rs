@@ -362,16 +362,7 @@ impl StatusPart {
         let Some(mut status) = self.0.clone() else {
             return String::new();
         };
-        for member in &mut status.members {
-            if !member.up && up_nodes.contains(&member.id) {
-                (member.up, member.healing) = (true, None);
-                status.blocked.retain(|blocked| blocked.node != Some(member.id));
-            }
-        }
-        // The node counts the replicas behind a broken link as missing.
-        if status.members.iter().all(|member| member.up) && Some(&status) != self.0.as_ref() {
-            status.under_replicated.clear();
-        }
+        describe::count_as_up(&mut status, up_nodes);
         describe::status(&status)
     }
 
