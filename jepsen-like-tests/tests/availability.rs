@@ -43,6 +43,16 @@ fn two_nodes_go_on_when_they_cannot_dial_the_third() -> Result<()> {
     })
 }
 
+/// Node 3 still confirms reads of its shards for those who ask it, but it can't commit a write.
+#[test]
+#[ignore = "long: make test-long"]
+fn nodes_are_not_ready_while_a_leader_can_only_be_dialled() -> Result<()> {
+    check("leader that can't dial", |options| {
+        let cuts = ["refused:1-2,2-1,3-1,3-2", "refused:1-3,2-1,2-3,3-1"];
+        availability::cuts(options, &[cuts[0].parse()?, cuts[1].parse()?], MIN_HOLD)
+    })
+}
+
 #[test]
 #[ignore = "long: make test-long"]
 fn three_nodes_serve_under_directed_cuts() -> Result<()> {

@@ -143,12 +143,16 @@ impl Connectivity {
         let Some(broken) = observed(link).filter(|seen| self.is_broken(link, seen, now)) else {
             return false;
         };
-        let overlaps = |other: &Observation| {
-            broken.state != LinkState::Down
-                || (other.probed > broken.since + SAME_MOMENT && other.since < broken.probed)
+        let round_trip = |(from, to)| self.round_trip_between(from, to, now);
+        let is_better = |other: (u64, u64), seen: &Observation| {
+            if broken.state == LinkState::Down {
+                return seen.probed > broken.since + SAME_MOMENT && seen.since < broken.probed;
+            }
+            // Links near the limit pass it in turn, and leadership would follow them.
+            (round_trip(link).zip(round_trip(other))).is_some_and(|(own, other)| is_much_longer(own, other))
         };
         others.any(|other| {
-            observed(other).is_some_and(|seen| !self.is_broken(other, seen, now) && overlaps(seen))
+            observed(other).is_some_and(|seen| !self.is_broken(other, seen, now) && is_better(other, seen))
         })
     }
 }

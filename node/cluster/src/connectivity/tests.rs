@@ -104,6 +104,23 @@ impl Cluster {
 }
 
 #[test]
+fn a_link_that_is_just_above_the_limit_moves_no_leader() {
+    let mut cluster = Cluster::new(3);
+    for node in 1..=3 {
+        cluster.set_all(node, Some(ms(170)));
+    }
+    cluster.run(10);
+    let mut handover_at = |round_trip| {
+        let link = Some(ms(round_trip));
+        cluster.links.extend([((1, 2), link), ((2, 1), link)]);
+        cluster.run(10);
+        cluster.handover(1, 1)
+    };
+    assert!(handover_at(230).is_none());
+    assert!(handover_at(500).is_some());
+}
+
+#[test]
 fn a_leader_that_nobody_can_dial_gives_way() {
     let mut cluster = Cluster::new(3);
     cluster.links.extend([((2, 1), None), ((3, 1), None)]);

@@ -130,11 +130,12 @@ impl Availability {
             let unknown = self.look();
             if !unknown.is_empty() {
                 let (found, _) = indexes.try_once(&unknown, PROBE_TIMEOUT).await;
-                // Writes need a connection of their own, which a firewall may refuse while that for reads lives on.
+                // A read index proves less than a write. A firewall may refuse the connection for writes while that for
+                // reads lives on, and this node's request confirms a leader that can't send entries to anybody.
                 let takes_writes = |shard: &GroupId| {
-                    self.leaders
-                        .node(*shard)
-                        .is_none_or(|node| self.peers.is_usable(node))
+                    let leader = self.leaders.node(*shard);
+                    leader.is_none_or(|node| self.peers.is_usable(node))
+                        && self.leaders.lost(*shard).is_none()
                 };
                 self.note_working(found.into_keys().filter(takes_writes).collect::<Vec<_>>());
             }
