@@ -102,6 +102,19 @@ fn a_tail_that_was_replaced_during_a_restart_is_read() {
     }
 }
 
+/// Release 0.6.0 stores no epoch either, so nothing says where the logs diverge.
+#[test]
+#[ignore = "long: make test-long"]
+fn an_offset_without_an_epoch_skips_nothing_of_a_shorter_log() {
+    let dir = tempfile::tempdir().unwrap();
+    start_reading(dir.path(), &Brokers::start(1, Protocol::NoEpochs)).stop();
+    let brokers = Brokers::start(1, Protocol::Epochs);
+    brokers.get(0).append("second", 0..25);
+    let cluster = start(dir.path(), &brokers);
+    await_count(&cluster, "second", 25.0);
+    await_offset(&cluster, 25);
+}
+
 #[test]
 #[ignore = "long: make test-long"]
 fn a_reader_that_is_fenced_goes_on_although_the_metadata_is_behind() {
