@@ -39,6 +39,7 @@ const ONLY_PARSED: &[(&str, &str)] = &[
     ("quorate cluster set", "membership/mod.rs runs it"),
     ("quorate dev add", "joining.rs runs it"),
     ("quorate dev remove", "joining.rs runs it"),
+    ("quorate dev restart", "the fault tests run it"),
     (
         "quorate cluster invite --node",
         "needs a member that has lost its data",
@@ -98,6 +99,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("remove NODES", "remove 4"),
     ("{tenant}", "team"),
     ("{ids}", "4 5"),
+    ("restart {id}", "restart 2"),
     ("--node {0}", "--node 2"),
     ("--node {node}", "--node 2"),
     ("--node {own}", "--node 2"),

@@ -54,7 +54,7 @@ fn down(facts: &Facts<'_>, node: &NodeStatus, lacks_leader: bool) -> Problem {
     let (example, command) = if host.starts_with("127.") {
         (
             "If it belongs to a development cluster:",
-            format!("quorate dev restart {}", node.id),
+            format!("quorate dev restart {id}", id = node.id),
         )
     } else {
         ("For example:", "systemctl restart quorate".to_owned())
