@@ -38,6 +38,8 @@ pub enum Trouble {
     Regions,
     /// All nodes are 150 ms apart, and one of them is gone.
     RegionsWithoutOne,
+    /// All nodes are 150 ms apart. Now and then the leader's packets are lost for more than a second.
+    RegionsWithBursts,
     /// The leader can't read a discovery source that the others can.
     NoDiscovery,
 }
@@ -86,6 +88,7 @@ fn named() -> Vec<Case> {
         (3, Trouble::Flapping(ms(12_000)), Relays),
         (3, Trouble::Distant(ms(100)), Handovers),
         (3, Trouble::Regions, Relays),
+        (3, Trouble::RegionsWithBursts, Elections),
     ];
     let case = |(nodes, trouble, remedies)| Case {
         nodes,
@@ -97,7 +100,7 @@ fn named() -> Vec<Case> {
 
 impl Case {
     /// The named cases come first.
-    pub const NAMED: u64 = 15;
+    pub const NAMED: u64 = 16;
     /// Then come all 64 ways to cut the links of three nodes, as lost packets and as refused dials, with each remedy.
     /// Higher numbers are random cuts of five nodes.
     pub const ALL_OF_THREE: u64 = Self::NAMED + 64 * 2 * 3;
@@ -140,7 +143,9 @@ impl Case {
                 vec![(FIRST_LEADER, 2), (FIRST_LEADER, 3)]
             }
             Trouble::RegionsWithoutOne => vec![(3, 1), (3, 2)],
-            Trouble::Flapping(_) | Trouble::Regions | Trouble::NoDiscovery => Vec::new(),
+            Trouble::Flapping(_) | Trouble::Regions | Trouble::RegionsWithBursts | Trouble::NoDiscovery => {
+                Vec::new()
+            }
         };
         let has = |set: u64, node: Place| set >> (node - 1) & 1 == 1;
         let is_majority = |set: &u64| u64::from(set.count_ones()) * 2 > self.nodes;

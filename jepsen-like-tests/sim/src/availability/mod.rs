@@ -29,6 +29,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a request waits for one node.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1_500);
 const PAUSE: Duration = Duration::from_millis(250);
+/// Longer than the election timeouts of a near leader, and shorter than those of one that is 150 ms away.
+const BURST: Duration = Duration::from_millis(1_300);
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 
 /// Plays the case on a running group, and heals its trouble.
@@ -43,7 +45,9 @@ pub(crate) async fn play(world: &Arc<World>, case: &Case) {
     }
     let lasts = match case.trouble {
         Trouble::Regions => Duration::from_secs(600),
-        Trouble::Flapping(_) | Trouble::Distant(_) | Trouble::Narrow => Duration::from_secs(60),
+        Trouble::Flapping(_) | Trouble::Distant(_) | Trouble::Narrow | Trouble::RegionsWithBursts => {
+            Duration::from_secs(60)
+        }
         _ => Duration::from_secs(20),
     };
     let until = R::now() + lasts;
@@ -84,7 +88,7 @@ async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: 
             .delays
             .extend(of(FIRST_LEADER).map(|pair| (pair, *round_trip / 2))),
         Trouble::Narrow => links.rates.extend(of(FIRST_LEADER).map(|pair| (pair, 125_000))),
-        Trouble::Regions | Trouble::RegionsWithoutOne => {
+        Trouble::Regions | Trouble::RegionsWithoutOne | Trouble::RegionsWithBursts => {
             links.delays.extend(
                 all.clone()
                     .into_iter()
@@ -93,7 +97,7 @@ async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: 
             links.jitter = Duration::from_millis(10);
             if *trouble == Trouble::Regions {
                 links.repeated_permille = 10;
-            } else {
+            } else if *trouble == Trouble::RegionsWithoutOne {
                 lost.extend(of(3));
             }
         }
@@ -114,6 +118,12 @@ async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: 
             R::sleep(*period).await;
             hub.heal(&link);
             R::sleep(*period).await;
+        } else if *trouble == Trouble::RegionsWithBursts {
+            let links = [(FIRST_LEADER, 2), (FIRST_LEADER, 3)];
+            R::sleep(WORKS_WITHIN).await;
+            hub.cut(&links);
+            R::sleep(BURST).await;
+            hub.heal(&links);
         } else {
             if *trouble == Trouble::Narrow {
                 // Its own clients write three times what its links carry.
