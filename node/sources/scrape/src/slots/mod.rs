@@ -10,50 +10,40 @@
 //! in its term. That write precedes whatever a later owner stores, so it can't come between that one's claim and samples.
 //! A target that replaces this one in a reload has the same term, so the two steps decide between those.
 
+mod history;
+mod retry;
+mod shared;
+
 use std::cmp::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hashbrown::{HashMap, HashSet};
+use hashbrown::HashSet;
 use parking_lot::Mutex;
 use quorate_fault::mutant;
 use quorate_proto::v1::LastScrape;
-use quorate_series::{Labels, STALE_NAN_BITS};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use quorate_series::Labels;
+use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::backend::{Backend, BackendError, Refusal, ScrapeOptions, Stored, TargetKey};
+use self::retry::{StoreError, retry, until_replaced};
+pub(crate) use self::shared::Shared;
+use crate::backend::{Refusal, TargetKey};
 use crate::config::Job;
 use crate::error::{ScrapeError, TargetLimitExceeded};
 use crate::fetch::fetch;
 use crate::http_client::blocking;
 use crate::keys::duration;
 use crate::messages::Requests;
-use crate::metrics::ScrapeMetrics;
-use crate::rounds::Rounds;
-use crate::samples::{DURATION, KEPT, Sampler, Scrape, UP};
+use crate::samples::{DURATION, Sampler, Scrape, UP};
 use crate::target::Target;
 
-const RETRY: Duration = Duration::from_millis(200);
+/// How often stored samples are read while this node waits for another one.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a write is tried, and an owner of a removed target is waited for.
 const STORE_TIMEOUT: Duration = Duration::from_secs(30);
-/// How far back the last slot is looked for, beyond some intervals. Queries look no further for a sample.
-const LOOKBACK_MS: i64 = 300_000;
-/// How many reads may run concurrently. They share `read.max_concurrent` with users' queries.
-const MAX_READS: usize = 8;
 /// After this many slots in a row, a whole interval has passed since the takeover, so no previous owner claims the next.
 const SLOTS_TO_SETTLE: u32 = 2;
-
-/// Why a scrape was not stored, or stored samples were not read.
-#[derive(Debug, thiserror::Error)]
-enum StoreError {
-    #[error("{0}")]
-    Backend(BackendError),
-    #[error("no answer within {0:?}")]
-    Timeout(Duration),
-    #[error("another node owns the target now")]
-    OwnerChanged,
-}
 
 /// What became of the samples of a slot.
 enum Written {
@@ -67,50 +57,6 @@ enum Written {
 impl From<Option<Refusal>> for Written {
     fn from(refusal: Option<Refusal>) -> Written {
         refusal.map_or(Written::All, Written::Refused)
-    }
-}
-
-/// What all targets of a scraper share.
-pub(crate) struct Shared {
-    pub backend: Arc<dyn Backend>,
-    pub options: ScrapeOptions,
-    pub metrics: ScrapeMetrics,
-    connections: Arc<Semaphore>,
-    reads: Semaphore,
-    /// One permit for each core, because more would only hold more bodies in memory.
-    parsers: Semaphore,
-    pub rounds: Rounds,
-    same_labels: Mutex<SameLabels>,
-}
-
-/// The targets of a tenant that have these labels.
-type SameLabels = HashMap<(Arc<str>, Labels), Vec<Arc<Target>>>;
-
-impl Shared {
-    pub(crate) fn new(backend: Arc<dyn Backend>, options: ScrapeOptions) -> Shared {
-        Shared {
-            connections: Arc::new(Semaphore::new(options.max_connections)),
-            backend,
-            options,
-            metrics: ScrapeMetrics::default(),
-            reads: Semaphore::new(MAX_READS),
-            parsers: Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)),
-            rounds: Rounds::new(),
-            same_labels: Mutex::default(),
-        }
-    }
-
-    async fn term_other_than(&self, key: &TargetKey, known: Option<u64>) -> Option<u64> {
-        let mut changes = self.backend.changes();
-        loop {
-            let term = self.backend.term(key);
-            if term != known {
-                return term;
-            }
-            if changes.changed().await.is_err() {
-                return std::future::pending().await;
-            }
-        }
     }
 }
 
@@ -500,12 +446,12 @@ impl Slots {
     ) -> Result<(), StoreError> {
         let (up, before_ms) = (self.target.series(UP), slot_ms - self.target.interval_ms);
         // Its owner began before this slot, scrapes about as long as this node, and may wait for an abandoned claim.
-        let wait_ms = (scrape_took + self.grace() + 2 * RETRY).as_millis() as i64;
+        let wait_ms = (scrape_took + self.grace() + 2 * POLL_INTERVAL).as_millis() as i64;
         while !self.has(&up, before_ms, self.grace()).await? {
             if self.shared.backend.now_ms() >= slot_ms + wait_ms.min(self.target.interval_ms) {
                 return Ok(());
             }
-            sleep(RETRY).await;
+            sleep(POLL_INTERVAL).await;
         }
         let Some(sampler) = &self.sampler else {
             return Ok(());
@@ -527,7 +473,7 @@ impl Slots {
         let inherited = self.inherited.filter(|(claimed_ms, _)| *claimed_ms == slot_ms);
         let given_up = inherited.map_or_else(Instant::now, |(_, seen)| seen) + self.grace();
         loop {
-            sleep(RETRY).await;
+            sleep(POLL_INTERVAL).await;
             let is_over = Instant::now() >= given_up;
             self.load_last_slot(STORE_TIMEOUT).await?;
             // A later slot, of the next owner, says nothing about this one.
@@ -572,80 +518,6 @@ impl Slots {
         }
     }
 
-    async fn load_last_slot(&mut self, limit: Duration) -> Result<(), StoreError> {
-        let (up, now_ms) = (self.target.series(UP), self.shared.backend.now_ms());
-        let span_ms = (now_ms - 4 * self.target.interval_ms - LOOKBACK_MS, now_ms);
-        let found = self.read(&up, span_ms, limit).await?;
-        let Some(mut last) = found.into_iter().find(|stored| stored.labels == up) else {
-            return Ok(());
-        };
-        // Another target with these labels wrote it. That counts only if this one has no recent slot: it may replace the other.
-        if !self.target.is_slot(last.time_ms) {
-            let newest_ms = self.target.slot_ms(last.time_ms);
-            for slot_ms in [0, 1, 2].map(|slots| newest_ms - slots * self.target.interval_ms) {
-                let found = self.read(&up, (slot_ms, slot_ms), limit).await?;
-                if let Some(own) = found.into_iter().find(|stored| stored.labels == up) {
-                    last = own;
-                    break;
-                }
-            }
-        }
-        if Some(last.time_ms) != self.last_ms {
-            (self.last_ms, self.live) = (is_alive(&last).then_some(last.time_ms), None);
-        }
-        Ok(())
-    }
-
-    /// The series of the last slot up to this time, without the report. In doubt there are none: a series without its
-    /// marker ends some minutes late, but a wrong marker cuts a graph.
-    async fn live_series(&self, sampler: &Sampler, until_ms: i64, limit: Duration) -> Arc<HashSet<Labels>> {
-        if let Some(live) = &self.live {
-            return live.clone();
-        }
-        let found = self.last_samples(until_ms, limit).await.unwrap_or_default();
-        let kept = self.target.series(KEPT);
-        let Some(kept) = found.iter().find(|stored| stored.labels == kept) else {
-            return Arc::default();
-        };
-        let of_slot = found
-            .iter()
-            .filter(|stored| stored.time_ms == kept.time_ms && is_alive(stored));
-        let live: HashSet<Labels> = of_slot
-            .map(|stored| stored.labels.clone())
-            .filter(|series| !sampler.report.contains(series))
-            .collect();
-        // If there are more series than the scrape had, a rule or another target writes in the same millisecond.
-        if live.len() as f64 <= kept.value {
-            Arc::new(live)
-        } else {
-            Arc::default()
-        }
-    }
-
-    /// The last samples with the target's `job` and `instance`, between its last known slot and this time.
-    async fn last_samples(&self, until_ms: i64, limit: Duration) -> Result<Vec<Stored>, StoreError> {
-        let origin = self
-            .target
-            .labels
-            .filter(|name| name == b"job" || name == b"instance");
-        let (kept, last_ms) = (self.target.series(KEPT), self.last_ms.unwrap_or(until_ms));
-        let (from_ms, to_ms) = (last_ms.min(until_ms), last_ms.max(until_ms));
-        let found = self.read(&origin, (from_ms, to_ms), limit).await?;
-        let is_of_other = found
-            .iter()
-            .any(|stored| stored.labels == kept && !self.target.is_slot(stored.time_ms));
-        // The series of a target that this one replaces are taken over, but not those of one that runs beside it.
-        if !is_of_other || (!self.target.is_slot(last_ms) && !self.shares_labels()) {
-            return Ok(found);
-        }
-        for slot_ms in [to_ms, from_ms] {
-            if self.target.is_slot(slot_ms) && self.has(&kept, slot_ms, limit).await? {
-                return self.read(&origin, (slot_ms, slot_ms), limit).await;
-            }
-        }
-        Ok(Vec::new())
-    }
-
     /// Whether another target of the tenant has the same labels.
     fn shares_labels(&self) -> bool {
         let name = (self.key.tenant.clone(), self.key.claim.clone());
@@ -664,25 +536,6 @@ impl Slots {
         same_labels
             .get(&name)
             .is_some_and(|targets| targets.iter().any(outranks))
-    }
-
-    /// Whether a series has a sample in a slot.
-    async fn has(&self, series: &Labels, slot_ms: i64, limit: Duration) -> Result<bool, StoreError> {
-        let found = self.read(series, (slot_ms, slot_ms), limit).await?;
-        Ok(found.iter().any(|stored| stored.labels == *series))
-    }
-
-    async fn read(
-        &self,
-        labels: &Labels,
-        span_ms: (i64, i64),
-        limit: Duration,
-    ) -> Result<Vec<Stored>, StoreError> {
-        let read = || async {
-            let _turn = self.shared.reads.acquire().await;
-            self.shared.backend.read(&self.key, labels, span_ms).await
-        };
-        retry(limit, read).await
     }
 
     /// Stores requests in their order.
@@ -707,46 +560,4 @@ impl Slots {
         let mut config = self.config.clone();
         while config.changed().await.is_ok() {}
     }
-}
-
-fn is_alive(stored: &Stored) -> bool {
-    stored.value.to_bits() != STALE_NAN_BITS
-}
-
-/// Gives up on `writes` half a `grace` after the `takeover`, as the next owner will finish.
-async fn until_replaced<T>(
-    takeover: impl Future,
-    grace: Duration,
-    writes: impl Future<Output = Result<T, StoreError>>,
-) -> Result<T, StoreError> {
-    let replaced = async {
-        takeover.await;
-        sleep(grace / 2).await;
-    };
-    tokio::select! {
-        biased;
-        () = replaced => Err(StoreError::OwnerChanged),
-        written = writes => written,
-    }
-}
-
-/// Retries until an attempt succeeds or the time is over.
-async fn retry<T, F: Future<Output = Result<T, BackendError>>>(
-    limit: Duration,
-    attempt: impl Fn() -> F,
-) -> Result<T, StoreError> {
-    let mut failure = None;
-    let attempts = async {
-        let mut pause = RETRY;
-        loop {
-            match attempt().await {
-                Ok(done) => return done,
-                Err(why) => failure = Some(why),
-            }
-            sleep(pause).await;
-            pause += RETRY;
-        }
-    };
-    let done = timeout(limit, attempts).await;
-    done.map_err(|_| failure.map_or(StoreError::Timeout(limit), StoreError::Backend))
 }

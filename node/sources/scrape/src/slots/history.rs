@@ -1,0 +1,124 @@
+//! Reads what earlier owners have stored of a target.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hashbrown::HashSet;
+use quorate_series::{Labels, STALE_NAN_BITS};
+
+use super::Slots;
+use super::retry::{StoreError, retry};
+use crate::backend::Stored;
+use crate::samples::{KEPT, Sampler, UP};
+
+/// How far back the last slot is looked for, beyond some intervals. Queries look no further for a sample.
+const LOOKBACK_MS: i64 = 300_000;
+
+impl Slots {
+    pub(super) async fn load_last_slot(&mut self, limit: Duration) -> Result<(), StoreError> {
+        let (up, now_ms) = (self.target.series(UP), self.shared.backend.now_ms());
+        let span_ms = (now_ms - 4 * self.target.interval_ms - LOOKBACK_MS, now_ms);
+        let found = self.read(&up, span_ms, limit).await?;
+        let Some(mut last) = found.into_iter().find(|stored| stored.labels == up) else {
+            return Ok(());
+        };
+        // Another target with these labels wrote it. That counts only if this one has no recent slot: it may replace the other.
+        if !self.target.is_slot(last.time_ms) {
+            let newest_ms = self.target.slot_ms(last.time_ms);
+            for slot_ms in [0, 1, 2].map(|slots| newest_ms - slots * self.target.interval_ms) {
+                let found = self.read(&up, (slot_ms, slot_ms), limit).await?;
+                if let Some(own) = found.into_iter().find(|stored| stored.labels == up) {
+                    last = own;
+                    break;
+                }
+            }
+        }
+        if Some(last.time_ms) != self.last_ms {
+            (self.last_ms, self.live) = (is_alive(&last).then_some(last.time_ms), None);
+        }
+        Ok(())
+    }
+
+    /// The series of the last slot up to this time, without the report. In doubt there are none: a series without its
+    /// marker ends some minutes late, but a wrong marker cuts a graph.
+    pub(super) async fn live_series(
+        &self,
+        sampler: &Sampler,
+        until_ms: i64,
+        limit: Duration,
+    ) -> Arc<HashSet<Labels>> {
+        if let Some(live) = &self.live {
+            return live.clone();
+        }
+        let found = self.last_samples(until_ms, limit).await.unwrap_or_default();
+        let kept = self.target.series(KEPT);
+        let Some(kept) = found.iter().find(|stored| stored.labels == kept) else {
+            return Arc::default();
+        };
+        let of_slot = found
+            .iter()
+            .filter(|stored| stored.time_ms == kept.time_ms && is_alive(stored));
+        let live: HashSet<Labels> = of_slot
+            .map(|stored| stored.labels.clone())
+            .filter(|series| !sampler.report.contains(series))
+            .collect();
+        // If there are more series than the scrape had, a rule or another target writes in the same millisecond.
+        if live.len() as f64 <= kept.value {
+            Arc::new(live)
+        } else {
+            Arc::default()
+        }
+    }
+
+    /// The last samples with the target's `job` and `instance`, between its last known slot and this time.
+    async fn last_samples(&self, until_ms: i64, limit: Duration) -> Result<Vec<Stored>, StoreError> {
+        let origin = self
+            .target
+            .labels
+            .filter(|name| name == b"job" || name == b"instance");
+        let (kept, last_ms) = (self.target.series(KEPT), self.last_ms.unwrap_or(until_ms));
+        let (from_ms, to_ms) = (last_ms.min(until_ms), last_ms.max(until_ms));
+        let found = self.read(&origin, (from_ms, to_ms), limit).await?;
+        let is_of_other = found
+            .iter()
+            .any(|stored| stored.labels == kept && !self.target.is_slot(stored.time_ms));
+        // The series of a target that this one replaces are taken over, but not those of one that runs beside it.
+        if !is_of_other || (!self.target.is_slot(last_ms) && !self.shares_labels()) {
+            return Ok(found);
+        }
+        for slot_ms in [to_ms, from_ms] {
+            if self.target.is_slot(slot_ms) && self.has(&kept, slot_ms, limit).await? {
+                return self.read(&origin, (slot_ms, slot_ms), limit).await;
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// Whether a series has a sample in a slot.
+    pub(super) async fn has(
+        &self,
+        series: &Labels,
+        slot_ms: i64,
+        limit: Duration,
+    ) -> Result<bool, StoreError> {
+        let found = self.read(series, (slot_ms, slot_ms), limit).await?;
+        Ok(found.iter().any(|stored| stored.labels == *series))
+    }
+
+    async fn read(
+        &self,
+        labels: &Labels,
+        span_ms: (i64, i64),
+        limit: Duration,
+    ) -> Result<Vec<Stored>, StoreError> {
+        let read = || async {
+            let _permit = self.shared.reads.acquire().await;
+            self.shared.backend.read(&self.key, labels, span_ms).await
+        };
+        retry(limit, read).await
+    }
+}
+
+fn is_alive(stored: &Stored) -> bool {
+    stored.value.to_bits() != STALE_NAN_BITS
+}
