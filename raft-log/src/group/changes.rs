@@ -125,7 +125,12 @@ impl<R: AsyncRuntime> Group<R> {
         }
         let committed = self.status().committed.map_or(0, |entry| entry.index);
         let is_close = |applied: u64| committed.saturating_sub(applied) <= max_lag.unapplied_entries;
-        match self.ask_voter(member, Control::Applied, Bytes::new()).await {
+        match self
+            .inner
+            .peers
+            .call(member, Control::Applied, Bytes::new())
+            .await
+        {
             Ok(answer) if frame::decode(&answer).is_ok_and(is_close) => MemberProgress::CaughtUp,
             // An earlier release doesn't know the question.
             Err(NetworkError::Refused(_)) => MemberProgress::CaughtUp,

@@ -10,6 +10,7 @@ mod quiescence;
 mod quorum;
 mod read;
 mod read_quorum;
+mod rounds;
 mod status;
 mod voters;
 
@@ -131,7 +132,7 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     /// Held for writing while the voters change, and for reading during a handover. Leadership that is offered to a replica
     /// which loses its vote meanwhile is taken by nobody, and a leader that is the only voter would never get it back.
     voters_lock: Arc<RwLock<()>>,
-    reads: read::Rounds,
+    reads: rounds::Rounds<read::Answer>,
     /// Held by the task that probes the voters of a leader without a quorum.
     probing: Arc<Semaphore>,
     contact: Arc<Contact<R>>,
@@ -178,6 +179,7 @@ impl<R: AsyncRuntime> Group<R> {
         let peers = Arc::new(Peers {
             group: log.group,
             network: parts.network,
+            view: view.clone(),
             transfers: machine.is_large().then_some(parts.transfers),
             holds: PurgeHolds::new(Duration::from_millis(config.purge_hold_ms)),
             config: config.clone(),
@@ -243,7 +245,7 @@ impl<R: AsyncRuntime> Group<R> {
             inflight: Arc::new(Semaphore::new(config.max_inflight_bytes)),
             handing_over,
             voters_lock: Arc::default(),
-            reads: read::Rounds::default(),
+            reads: rounds::Rounds::default(),
             probing: Arc::new(Semaphore::new(1)),
             contact,
             stalled: parts.stalled,

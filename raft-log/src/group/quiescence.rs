@@ -77,6 +77,8 @@ struct Timers<I> {
     is_ticking: bool,
     /// Stands in for openraft's own random timeout, which is long over in a quiescent group.
     election_timeout: Duration,
+    /// From when it may campaign, while it hears from no leader.
+    campaign_at: Option<I>,
 }
 
 fn random_election_timeout<R: AsyncRuntime>(config: &GroupConfig) -> Duration {
@@ -97,6 +99,7 @@ impl<R: AsyncRuntime> Quiescence<R> {
             offered_in: None,
             is_ticking: true,
             election_timeout: random_election_timeout::<R>(config),
+            campaign_at: None,
         };
         Self {
             metrics,
@@ -135,6 +138,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
             timers.next_heartbeat = timers.next_heartbeat.min(Some(timers.last_heartbeat + interval));
         }
         let due = if self.contact.leads() {
+            timers.campaign_at = None;
             self.set_ticks(timers, false);
             if timers.next_heartbeat.is_none_or(|at| at <= now) {
                 (timers.last_heartbeat, timers.next_heartbeat) = (now, Some(beat));
@@ -150,8 +154,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         } else {
             timers.next_heartbeat = None;
             self.peers.flags.is_paused.store(false, Relaxed);
-            let left = self.run_election_timer(timers);
-            if let Some(heard) = self.contact.shared().filter(|_| !timers.is_ticking) {
+            let left = self.run_election_timer(timers, now);
+            if let Some(heard) = self.contact.shared().filter(|_| timers.campaign_at.is_none()) {
                 standing = Standing::QuiescentFollower(heard);
             }
             Some(now + left)
@@ -161,7 +165,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
     }
 
     /// Turns a follower's ticks on by the time that an election could be due. Returns how long that stays right.
-    fn run_election_timer(&self, timers: &mut Timers<R::Instant>) -> Duration {
+    fn run_election_timer(&self, timers: &mut Timers<R::Instant>, now: R::Instant) -> Duration {
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
         let silence = match self.contact.is_by_node_heartbeat() {
             true if mutant!("quiescent_follower_sleeps_on") => Duration::from_secs(3_600),
@@ -172,8 +176,29 @@ impl<R: AsyncRuntime> GroupInner<R> {
             let leader = self.leadership.borrow().leader?;
             self.contact.heard_within(silence + self.peers.allowance(leader))
         });
-        self.set_ticks(timers, left.is_none());
+        let has_campaigned = self.peers.flags.has_campaigned.swap(false, Relaxed);
+        let planned = timers.campaign_at.filter(|_| !has_campaigned);
+        timers.campaign_at = left
+            .is_none()
+            .then(|| planned.unwrap_or_else(|| now + self.campaign_pause()));
+        self.set_ticks(timers, timers.campaign_at.is_some_and(|at| at <= now));
         left.unwrap_or(interval)
+    }
+
+    /// Two campaigns split the vote if they begin less than half a round trip apart. Between regions, the random part of
+    /// the election timeout is too short to prevent that, so each campaign waits for a random time more.
+    fn campaign_pause(&self) -> Duration {
+        let status = self.status.borrow();
+        let rivals = status
+            .voters
+            .iter()
+            .flatten()
+            .filter(|voter| Some(**voter) != status.leader);
+        let longest = rivals.map(|voter| self.peers.allowance(*voter)).max();
+        match longest.filter(|time| !time.is_zero() && !mutant!("campaigns_collide")) {
+            Some(longest) => longest.mul_f64(f64::from(R::thread_rng().next_u32()) / f64::from(u32::MAX)),
+            None => Duration::ZERO,
+        }
     }
 
     fn set_ticks(&self, timers: &mut Timers<R::Instant>, on: bool) {

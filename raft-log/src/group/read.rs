@@ -1,12 +1,10 @@
 //! Read index: up to where a replica must have applied for a read to see all that was acknowledged.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::async_runtime::Select2;
 use openraft::{AsyncRuntime, Instant};
-use parking_lot::Mutex;
 use thiserror::Error;
 
 use super::quorum::Unavailable;
@@ -40,48 +38,17 @@ pub enum ReadError {
     Stopped(String),
 }
 
-type Answer = Result<u64, ReadError>;
-
-/// Batches concurrent reads into rounds of leadership confirmation. A caller joins the round that has not started yet,
-/// because a running one may have taken its index before the call.
-#[derive(Default)]
-pub(super) struct Rounds {
-    next: Mutex<Option<Arc<Round>>>,
-    turn: tokio::sync::Mutex<()>,
-}
-
-#[derive(Default)]
-struct Round {
-    answer: Mutex<Option<Answer>>,
-}
-
-impl Rounds {
-    async fn join(&self, ask: impl Future<Output = Answer> + Send) -> Answer {
-        let round = self.next.lock().get_or_insert_default().clone();
-        let _turn = self.turn.lock().await;
-        if let Some(answer) = round.answer.lock().clone() {
-            return answer;
-        }
-        // The first caller of a round to get the lock closes the round and asks for all its callers. If it is
-        // cancelled, the next one finds no answer and asks itself.
-        {
-            let mut next = self.next.lock();
-            if next.as_ref().is_some_and(|n| Arc::ptr_eq(n, &round)) {
-                *next = None;
-            }
-        }
-        let answer = ask.await;
-        *round.answer.lock() = Some(answer.clone());
-        answer
-    }
-}
+pub(super) type Answer = Result<u64, ReadError>;
 
 impl<R: AsyncRuntime> Group<R> {
     /// The index up to which a replica must have applied ([`wait_applied`](Self::wait_applied)) so that a read there
     /// sees everything that was acknowledged, or that a reader of any replica saw, before this call. Confirmed by a
     /// majority of the voters; asked of the leader if this replica is not it. Concurrent callers share one round.
     pub async fn read_index(&self, timeout: Duration) -> Result<u64, ReadError> {
-        let asked = self.inner.reads.join(self.ask_read_index(timeout));
+        let asked = self.inner.reads.join(|| {
+            let group = self.clone();
+            async move { group.ask_read_index(timeout).await }
+        });
         match R::timeout(timeout, asked).await {
             Ok(answer) => answer,
             Err(_) => Err(ReadError::NoQuorum(timeout)),
@@ -158,7 +125,10 @@ impl<R: AsyncRuntime> Group<R> {
             return frame::encode(&frame::ReadAnswer::Index(index)).map_err(refused);
         }
         let timeout = Duration::from_millis(millis.min(60_000));
-        let asked = self.inner.reads.join(self.local_read_index(timeout));
+        let asked = self.inner.reads.join(|| {
+            let group = self.clone();
+            async move { group.local_read_index(timeout).await }
+        });
         let answer = match R::timeout(timeout, asked).await {
             Ok(Ok(index)) => frame::ReadAnswer::Index(index),
             Ok(Err(ReadError::NotLeader { leader })) => frame::ReadAnswer::NotLeader(leader),

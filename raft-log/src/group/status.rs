@@ -344,7 +344,7 @@ impl<R: AsyncRuntime> Group<R> {
             let leader = self.inner.status.borrow().leader;
             if let Some(leader) = leader.filter(|leader| *leader != self.replica()) {
                 // If this request fails, the entries only arrive a little later.
-                let _ = self.ask_voter(leader, Control::Hurry, Bytes::new()).await;
+                let _ = self.inner.peers.call(leader, Control::Hurry, Bytes::new()).await;
             }
             std::future::pending::<()>().await;
         };

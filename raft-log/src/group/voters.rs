@@ -10,9 +10,8 @@ use openraft::{AsyncRuntime, ServerState};
 
 use super::read_quorum::Leadership;
 use super::{Group, LastVote, ReadError};
-use crate::log::StoredVote;
 use crate::net::frame::{self, VoteAnswer, VoteAsk};
-use crate::net::{Control, NetworkError, Target};
+use crate::net::{Control, NetworkError};
 use crate::position::ReplicaId;
 
 impl<R: AsyncRuntime> Group<R> {
@@ -76,52 +75,28 @@ impl<R: AsyncRuntime> Group<R> {
     }
 
     pub(super) async fn ask_last_vote(&self, voter: ReplicaId) -> Option<LastVote> {
-        match self.ask_voter(voter, Control::LastVote, Bytes::new()).await {
+        match self
+            .inner
+            .peers
+            .call(voter, Control::LastVote, Bytes::new())
+            .await
+        {
             Ok(answer) => frame::decode(&answer).ok()?,
             Err(NetworkError::Refused(_)) => self.ask_older_voter(voter).await,
             Err(_) => None,
         }
     }
 
-    /// Asks a voter whose release lacks `Control::LastVote`. Such a voter names its vote when it refuses a pre-vote, so
-    /// this sends one that is older than any real vote. A pre-vote changes no state.
+    /// Asks a voter whose release lacks `Control::LastVote`.
     async fn ask_older_voter(&self, voter: ReplicaId) -> Option<LastVote> {
-        let vote = StoredVote {
-            term: 0,
-            voted_for: self.replica(),
-            committed: false,
-        };
-        let ask = VoteAsk {
-            vote,
-            last: None,
-            // Otherwise a replica that has just restarted would not answer.
-            leadership_transfer: true,
-        };
-        let ask = frame::encode(&ask).ok()?;
-        let answer = self.ask_voter(voter, Control::PreVote, ask).await.ok()?;
+        let ask = frame::encode(&VoteAsk::inquiry(self.replica())).ok()?;
+        let answer = self.inner.peers.call(voter, Control::PreVote, ask).await.ok()?;
         let VoteAnswer { vote, .. } = frame::decode(&answer).ok()?;
         Some(LastVote {
             replica: voter,
             term: vote.term,
             leader: vote.voted_for,
         })
-    }
-
-    /// Sends a request to a voter, and waits for as long as for the response to a heartbeat.
-    pub(super) async fn ask_voter(
-        &self,
-        voter: ReplicaId,
-        kind: Control,
-        ask: Bytes,
-    ) -> Result<Bytes, NetworkError> {
-        let target = Target {
-            group: self.group(),
-            replica: voter,
-        };
-        let within = self.inner.config.election_timeout_max();
-        let network = &self.inner.peers.network;
-        let answer = R::timeout(within, network.control(target, kind as u32, ask, within));
-        answer.await.unwrap_or(Err(NetworkError::Timeout(within)))
     }
 
     /// Answers a leader's request for this replica's last vote.

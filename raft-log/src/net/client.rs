@@ -26,6 +26,7 @@ use tokio::sync::Notify;
 use super::commits::{COMMIT_WAIT, paced};
 use super::frame::{self, Control, FrameError, TransferAnswer, TransferAsk, VoteAnswer, VoteAsk};
 use super::heartbeats::Heartbeats;
+use super::matching::Matching;
 use super::peers::{Peers, unreachable};
 use super::snapshot_frame::SnapshotHeader;
 use super::snapshot_sender::SnapshotSender;
@@ -63,6 +64,7 @@ impl<R: AsyncRuntime> PeerFactory<R> {
             peers: self.0.clone(),
             target,
             snapshots: SnapshotSender::new(network.clone(), target, config.clone(), transfers.clone()),
+            matching: Matching::default(),
             heartbeats: heartbeats.then(|| Heartbeats::new(self.0.clone(), target)),
         }
     }
@@ -85,6 +87,7 @@ pub(crate) struct Peer<R: AsyncRuntime> {
     peers: Arc<Peers<R>>,
     target: Target,
     snapshots: SnapshotSender<R>,
+    matching: Matching,
     /// Sends AppendEntries as control messages, so that they never wait behind bulk.
     heartbeats: Option<Arc<Heartbeats<R>>>,
 }
@@ -115,6 +118,7 @@ impl<R: AsyncRuntime> Peer<R> {
         rpc: VoteRequest<C<R>>,
         option: RPCOption,
     ) -> Result<VoteResponse<C<R>>, RPCError<C<R>>> {
+        self.peers.flags.has_campaigned.store(true, Relaxed);
         let ask = VoteAsk {
             vote: frame::to_stored(&rpc.vote),
             last: rpc.last_log_id.as_ref().map(position),
@@ -165,11 +169,18 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
             // openraft sleeps out its backoff where it hands over a request, so one must be taken
             // before anything is tried: a connection that fails first would never back off.
             let mut input = input;
-            let Some(first) = input.next().await else {
+            let Some(mut first) = input.next().await else {
                 return Ok(Box::pin(stream::empty()) as Answers<'s, R>);
             };
             if self.peers.is_paused() {
                 return Err(unreachable("this leader has no quorum, and sends no entries"));
+            }
+            if let Some(response) = self
+                .matching
+                .respond(&self.peers, self.target.replica, &mut first)
+                .await
+            {
+                return Ok(Box::pin(stream::iter([Ok(response)])) as Answers<'s, R>);
             }
             let wait = (self.peers.config.spare_lag_ms == 0).then_some(COMMIT_WAIT);
             let later = paced(input, wait, self.peers.spares.clone(), self.target.replica);
@@ -197,6 +208,7 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
                 Ok(opened) => opened.map_err(unreachable)?,
                 Err(_) => return Err(unreachable(NetworkError::Timeout(limit))),
             };
+            self.matching = Matching::Sent;
             Ok(with_deadline::<R>(answers, sent, limit))
         })
     }
@@ -301,6 +313,7 @@ impl<R: AsyncRuntime> NetSnapshot<C<R>> for Peer<R> {
         else {
             return Err(Unreachable::from_string("the local snapshot has no content to send").into());
         };
+        self.matching = Matching::Sent;
         let at = position(last);
         let header = SnapshotHeader {
             vote: frame::to_stored(&vote),

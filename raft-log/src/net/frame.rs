@@ -120,6 +120,23 @@ pub(crate) struct VoteAsk {
     pub(crate) leadership_transfer: bool,
 }
 
+impl VoteAsk {
+    /// A pre-vote that is older than any real vote. It changes no state, and every release refuses it with its last vote and
+    /// its last entry.
+    pub(crate) fn inquiry(from: ReplicaId) -> VoteAsk {
+        VoteAsk {
+            vote: StoredVote {
+                term: 0,
+                voted_for: from,
+                committed: false,
+            },
+            last: None,
+            // Otherwise a replica that has just restarted would not answer.
+            leadership_transfer: true,
+        }
+    }
+}
+
 /// The answer to [`VoteAsk`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VoteAnswer {

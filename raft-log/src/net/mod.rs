@@ -6,6 +6,7 @@ mod contradiction;
 pub(crate) mod frame;
 mod heartbeats;
 mod hold;
+mod matching;
 mod peers;
 mod server;
 mod snapshot_frame;

@@ -4,17 +4,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use bytes::Bytes;
 use openraft::AsyncRuntime;
 use openraft::errors::{RPCError, Unreachable};
 use quorate_fault::mutant;
 
 use super::commits::SentCommitted;
 use super::hold::PurgeHolds;
-use super::{Network, Spares, Target, Transfers};
+use super::{Control, Network, NetworkError, Spares, Target, Transfers};
 use crate::activity::Activity;
 use crate::config::{GroupConfig, MAX_ROUND_TRIP};
 use crate::confirmations::{Confirmations, Source};
 use crate::contact::Contact;
+use crate::log::LogView;
 use crate::position::{GroupId, ReplicaId};
 use crate::type_config::TypeConfig;
 
@@ -27,6 +29,7 @@ const ROUND_TRIPS_OF_SILENCE: u32 = 6;
 pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) group: GroupId,
     pub(crate) network: Arc<dyn Network>,
+    pub(crate) view: Arc<LogView>,
     pub(crate) holds: PurgeHolds<R>,
     pub(crate) config: GroupConfig,
     pub(crate) activity: Arc<Activity>,
@@ -39,13 +42,15 @@ pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) flags: LeaderFlags,
 }
 
-/// What a leader's timers and its connections tell each other.
+/// What a replica's timers and its connections tell each other.
 #[derive(Default)]
 pub(crate) struct LeaderFlags {
     /// A heartbeat got no response in time, so the next one is sent early.
     pub(crate) has_missed: AtomicBool,
     /// No majority responds, so neither heartbeats nor entries are sent (`group/check_quorum.rs`).
     pub(crate) is_paused: AtomicBool,
+    /// This replica has asked for votes.
+    pub(crate) has_campaigned: AtomicBool,
     /// The target of the last offer of leadership is to stand for election with the log that it has.
     pub(crate) is_stepping_down: AtomicBool,
 }
@@ -67,6 +72,22 @@ impl<R: AsyncRuntime> Peers<R> {
         if let Some(sent) = self.confirmations.note(term, member, sent, source) {
             self.contact.acknowledged(sent);
         }
+    }
+
+    /// Sends a request to `member`, and waits for as long as for the response to a heartbeat.
+    pub(crate) async fn call(
+        &self,
+        member: ReplicaId,
+        kind: Control,
+        request: Bytes,
+    ) -> Result<Bytes, NetworkError> {
+        let target = Target {
+            group: self.group,
+            replica: member,
+        };
+        let within = self.config.election_timeout_max();
+        let response = R::timeout(within, self.network.control(target, kind as u32, request, within));
+        response.await.unwrap_or(Err(NetworkError::Timeout(within)))
     }
 
     /// How much longer than usual `member` may be silent, because it is far away.

@@ -5,6 +5,7 @@
 mod cluster;
 mod departure;
 mod hazards;
+mod matching;
 mod progress;
 mod quiescence;
 mod reads;
