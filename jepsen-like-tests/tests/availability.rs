@@ -7,8 +7,10 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use quorate_jepsen_like_tests::availability::{self, Cut, MIN_HOLD, Options, Report};
 use quorate_jepsen_like_tests::bed::Bed;
+use quorate_jepsen_like_tests::history::{Action, Observation, Operation, read_file};
 use quorate_jepsen_like_tests::process::quorate_binary;
 use quorate_jepsen_like_tests::report::{number_from_env, say, seed, skip};
+use quorate_jepsen_like_tests::run::HISTORY;
 use quorate_jepsen_like_tests::turn;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
@@ -39,7 +41,21 @@ fn seconds(default: u64) -> Duration {
 #[test]
 fn two_nodes_go_on_when_they_cannot_dial_the_third() -> Result<()> {
     check("undialled node", |options| {
-        availability::cuts(options, &["refused:2-1,3-1".parse()?], MIN_HOLD)
+        let report = availability::cuts(options, &["refused:2-1,3-1".parse()?], MIN_HOLD)?;
+        let history = read_file(&report.directory.join(HISTORY))?.operations;
+        // It can still forward writes, but it would learn of no revoked token.
+        let says_cut_off = |operation: &Operation| {
+            matches!(
+                &operation.action,
+                Action::Availability { observation: Observation::Readiness { node: 1, error: Some(error) } }
+                    if error.contains("cut off from the leader of the meta group")
+            )
+        };
+        ensure!(
+            history.iter().any(says_cut_off),
+            "node 1 didn't say that it is cut off"
+        );
+        Ok(report)
     })
 }
 

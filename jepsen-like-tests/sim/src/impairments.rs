@@ -18,6 +18,11 @@ const ENTRY_SCALE: u32 = 250;
 /// What the buffer of a narrow link delays other connections by while entries fill it.
 const BUFFER_DELAY: Duration = Duration::from_millis(100);
 
+/// The smallest message that a black hole drops.
+const MTU: usize = 1_400;
+/// Longer than any trouble lasts.
+const NEVER_IN_TIME: Duration = Duration::from_secs(120);
+
 /// The bytes of a message, by the connection that carries it.
 #[derive(Debug, Clone, Copy)]
 pub enum Size {
@@ -44,6 +49,8 @@ pub struct Impairments {
     pub repeated_permille: u64,
     /// Bytes a second.
     pub rates: BTreeMap<Pair, u64>,
+    /// Only small messages get through, and no entries.
+    pub black_holes: BTreeSet<Pair>,
     /// The node through which the first connects to the second.
     pub relays: BTreeMap<Pair, Place>,
     /// What the first has measured of its way to the second.
@@ -66,6 +73,11 @@ impl Impairments {
         [Some(from), relay, Some(to)].into_iter().flatten().collect()
     }
 
+    /// Whether no link holds messages back.
+    pub fn is_prompt(&self) -> bool {
+        self.delays.is_empty() && self.rates.is_empty() && self.black_holes.is_empty()
+    }
+
     /// Whether a connection along `path` is refused, or reset if it isn't new.
     pub fn refuses(&self, path: &[Place], is_new: bool) -> bool {
         hops(path).any(|hop| self.refused.contains(&hop) || (is_new && self.refused_if_new.contains(&hop)))
@@ -75,6 +87,9 @@ impl Impairments {
     pub fn delay(&mut self, path: &[Place], size: Size, now: Duration, random: &mut Random) -> Duration {
         let mut at = now;
         for hop in hops(path) {
+            if self.black_holes.contains(&hop) && !matches!(size, Size::Other(..MTU) | Size::First(..MTU)) {
+                at += NEVER_IN_TIME;
+            }
             if let Some(rate) = self.rates.get(&hop) {
                 let time = |bytes: usize| Duration::from_micros(bytes as u64 * 1_000_000 / rate);
                 let busy_until = self.busy_until.entry(hop).or_default();

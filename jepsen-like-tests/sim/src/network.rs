@@ -373,9 +373,12 @@ impl<T: Send + 'static> Inlet<T> {
     /// when the sender is gone or done.
     async fn receive(&mut self) -> Option<Result<T, NetworkError>> {
         let (at, message) = self.queue.recv().await?;
-        let now = R::now();
-        if at > now {
-            R::sleep(at - now).await;
+        // What waits for a narrow link is delivered when that has healed.
+        while R::now() < at {
+            R::sleep((at - R::now()).min(WAIT_LIMIT)).await;
+            if self.hub.impair(|links| links.is_prompt()) {
+                break;
+            }
         }
         let mut waited = Duration::ZERO;
         while self.hub.is_cut(&self.path) {

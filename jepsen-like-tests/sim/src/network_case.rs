@@ -32,6 +32,8 @@ pub enum Trouble {
     Distant(Duration),
     /// The leader's links carry 1 Mbit/s, and it is sent more than that.
     Narrow,
+    /// The leader's links drop large packets, and carry its heartbeats.
+    BlackHole,
     /// The link between the leader and a follower is lost and back, for this long each.
     Flapping(Duration),
     /// All nodes are 150 ms apart, with 20 ms of jitter and 1 % loss.
@@ -40,6 +42,8 @@ pub enum Trouble {
     RegionsWithoutOne,
     /// All nodes are 150 ms apart. Now and then the leader's packets are lost for more than a second.
     RegionsWithBursts,
+    /// All nodes are 190 ms apart, and each leader in turn is cut off until the others have replaced it.
+    RegionsWithFailovers,
     /// The leader can't read a discovery source that the others can.
     NoDiscovery,
 }
@@ -89,6 +93,8 @@ fn named() -> Vec<Case> {
         (3, Trouble::Distant(ms(100)), Handovers),
         (3, Trouble::Regions, Relays),
         (3, Trouble::RegionsWithBursts, Elections),
+        (3, Trouble::BlackHole, Relays),
+        (3, Trouble::RegionsWithFailovers, Elections),
     ];
     let case = |(nodes, trouble, remedies)| Case {
         nodes,
@@ -100,7 +106,7 @@ fn named() -> Vec<Case> {
 
 impl Case {
     /// The named cases come first.
-    pub const NAMED: u64 = 16;
+    pub const NAMED: u64 = 18;
     /// Then come all 64 ways to cut the links of three nodes, as lost packets and as refused dials, with each remedy.
     /// Higher numbers are random cuts of five nodes.
     pub const ALL_OF_THREE: u64 = Self::NAMED + 64 * 2 * 3;
@@ -139,9 +145,11 @@ impl Case {
     pub fn connected_majorities(&self) -> Vec<Place> {
         let cut = match &self.trouble {
             Trouble::Lost(links) | Trouble::Refused(links) => links.clone(),
-            Trouble::Distant(_) | Trouble::Narrow | Trouble::ClosedPort => {
+            Trouble::Distant(_) | Trouble::Narrow | Trouble::BlackHole | Trouble::ClosedPort => {
                 vec![(FIRST_LEADER, 2), (FIRST_LEADER, 3)]
             }
+            // No majority lasts, and each failover has a check of its own.
+            Trouble::RegionsWithFailovers => links_of(self.nodes),
             Trouble::RegionsWithoutOne => vec![(3, 1), (3, 2)],
             Trouble::Flapping(_) | Trouble::Regions | Trouble::RegionsWithBursts | Trouble::NoDiscovery => {
                 Vec::new()

@@ -191,12 +191,17 @@ impl Bed {
         firewall::refuse_peer(&self.names, self.host(from)?.id, self.host(to)?.id, refusal)
     }
 
+    /// Drops the packets from node `from` to node `to` that have more than 1,400 bytes.
+    pub fn drop_large(&self, from: u64, to: u64) -> Result<()> {
+        firewall::drop_large(&self.names, self.host(from)?.id, self.host(to)?.id)
+    }
+
     /// Closes a port at [`Bed::clients_address`] for one node, also across its restarts.
     pub fn refuse_server(&self, id: u64, port: u16) -> Result<()> {
         firewall::refuse_server(&self.names, self.host(id)?.id, port)
     }
 
-    /// Ends [`Bed::refuse`] of dials to this node, and [`Bed::refuse_server`] of its own.
+    /// Ends [`Bed::refuse`] and [`Bed::drop_large`] towards this node, and [`Bed::refuse_server`] of its own.
     pub fn open_ports(&self, id: u64) -> Result<()> {
         firewall::open(&self.names, self.host(id)?.id)
     }

@@ -1,4 +1,4 @@
-//! Packet filters in a node's own kernel that refuse connections to a port.
+//! Packet filters in a node's own kernel that refuse connections to a port, or drop large packets.
 
 use anyhow::Result;
 
@@ -7,13 +7,14 @@ use super::sending::inside;
 use super::{GRPC_PORT, Refusal};
 
 const TABLE: &str = "inet firewall";
+const REJECT: &str = "reject with tcp reset";
 
-fn reject(names: &Names, node: u64, hook: &str, packets: &str) -> Result<()> {
+fn filter(names: &Names, node: u64, hook: &str, packets: &str, verdict: &str) -> Result<()> {
     let rules = format!(
         "table {TABLE} {{\n\
          chain on_{hook} {{\n\
          type filter hook {hook} priority 0\n\
-         {packets} reject with tcp reset\n\
+         {packets} {verdict}\n\
          }}\n\
          }}\n"
     );
@@ -28,13 +29,19 @@ pub(super) fn refuse_peer(names: &Names, from: u64, to: u64, refusal: Refusal) -
     };
     let source = names.node_address(from);
     let packets = format!("ip saddr {source} tcp dport {GRPC_PORT} {flags}");
-    reject(names, to, "input", &packets)
+    filter(names, to, "input", &packets, REJECT)
 }
 
 /// Closes a port of the orchestrator for one node, and resets its connections there.
 pub(super) fn refuse_server(names: &Names, node: u64, port: u16) -> Result<()> {
     let packets = format!("ip daddr {} tcp dport {port}", names.clients_address());
-    reject(names, node, "output", &packets)
+    filter(names, node, "output", &packets, REJECT)
+}
+
+/// Drops the large packets from node `from` to node `to`, without the ICMP message that would tell the sender.
+pub(super) fn drop_large(names: &Names, from: u64, to: u64) -> Result<()> {
+    let packets = format!("ip saddr {} meta length > 1400", names.node_address(from));
+    filter(names, to, "input", &packets, "drop")
 }
 
 /// Removes all filters of a node.

@@ -143,6 +143,8 @@ pub enum Impairment {
     Refused(Link),
     /// Dials in this direction are refused, while open connections live.
     Closed(Link),
+    /// Large packets in this direction are lost, and small ones arrive.
+    BlackHole(Link),
     /// Both directions fail and work in turn.
     Flapping(Link),
     /// Packets in this direction are late, and some may be lost.
@@ -171,6 +173,7 @@ impl fmt::Display for Impairment {
             Impairment::Lost(link) => write!(f, "{link} lost"),
             Impairment::Refused(link) => write!(f, "{link} refused"),
             Impairment::Closed(link) => write!(f, "{link} closed"),
+            Impairment::BlackHole(link) => write!(f, "{link} without large packets"),
             Impairment::Flapping(link) => write!(f, "{link} flapping"),
             Impairment::Slow(link, latency) => write!(
                 f,

@@ -50,6 +50,8 @@ pub enum FaultKind {
     RefusedDials,
     /// The link between two nodes fails and works in turn, for up to seconds.
     FlappingPair,
+    /// The links of a node drop large packets.
+    MtuBlackHole,
     /// Any directions between nodes lose all packets or refuse dials.
     DirectedCuts,
     /// One node restarts and can't reach the discovery server.
@@ -96,7 +98,7 @@ pub enum FaultKind {
 
 impl FaultKind {
     /// Every kind.
-    pub const ALL: [FaultKind; 43] = [
+    pub const ALL: [FaultKind; 44] = [
         FaultKind::KillLeader,
         FaultKind::KillRandom,
         FaultKind::KillAll,
@@ -119,6 +121,7 @@ impl FaultKind {
         FaultKind::ClosedPort,
         FaultKind::RefusedDials,
         FaultKind::FlappingPair,
+        FaultKind::MtuBlackHole,
         FaultKind::DirectedCuts,
         FaultKind::NoDiscovery,
         FaultKind::NoKafka,
@@ -167,6 +170,7 @@ impl FaultKind {
             FaultKind::ClosedPort => "closed_port",
             FaultKind::RefusedDials => "refused_dials",
             FaultKind::FlappingPair => "flapping_pair",
+            FaultKind::MtuBlackHole => "mtu_black_hole",
             FaultKind::DirectedCuts => "directed_cuts",
             FaultKind::NoDiscovery => "no_discovery",
             FaultKind::NoKafka => "no_kafka",

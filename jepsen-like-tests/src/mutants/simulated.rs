@@ -106,11 +106,15 @@ const SIMULATED: [Simulated; 30] = [
 
 /// The planted bugs that take availability away while the network half works. They are tried on the simulation's named
 /// network cases.
-const NETWORK_BUGS: [Simulated; 7] = [
+const NETWORK_BUGS: [Simulated; 9] = [
+    // AVL-1: distant voters campaign with the timeouts of near ones, and split the vote again and again.
+    bug("campaigns_collide", &["unavailable"]),
     // AVL-1: a leader without a quorum goes on sending heartbeats, so the follower that hears them votes for nobody.
     bug("heartbeats_without_quorum", &["unavailable"]),
     // AVL-1: the response to a heartbeat counts only within the heartbeat interval.
     bug("late_heartbeat_ignored", &["unavailable", "leader_unseated"]),
+    // AVL-2: a leader stays although only its heartbeats get through.
+    bug("leader_stays_in_black_hole", &["unavailable"]),
     // AVL-2: the preferred node gets the leadership back whatever its links are.
     bug(
         "leadership_swings_back",

@@ -335,6 +335,31 @@ pub const TESTED: &[Tested] = &[
         "a_flood_delays_another_tenant_by_at_most_one_slow_request",
     ),
     (
+        "read_round_ends_with_caller",
+        "raft-log/src/group/rounds.rs",
+        "callers_that_give_up_take_no_round_from_the_others",
+    ),
+    (
+        "match_searched_over_network",
+        "raft-log/tests/it/matching.rs",
+        "a_new_leader_sends_no_entries_that_its_followers_have",
+    ),
+    (
+        "foreign_tail_matches",
+        "raft-log/tests/it/matching.rs",
+        "a_follower_whose_last_entries_are_not_the_leaders_loses_them",
+    ),
+    (
+        "slow_relay_kept",
+        "node/cluster/src/connectivity/tests.rs",
+        "a_link_that_works_again_leaves_a_relay_that_has_become_slow",
+    ),
+    (
+        "slow_ticks_never_skipped",
+        "node/ruler/src/tests/schedule.rs",
+        "a_group_whose_reads_and_writes_are_slow_does_not_fall_behind",
+    ),
+    (
         "manifest_before_objects",
         "node/backup/store/src/tests.rs",
         "whichever_request_fails_every_finished_backup_is_whole",

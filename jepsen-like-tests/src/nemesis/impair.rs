@@ -77,6 +77,21 @@ impl Impair {
         Impair::new(Vec::from_iter(link.map(Impairment::Flapping)), rng.random())
     }
 
+    /// A leader's links drop large packets, in one direction or in both.
+    pub(super) fn mtu_black_hole(scene: &Scene<'_>, rng: &mut StdRng) -> Impair {
+        let inbound = inbound_links(scene, rng);
+        let outbound = inbound.iter().copied().map(Link::reversed).collect();
+        let links = match rng.random_range(0..3) {
+            0 => inbound,
+            1 => outbound,
+            _ => [inbound, outbound].concat(),
+        };
+        Impair::new(
+            links.into_iter().map(Impairment::BlackHole).collect(),
+            rng.random(),
+        )
+    }
+
     /// Random directions lose all packets, or refuse dials.
     pub(super) fn directed_cuts(scene: &Scene<'_>, rng: &mut StdRng) -> Impair {
         Impair::new(random_cuts(&scene.ids(), rng), rng.random())
@@ -136,6 +151,7 @@ fn apply(impairment: Impairment, scene: &Scene<'_>) -> Result<()> {
         Impairment::Lost(link) => bed.cut(&[pair(link)]),
         Impairment::Refused(link) => bed.refuse(link.from, link.to, Refusal::DialsAndConnections),
         Impairment::Closed(link) => bed.refuse(link.from, link.to, Refusal::Dials),
+        Impairment::BlackHole(link) => bed.drop_large(link.from, link.to),
         Impairment::Flapping(_) => Ok(()),
         Impairment::Slow(link, latency) => bed.disturb(Disturbance {
             delay_ms: latency.delay_ms,
@@ -165,7 +181,9 @@ fn undo(impairment: Impairment, scene: &Scene<'_>) -> Result<()> {
     let bed = scene.bed;
     match impairment {
         Impairment::Lost(link) | Impairment::Flapping(link) => bed.heal(&[pair(link), pair(link.reversed())]),
-        Impairment::Refused(link) | Impairment::Closed(link) => bed.open_ports(link.to),
+        Impairment::Refused(link) | Impairment::Closed(link) | Impairment::BlackHole(link) => {
+            bed.open_ports(link.to)
+        }
         Impairment::Slow(..) => bed.calm(),
         Impairment::Narrow(..) => bed
             .ids()
@@ -182,6 +200,7 @@ impl Fault for Impair {
             Impairment::Lost(link)
             | Impairment::Refused(link)
             | Impairment::Closed(link)
+            | Impairment::BlackHole(link)
             | Impairment::Flapping(link)
             | Impairment::Slow(link, _) => [link.from, link.to],
             Impairment::Narrow(node, _)
@@ -209,6 +228,7 @@ impl Fault for Impair {
             Impairment::Down(node) => Claim::Process(*node),
             Impairment::Refused(_)
             | Impairment::Closed(_)
+            | Impairment::BlackHole(_)
             | Impairment::NoDiscovery(_)
             | Impairment::NoKafka(_) => Claim::Firewall,
         };

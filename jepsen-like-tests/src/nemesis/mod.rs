@@ -310,6 +310,7 @@ fn choose(kind: FaultKind, scene: &Scene<'_>, rng: &mut StdRng) -> Result<Box<dy
         Kind::DistantNode => Box::new(Impair::distant_node(scene, rng)),
         Kind::ClosedPort => Box::new(Impair::closed_port(scene, rng)),
         Kind::RefusedDials => Box::new(Impair::refused_dials(scene, rng)),
+        Kind::MtuBlackHole => Box::new(Impair::mtu_black_hole(scene, rng)),
         Kind::FlappingPair => Box::new(Impair::flapping_pair(scene, rng)),
         Kind::DirectedCuts => Box::new(Impair::directed_cuts(scene, rng)),
         Kind::NoDiscovery => Box::new(Impair::no_discovery(scene, rng)),

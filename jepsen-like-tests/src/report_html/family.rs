@@ -33,8 +33,8 @@ impl Family {
             KillLeader | KillRandom | KillAll | Pause | CrashPoint => Family::Process,
             PartitionMajority | PartitionMinority | PartitionOneWay | PartitionBridge | PartitionClients
             | FlappingLink | Delay | Loss | Duplicate | Reorder | SlowLink | ResetConnections
-            | NarrowLink | DistantNode | ClosedPort | RefusedDials | FlappingPair | DirectedCuts
-            | NoDiscovery | NoKafka => Family::Network,
+            | NarrowLink | DistantNode | ClosedPort | RefusedDials | FlappingPair | MtuBlackHole
+            | DirectedCuts | NoDiscovery | NoKafka => Family::Network,
             DiskFull | SlowDisk | HungDisk | FsyncEio | TornLogTail | BitRot | WipedDisk => Family::Disk,
             ClockForward | ClockBack | ClockDrift => Family::Clock,
             FdExhaustion | CpuStarvation | MemoryPressure => Family::Scarcity,

@@ -63,7 +63,7 @@ pub struct RunOptions {
 /// The variable that tells nodes which file names the place where to crash.
 pub const CRASH_FILE: &str = "QUORATE_CRASH_FILE";
 /// Everything that happened, in the directory of the run.
-pub(crate) const HISTORY: &str = "history.jsonl.zst";
+pub const HISTORY: &str = "history.jsonl.zst";
 
 /// Runs and checks. An error means that the run proves nothing: the machine or the harness failed, or a kind of fault
 /// never happened. Violations are in the result.

@@ -39,6 +39,8 @@ async fn check_suspects(peers: &Peers, uses_relays: bool) {
             Some(node) = checks.next() => {
                 checked.remove(&node);
                 peers.suspects().clear(node);
+                // Not when a node is removed, because its last probes end after that.
+                peers.forget_former_links();
             }
         }
     }

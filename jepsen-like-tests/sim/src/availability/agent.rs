@@ -62,6 +62,7 @@ pub(super) fn start(world: &Arc<World>, remedies: Remedies) -> Arc<Agents> {
         };
         for peer in agents.values().filter(|peer| peer.node != *node) {
             drop(running.life.spawn(agent.clone().probe(peer.clone())));
+            drop(running.life.spawn(agent.clone().listen(peer.node)));
         }
         drop(
             running
@@ -128,6 +129,19 @@ impl Agent {
                 });
             }
             R::sleep((began + ROUND).saturating_sub(R::now())).await;
+        }
+    }
+
+    /// Notes that `node` responds to small messages, as a node learns from those of Raft.
+    async fn listen(self: Arc<Self>, node: Place) {
+        let hub = &self.world.hub;
+        loop {
+            let path = hub.impair(|links| links.path(self.node, node));
+            let call = Box::pin(hub.call(&path, false, 0, || async {}));
+            if let Ok(Some(())) = R::timeout(SUSPECT_AFTER, call).await {
+                self.responded.lock().insert(node, R::now());
+            }
+            R::sleep(ROUND).await;
         }
     }
 

@@ -24,6 +24,8 @@ use crate::world::node::{self, WriteAnswer};
 
 /// The time that the rule allows after a change.
 const WORKS_WITHIN: Duration = Duration::from_secs(10);
+/// The part of that time which an election may take. The new leader needs some round trips more to commit.
+const ELECTS_WITHIN: Duration = Duration::from_secs(8);
 /// A request that takes longer has failed.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a request waits for one node.
@@ -44,7 +46,7 @@ pub(crate) async fn play(world: &Arc<World>, case: &Case) {
         R::sleep(PAUSE).await;
     }
     let lasts = match case.trouble {
-        Trouble::Regions => Duration::from_secs(600),
+        Trouble::Regions | Trouble::RegionsWithFailovers => Duration::from_secs(600),
         Trouble::Flapping(_) | Trouble::Distant(_) | Trouble::Narrow | Trouble::RegionsWithBursts => {
             Duration::from_secs(60)
         }
@@ -88,6 +90,7 @@ async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: 
             .delays
             .extend(of(FIRST_LEADER).map(|pair| (pair, *round_trip / 2))),
         Trouble::Narrow => links.rates.extend(of(FIRST_LEADER).map(|pair| (pair, 125_000))),
+        Trouble::BlackHole => links.black_holes.extend(of(FIRST_LEADER)),
         Trouble::Regions | Trouble::RegionsWithoutOne | Trouble::RegionsWithBursts => {
             links.delays.extend(
                 all.clone()
@@ -100,6 +103,10 @@ async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: 
             } else if *trouble == Trouble::RegionsWithoutOne {
                 lost.extend(of(3));
             }
+        }
+        Trouble::RegionsWithFailovers => {
+            let delay = |pair: &Pair| (*pair, Duration::from_millis(95));
+            links.delays.extend(all.iter().map(delay));
         }
         Trouble::Flapping(_) | Trouble::NoDiscovery => {}
     });
@@ -118,6 +125,19 @@ async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: 
             R::sleep(*period).await;
             hub.heal(&link);
             R::sleep(*period).await;
+        } else if *trouble == Trouble::RegionsWithFailovers {
+            R::sleep(WORKS_WITHIN).await;
+            let Some(leader) = world.leader() else { continue };
+            let links: Vec<Pair> = of(leader).collect();
+            hub.cut(&links);
+            R::sleep(ELECTS_WITHIN).await;
+            if world.leader() == Some(leader) {
+                world.violate(
+                    "unavailable",
+                    format!("node {leader} has no successor after {ELECTS_WITHIN:?}"),
+                );
+            }
+            hub.heal(&links);
         } else if *trouble == Trouble::RegionsWithBursts {
             let links = [(FIRST_LEADER, 2), (FIRST_LEADER, 3)];
             R::sleep(WORKS_WITHIN).await;

@@ -42,7 +42,9 @@ impl Links<'_> {
     fn can_dial(self, link: Link) -> bool {
         let is_pair = |other: &Link| *other == link || *other == link.reversed();
         let breaks = |impairment: &Impairment| match impairment {
-            Impairment::Lost(other) | Impairment::Flapping(other) => is_pair(other),
+            Impairment::Lost(other) | Impairment::BlackHole(other) | Impairment::Flapping(other) => {
+                is_pair(other)
+            }
             Impairment::Refused(other) | Impairment::Closed(other) => *other == link,
             Impairment::Slow(other, latency) => is_pair(other) && latency.loss_percent > MAX_LOSS_PERCENT,
             Impairment::Narrow(node, _) | Impairment::Down(node) => link.touches(*node),

@@ -199,8 +199,8 @@ fn failing_sources(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<Problem> {
     });
     let of_single = running.filter(|(_, count)| **count > fewest).map(|(&node, _)| {
         let predicate = match fewest {
-            0 => "avoids leadership, because it fails to read discovery or Kafka sources that others can",
-            _ => "avoids leadership, because it knows less of its discovery or Kafka sources than others",
+            0 => "fails to read discovery or Kafka sources that others can, and misses them in any shard that it leads",
+            _ => "knows less of its discovery or Kafka sources than others, and misses them in any shard that it leads",
         };
         of_node(node, Kind::SourcesFailing, Severity::Warning, predicate, advice)
     });

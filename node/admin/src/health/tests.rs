@@ -284,13 +284,15 @@ fn only_a_node_with_more_failing_sources_than_another_avoids_leadership() {
     scene.failing_sources = vec![(1, 0), (2, 1), (3, 0)];
     assert_eq!(
         summaries(&scene.assess()),
-        ["Node 2 avoids leadership, because it fails to read discovery or Kafka sources that others can."]
+        [
+            "Node 2 fails to read discovery or Kafka sources that others can, and misses them in any shard that it leads."
+        ]
     );
     scene.failing_sources = vec![(1, 1), (2, 1_000), (3, 1)];
     assert!(
         summaries(&scene.assess())
             .iter()
-            .any(|text| text.contains("it knows less of its"))
+            .any(|text| text.contains("knows less of its"))
     );
     scene.failing_sources = vec![(1, 2), (2, 2), (3, 2)];
     assert_eq!(

@@ -19,7 +19,7 @@ pub trait Prober: Sync {
     /// Whether `node` responds within [`PING_TIMEOUT`] on a new connection, directly or through a relay.
     fn ping(&self, node: u64, via: Option<u64>) -> impl Future<Output = bool> + Send;
 
-    /// Reads or changes what is known of the link to `node`. Requests take its new route afterwards.
+    /// Changes what is known of the link to `node`. Requests take its new route afterwards.
     fn with_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T;
 }
 
@@ -27,14 +27,13 @@ pub trait Prober: Sync {
 pub async fn check_link(prober: &impl Prober, node: u64, uses_relays: bool) -> bool {
     let began = prober.now();
     let succeeded = prober.ping(node, None).await;
-    let (relay_before, is_down) = prober.with_link(node, |links| {
-        let relay = links.relay(node);
-        links.dialled(node, succeeded, began, prober.now());
-        (relay, links.is_down(node))
+    let (relay_before, mut is_down, candidates) = prober.with_link(node, |links| {
+        let (relay, now) = (links.relay(node), prober.now());
+        links.dialled(node, succeeded, began, now);
+        (relay, links.is_down(node), links.relay_candidates(node, now))
     });
     let mut relay = None;
     if is_down && uses_relays {
-        let candidates = prober.with_link(node, |links| links.relay_candidates(node, prober.now()));
         // Traffic goes to a relay only after a request has got through it.
         for via in candidates.into_iter().take(MAX_RELAYS_TRIED) {
             if prober.ping(node, Some(via)).await {
@@ -42,7 +41,10 @@ pub async fn check_link(prober: &impl Prober, node: u64, uses_relays: bool) -> b
                 break;
             }
         }
-        prober.with_link(node, |links| links.set_relay(node, relay));
+        is_down = prober.with_link(node, |links| {
+            links.set_relay(node, relay, prober.now());
+            links.is_down(node)
+        });
     }
     match relay {
         _ if relay == relay_before => {}

@@ -9,13 +9,14 @@ use super::link::HoldDown;
 use super::rating::{Drawback, Rating};
 use super::table::Connectivity;
 
-/// How long another node has to be the better one. Broken links are confirmed by several probes already. When a source
-/// fails for all nodes, they notice it at different moments.
+/// How long another node has to be the better one. Links that are down are confirmed by several probes already. When
+/// sources fail or packets are lost for all nodes, they notice it at different moments.
 fn min_lead_time(drawback: Drawback) -> Duration {
     match drawback {
-        Drawback::CutOff | Drawback::BrokenLinks => Duration::ZERO,
-        Drawback::SlowLinks => Duration::from_millis(900),
-        Drawback::FailingSources => Duration::from_millis(2_900),
+        Drawback::CutOff => Duration::ZERO,
+        Drawback::BlackHole => Duration::from_millis(1_900),
+        Drawback::TooFar | Drawback::SlowLinks => Duration::from_millis(900),
+        Drawback::FailingSources | Drawback::BrokenLinks => Duration::from_millis(2_900),
     }
 }
 
@@ -65,10 +66,20 @@ struct Rival {
     /// Why this node should give way to it now.
     outdoes_by: Option<Drawback>,
     has_more_cut_links: bool,
+    /// Since when it responds to Raft, but to no probe.
+    in_black_hole_since: Option<Duration>,
+    is_in_black_hole: bool,
     shared_failure: Option<SharedFailure>,
 }
 
 impl Rival {
+    fn note_black_hole(&mut self, gets_only_heartbeats: bool, now: Duration) {
+        self.in_black_hole_since = gets_only_heartbeats.then(|| self.in_black_hole_since.unwrap_or(now));
+        let lasts = |since| now.saturating_sub(since) >= min_lead_time(Drawback::BlackHole);
+        self.is_in_black_hole =
+            self.in_black_hole_since.is_some_and(lasts) && !mutant!("leader_stays_in_black_hole");
+    }
+
     /// Whether it has only recovered sooner than this node from an outage that both had.
     fn has_just_recovered(&mut self, own: &Rating, now: Duration) -> bool {
         let weight = own.failing_sources.unwrap_or(0);
@@ -114,6 +125,7 @@ impl LeaderChoice {
                 rival.hold_down = HoldDown::default();
             }
             rival.rating = connectivity.rating(node, nodes, now);
+            rival.note_black_hole(may_lead(node) && connectivity.loses_probes(node, now), now);
             let is_able = may_lead(node) && connectivity.is_usable(node);
             let is_as_good = rival.rating.is_as_good_as(&own) || mutant!("leadership_swings_back");
             // A round trip that is unknown after an outage may turn out to be long.
@@ -125,13 +137,15 @@ impl LeaderChoice {
             rival.has_more_cut_links = rival.rating.cut_links > own.cut_links;
             let has_just_recovered = rival.has_just_recovered(&own, now);
             let is_trusted = |drawback| match drawback {
-                Drawback::CutOff => true,
+                Drawback::BlackHole | Drawback::CutOff => true,
                 // A release that reports no links would give the groups back at once.
                 _ if start_count.is_none() => false,
-                Drawback::FailingSources if has_just_recovered => false,
+                // Work is left undone meanwhile, so earlier faults of the rival don't count.
+                Drawback::TooFar => rival.rating.round_trip.is_some(),
+                Drawback::FailingSources => !has_just_recovered,
                 // Relays keep the group working, and two nodes may be blamed in turn for a narrow link to a third.
                 Drawback::BrokenLinks => rival.is_steady,
-                Drawback::FailingSources | Drawback::SlowLinks => rival.hold_down.has_worked_lately(now),
+                Drawback::SlowLinks => rival.hold_down.has_worked_lately(now),
             };
             rival.outdoes_by =
                 drawback.filter(|drawback| better_for >= min_lead_time(*drawback) && is_trusted(*drawback));
@@ -140,7 +154,9 @@ impl LeaderChoice {
 
     /// Whether [`choose`](Self::choose) may give a group to a node other than its preferred one.
     pub fn is_outdone(&self) -> bool {
-        self.rivals.values().any(|rival| rival.outdoes_by.is_some())
+        self.rivals
+            .values()
+            .any(|rival| rival.outdoes_by.is_some() || rival.is_in_black_hole)
     }
 
     /// Whether `node` would give a group back at once, because more nodes are cut off from it than from this one.
@@ -165,6 +181,13 @@ impl LeaderChoice {
 
     /// Where a group that this node leads should go, if anywhere.
     pub fn choose(&self, group: &Candidates<'_>) -> Option<Handover> {
+        // No reports arrive then, but a majority of others is the only one that can commit.
+        let is_beyond = |node: &&u64| self.rivals.get(node).is_some_and(|rival| rival.is_in_black_hole);
+        let beyond: Vec<u64> = group.voters.iter().filter(is_beyond).copied().collect();
+        if beyond.len() * 2 > group.voters.len() {
+            let node = beyond[group.group as usize % beyond.len()];
+            return Some(Handover::GiveWay(node, Drawback::BlackHole));
+        }
         let with_quorum = |node: &u64| {
             let rival = self.rivals.get(node)?;
             let voters = group.voters.iter();

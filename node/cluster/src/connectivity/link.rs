@@ -14,6 +14,8 @@ const SLOW_SAMPLES: u32 = 5;
 /// While open connections respond, a link is down after this many new ones have failed in a row. A handshake that loses a
 /// packet may time out.
 const MAX_FAILED_DIALS: u32 = 3;
+/// An open connection that works has a response to a probe within this time.
+const LOST_AFTER: Duration = Duration::from_millis(3_500);
 /// A link's usual round trip is the lowest that it had in this period or in the one before.
 const USUAL_PERIOD: Duration = Duration::from_secs(3_600);
 /// Round trips that differ by less than this, beyond a factor of two, count as equal.
@@ -131,10 +133,10 @@ impl Link {
 
     /// Notes a response on an open connection. It says nothing of a link that is down, which may refuse only new ones.
     pub(super) fn responded(&mut self, began: Duration, now: Duration) {
+        self.last_response = Some(now);
         if self.seen.state == LinkState::Down {
             return;
         }
-        self.last_response = Some(now);
         self.hold_down.observe(true, now);
         if self.samples.len() == SAMPLES {
             self.samples.pop_front();
@@ -149,8 +151,7 @@ impl Link {
         }
         self.lowest[0] = self.lowest[0].min(round_trip);
         self.seen.round_trip = Some(round_trip);
-        let usual = self.lowest[0].min(self.lowest[1]);
-        let is_slow = round_trip > MAX_ROUND_TRIP || is_much_longer(round_trip, usual);
+        let is_slow = round_trip > MAX_ROUND_TRIP || self.is_unusually_long(round_trip);
         self.times_slow = if is_slow {
             self.times_slow.saturating_add(1)
         } else {
@@ -160,14 +161,26 @@ impl Link {
         self.enter(if is_slow { LinkState::Slow } else { LinkState::Up }, began);
     }
 
-    /// Notes whether a new connection could be made and used.
-    pub(super) fn dialled(&mut self, succeeded: bool, began: Duration, now: Duration) {
+    fn is_unusually_long(&self, round_trip: Duration) -> bool {
+        let usual = self.lowest[0].min(self.lowest[1]);
+        usual != Duration::MAX && is_much_longer(round_trip, usual)
+    }
+
+    /// Notes whether a new connection could be made and used. `relayed` is the round trip through the relay.
+    pub(super) fn dialled(
+        &mut self,
+        succeeded: bool,
+        relayed: Option<Duration>,
+        began: Duration,
+        now: Duration,
+    ) {
         self.failed_dials = if succeeded {
             0
         } else {
             self.failed_dials.saturating_add(1)
         };
-        if (1..MAX_FAILED_DIALS).contains(&self.failed_dials) && self.last_response > Some(began) {
+        let still_works = self.seen.state != LinkState::Down && self.last_response > Some(began);
+        if (1..MAX_FAILED_DIALS).contains(&self.failed_dials) && still_works {
             return;
         }
         let is_trusted = self.hold_down.observe(succeeded, now);
@@ -176,9 +189,33 @@ impl Link {
             self.samples.clear();
             self.times_slow = 0;
             (self.seen.probed, self.seen.round_trip) = (began, None);
-        } else if self.seen.state == LinkState::Down && (is_trusted || self.seen.relay.is_none()) {
-            self.enter(LinkState::Up, began);
-            (self.seen.probed, self.seen.relay) = (began, None);
+        } else if is_trusted || !self.keeps_relay(relayed, now) {
+            self.recover(began);
+        }
+    }
+
+    /// Whether a link that works again, but may flap, is better left to its relay for now.
+    fn keeps_relay(&self, relayed: Option<Duration>, now: Duration) -> bool {
+        let slow = relayed.filter(|time| self.is_unusually_long(*time) && !mutant!("slow_relay_kept"));
+        let is_worse =
+            slow.is_some_and(|time| time > MAX_ROUND_TRIP || self.hold_down.has_worked_lately(now));
+        self.seen.relay.is_some() && !is_worse
+    }
+
+    /// Sets the relay of a link that is down. A link that works again is used rather than none.
+    pub(super) fn set_relay(&mut self, relay: Option<u64>, now: Duration) {
+        if self.seen.state == LinkState::Down {
+            self.seen.relay = relay;
+            if relay.is_none() && self.failed_dials == 0 {
+                self.recover(now);
+            }
+        }
+    }
+
+    fn recover(&mut self, at: Duration) {
+        if self.seen.state == LinkState::Down {
+            self.enter(LinkState::Up, at);
+            (self.seen.probed, self.seen.relay) = (at, None);
         }
     }
 
@@ -186,6 +223,11 @@ impl Link {
         if self.seen.state != state {
             (self.seen.state, self.seen.since) = (state, at);
         }
+    }
+
+    /// Whether no probe gets through, on a new connection or on an open one.
+    pub(super) fn loses_probes(&self, now: Duration) -> bool {
+        !self.seen.is_usable() && (self.last_response).is_none_or(|at| now.saturating_sub(at) >= LOST_AFTER)
     }
 
     /// The best estimate of the round trip, even from a single probe.

@@ -17,6 +17,8 @@ const SAME_MOMENT: Duration = Duration::from_millis(500);
 pub(super) struct Rating {
     /// The broken links that it is to blame for, and that no relay replaces.
     pub(super) cut_links: usize,
+    /// Whether it is to blame for links that are too long for Raft, and has no majority without them.
+    pub(super) is_too_far: bool,
     /// All broken links that it is to blame for.
     pub(super) broken_links: usize,
     /// `None` if it hasn't reported them.
@@ -30,15 +32,21 @@ pub(super) struct Rating {
 /// Why one node is a worse leader than another. The most pressing reason is first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Drawback {
+    /// Its heartbeats get to a majority, but nothing larger does, as with a wrong MTU.
+    #[error("its links carry only small messages; check their MTU")]
+    BlackHole,
     /// Some nodes can't work with it at all.
     #[error("it is cut off from nodes that the other one reaches")]
     CutOff,
-    /// Some nodes work with it only through a relay or very slowly.
-    #[error("it has more broken links")]
-    BrokenLinks,
+    /// Its round trips are longer than the default timeouts support.
+    #[error("it is too far from the other nodes")]
+    TooFar,
     /// It would not scrape or consume all that belongs to its shards.
     #[error("it can't read discovery or Kafka sources that the other one can")]
     FailingSources,
+    /// Some nodes work with it only through a relay or very slowly.
+    #[error("it has more broken links")]
+    BrokenLinks,
     /// Its commits take much longer.
     #[error("its links are much slower")]
     SlowLinks,
@@ -47,14 +55,13 @@ pub enum Drawback {
 impl Rating {
     /// Why this node is worse than `other`, if it is. `is_longer` compares their round trips.
     fn drawback_by(&self, other: &Rating, is_longer: fn(Duration, Duration) -> bool) -> Option<Drawback> {
-        let sources = self.failing_sources.zip(other.failing_sources);
+        let (own_sources, other_sources) =
+            (self.failing_sources.zip(other.failing_sources)).unwrap_or_default();
         let counts = [
             (self.cut_links.cmp(&other.cut_links), Drawback::CutOff),
+            (self.is_too_far.cmp(&other.is_too_far), Drawback::TooFar),
+            (own_sources.cmp(&other_sources), Drawback::FailingSources),
             (self.broken_links.cmp(&other.broken_links), Drawback::BrokenLinks),
-            (
-                sources.unwrap_or_default().0.cmp(&sources.unwrap_or_default().1),
-                Drawback::FailingSources,
-            ),
         ];
         if let Some((order, drawback)) = counts.into_iter().find(|(order, _)| order.is_ne()) {
             return order.is_gt().then_some(drawback);
@@ -89,7 +96,7 @@ impl Connectivity {
             failing_sources: self.failing_sources(node, now),
             ..Rating::default()
         };
-        let mut round_trips = Vec::new();
+        let (mut round_trips, mut has_long_link) = (Vec::new(), false);
         for other in nodes.iter().copied().filter(|other| *other != node) {
             let (outgoing, incoming) = (link(node, other), link(other, node));
             let thirds = || nodes.iter().copied().filter(move |n| ![node, other].contains(n));
@@ -104,6 +111,7 @@ impl Connectivity {
             for seen in blamed.into_iter().flatten() {
                 rating.broken_links += 1;
                 rating.cut_links += usize::from(!seen.is_usable());
+                has_long_link |= seen.state != LinkState::Down;
             }
             if !outgoing.into_iter().chain(incoming).all(Observation::is_usable) {
                 rating.cut_off_from.insert(other);
@@ -112,6 +120,7 @@ impl Connectivity {
         }
         round_trips.sort_unstable();
         rating.round_trip = round_trips.get(round_trips.len().saturating_sub(1) / 2).copied();
+        rating.is_too_far = has_long_link && rating.round_trip > Some(MAX_ROUND_TRIP);
         if mutant!("unreachable_leader_stays") {
             (rating.cut_links, rating.broken_links) = (0, 0);
         }

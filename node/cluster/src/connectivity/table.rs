@@ -61,14 +61,14 @@ impl Connectivity {
 
     /// Notes whether a probe over a new, direct connection has `succeeded`. Only this makes a link down, and up again.
     pub fn dialled(&mut self, node: u64, succeeded: bool, began: Duration, now: Duration) {
-        self.link(node, began).dialled(succeeded, began, now);
+        let relayed = self.relay(node).and_then(|_| self.round_trip(node, now));
+        self.link(node, began).dialled(succeeded, relayed, began, now);
     }
 
     /// Notes through which node `node` is reached while its link is down.
-    pub fn set_relay(&mut self, node: u64, relay: Option<u64>) {
-        let link = self.links.get_mut(&node);
-        if let Some(link) = link.filter(|link| link.seen.state == LinkState::Down) {
-            link.seen.relay = relay;
+    pub fn set_relay(&mut self, node: u64, relay: Option<u64>, now: Duration) {
+        if let Some(link) = self.links.get_mut(&node) {
+            link.set_relay(relay, now);
         }
     }
 
@@ -158,6 +158,11 @@ impl Connectivity {
     /// Whether requests get to `node`, as far as is known.
     pub fn is_usable(&self, node: u64) -> bool {
         self.links.get(&node).is_none_or(|link| link.seen.is_usable())
+    }
+
+    /// Whether no probe gets to `node`, although smaller messages may.
+    pub(super) fn loses_probes(&self, node: u64, now: Duration) -> bool {
+        self.links.get(&node).is_some_and(|link| link.loses_probes(now))
     }
 
     /// The node through which this one reaches `node`, if it doesn't do so directly.

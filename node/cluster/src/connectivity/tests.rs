@@ -44,6 +44,32 @@ impl Cluster {
         self.tables.get_mut(&node).unwrap()
     }
 
+    fn set_relay(&mut self, from: u64, to: u64, relay: Option<u64>) {
+        let now = self.now;
+        self.table(from).set_relay(to, relay, now);
+    }
+
+    /// Cuts the link between nodes 1 and 2, and has node 3 relay for it.
+    fn bridge(&mut self) {
+        self.links.extend([((1, 2), None), ((2, 1), None)]);
+        self.run(3);
+        self.set_relay(1, 2, Some(3));
+        self.set_relay(2, 1, Some(3));
+    }
+
+    /// Bridges that link and heals it so often that nodes wait for more than a minute before they trust it again.
+    fn flap_and_bridge(&mut self) {
+        for _ in 0..5 {
+            self.bridge();
+            self.run(5);
+            self.links.clear();
+            self.seconds_until(|now| now.handover(3, 1).is_some() && now.handover(3, 2).is_some());
+        }
+        self.bridge();
+        self.run(5);
+        self.links.clear();
+    }
+
     /// Sets the links between `node` and all others.
     fn set_all(&mut self, node: u64, round_trip: Option<Duration>) {
         for other in self.nodes.clone() {
@@ -139,12 +165,9 @@ fn a_leader_that_nobody_can_dial_gives_way() {
 #[test]
 fn leaders_move_to_the_node_that_all_reach() {
     let mut cluster = Cluster::new(3);
-    cluster.links.extend([((1, 2), None), ((2, 1), None)]);
-    cluster.run(3);
+    cluster.bridge();
     assert_eq!(cluster.tables[&1].relay_candidates(2, cluster.now), [3]);
-    cluster.table(1).set_relay(2, Some(3));
-    cluster.table(2).set_relay(1, Some(3));
-    cluster.run(2);
+    cluster.run(4);
     for leader in [1, 2] {
         let expected = Handover::GiveWay(3, Drawback::BrokenLinks);
         assert_eq!(cluster.handover(leader, leader), Some(expected));
@@ -160,7 +183,7 @@ fn leaders_move_to_the_node_that_all_reach() {
         .iter()
         .map(|link| (link.from, link.to, link.relay, link.age))
         .collect();
-    assert_eq!(down, [(1, 2, Some(3), ms(4_000)), (2, 1, Some(3), ms(4_000))]);
+    assert_eq!(down, [(1, 2, Some(3), ms(6_000)), (2, 1, Some(3), ms(6_000))]);
 }
 
 #[test]
@@ -269,7 +292,7 @@ fn a_link_that_flaps_keeps_its_relay() {
     for _ in 0..3 {
         cluster.links.insert((1, 2), None);
         cluster.run(1);
-        cluster.table(1).set_relay(2, Some(3));
+        cluster.set_relay(1, 2, Some(3));
         cluster.links.clear();
         waits.push(cluster.seconds_until(|now| now.tables[&1].relay(2).is_none()));
     }
@@ -334,4 +357,66 @@ fn a_slow_node_gives_way_to_no_release_that_would_give_the_group_back() {
         cluster.handover(1, 1),
         Some(Handover::GiveWay(3, Drawback::SlowLinks))
     );
+}
+
+#[test]
+fn a_link_that_works_again_leaves_a_relay_that_has_become_slow() {
+    let waits = [1, 100, 400].map(|round_trip| {
+        let mut cluster = Cluster::new(3);
+        cluster.flap_and_bridge();
+        cluster.set_all(3, Some(ms(round_trip)));
+        cluster.seconds_until(|now| !now.tables[&1].is_down(2))
+    });
+    assert_eq!(waits, [161, 6, 4]);
+}
+
+#[test]
+fn a_link_that_works_again_is_used_when_its_relay_fails() {
+    let mut cluster = Cluster::new(3);
+    cluster.bridge();
+    cluster.set_relay(2, 1, None);
+    assert!(!cluster.tables[&2].is_usable(1));
+    cluster.links.clear();
+    cluster.run(1);
+    assert!(cluster.tables[&1].is_down(2));
+    cluster.set_relay(1, 2, None);
+    assert!(!cluster.tables[&1].is_down(2));
+}
+
+#[test]
+fn a_node_that_is_too_far_gives_way_to_nodes_whose_link_has_flapped() {
+    let mut cluster = Cluster::new(3);
+    cluster.flap_and_bridge();
+    cluster.set_all(3, Some(ms(400)));
+    let gives_way = Some(Handover::GiveWay(1, Drawback::TooFar));
+    assert!(cluster.seconds_until(|now| now.handover(3, 1) == gives_way) <= 8);
+    cluster.run(60);
+    assert_eq!(cluster.handover(1, 3), None);
+}
+
+#[test]
+fn a_node_without_its_sources_gives_way_to_nodes_that_need_a_relay() {
+    let mut cluster = Cluster::new(3);
+    cluster.bridge();
+    cluster.run(60);
+    cluster.table(3).set_failing_sources("kafka", 1);
+    let gives_way = Some(Handover::GiveWay(1, Drawback::FailingSources));
+    assert_eq!(cluster.seconds_until(|now| now.handover(3, 1) == gives_way), 4);
+    cluster.run(60);
+    assert_eq!(cluster.handover(1, 3), None);
+}
+
+#[test]
+fn a_leader_whose_heartbeats_arrive_gives_way_only_if_no_probe_does() {
+    let mut cluster = Cluster::new(3);
+    cluster.set_all(1, None);
+    for _ in 0..20 {
+        cluster.run(1);
+        let now = cluster.now;
+        cluster.table(1).responded(2, now, now);
+        assert_eq!(cluster.handover(1, 1), None, "an open connection to node 2 works");
+    }
+    let gives_way = Some(Handover::GiveWay(2, Drawback::BlackHole));
+    assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 6);
+    assert_eq!(cluster.handover(2, 1), None);
 }

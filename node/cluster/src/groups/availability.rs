@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use quorate_fault::mutant;
-use quorate_raft_log::GroupId;
+use quorate_raft_log::{GroupId, MAX_ROUND_TRIP};
 use quorate_runtime::next_round;
 use tokio::time::Instant;
 
@@ -22,7 +23,7 @@ const ROUND: Duration = Duration::from_secs(1);
 const FIRST_ROUND: Duration = Duration::from_millis(100);
 /// Requests wait for an election, so a shard counts as unavailable only after this time without a leader.
 const GRACE: Duration = Duration::from_secs(3);
-/// The time for a read index of shards that nothing else is known of.
+/// The time for a read index of shards that nothing else is known of, and for applying up to it.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The shards that this node can neither write nor read linearizably.
@@ -88,17 +89,38 @@ impl Availability {
         let Some(view) = self.view.get() else {
             return Vec::new();
         };
-        let led_by_peers = self.peers.led_by_peers();
         let is_led = |shard: &GroupId| {
-            let leader = self
-                .leaders
-                .local_knowledge(*shard)
-                .or_else(|| led_by_peers.get(shard).copied());
-            leader.is_some_and(|node| self.peers.is_usable(node))
+            let leader = self.leaders.working_leader(*shard);
+            leader.is_some_and(|node| !self.is_far(node))
         };
         let (working, unknown): (Vec<_>, Vec<_>) = view.shards().partition(is_led);
         self.note_working(working);
         unknown
+    }
+
+    /// Whether the link to `node` may be too slow for requests, although Raft's heartbeats get through.
+    fn is_far(&self, node: u64) -> bool {
+        let round_trip = self.peers.round_trip(node);
+        round_trip.map_or(self.peers.connectivity().is_down(node), |time| {
+            time > MAX_ROUND_TRIP
+        })
+    }
+
+    /// Whether a shard that has given this read index takes writes and answers queries. A replica that can't keep up
+    /// with a distant leader leaves queries to other nodes, behind the entries that fill the link.
+    async fn works(&self, shard: GroupId, read_index: u64) -> bool {
+        if self.leaders.fails_writes(shard) {
+            return false;
+        }
+        let is_far = self.leaders.node(shard).is_some_and(|node| self.is_far(node));
+        match self.replicas.get(shard).filter(|_| is_far) {
+            Some(replica) => replica
+                .group()
+                .wait_applied(read_index, PROBE_TIMEOUT)
+                .await
+                .is_ok(),
+            None => true,
+        }
     }
 
     fn note_working(&self, shards: impl IntoIterator<Item = GroupId>) {
@@ -108,7 +130,7 @@ impl Availability {
             .extend(shards.into_iter().map(|shard| (shard, now)));
     }
 
-    /// Tells the peers which groups this node leads, and asks for the leaders that it hears nothing of. It never returns.
+    /// Tells the peers which groups this node leads, and probes the leaders that are distant or unknown. It never returns.
     pub async fn run(self: Arc<Self>, indexes: Arc<ReadIndexes>) {
         tokio::join!(self.announce(), self.probe(&indexes));
     }
@@ -130,14 +152,8 @@ impl Availability {
             let unknown = self.look();
             if !unknown.is_empty() {
                 let (found, _) = indexes.try_once(&unknown, PROBE_TIMEOUT).await;
-                // A read index proves less than a write. A firewall may refuse the connection for writes while that for
-                // reads lives on, and this node's request confirms a leader that can't send entries to anybody.
-                let takes_writes = |shard: &GroupId| {
-                    let leader = self.leaders.node(*shard);
-                    leader.is_none_or(|node| self.peers.is_usable(node))
-                        && self.leaders.lost(*shard).is_none()
-                };
-                self.note_working(found.into_keys().filter(takes_writes).collect::<Vec<_>>());
+                let check = |(shard, index)| async move { self.works(shard, index).await.then_some(shard) };
+                self.note_working(join_all(found.into_iter().map(check)).await.into_iter().flatten());
             }
             let is_starting =
                 started.elapsed() < 10 * ROUND && (self.view.get().is_none() || !unknown.is_empty());

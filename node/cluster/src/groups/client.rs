@@ -206,3 +206,30 @@ impl GroupNetwork for Grpc {
         .boxed()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::meta::test_cluster;
+    use crate::peers::now;
+
+    #[tokio::test]
+    async fn a_node_that_refuses_connections_is_gone_unless_a_relay_reaches_it() {
+        // A socket that doesn't listen refuses connections, and keeps its port from other tests.
+        let closed = tokio::net::TcpSocket::new_v4().unwrap();
+        closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let mut nodes = test_cluster().nodes;
+        nodes.get_mut(&2).unwrap().grpc = closed.local_addr().unwrap().to_string();
+        let network = Grpc {
+            group: 1,
+            peers: Peers::new(1, nodes.into_values()),
+            view: Arc::default(),
+        };
+        assert!(network.is_gone(2).await);
+        network.peers.change_link(2, |links| {
+            links.dialled(2, false, now(), now());
+            links.set_relay(2, Some(3), now());
+        });
+        assert!(!network.is_gone(2).await);
+    }
+}

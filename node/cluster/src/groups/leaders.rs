@@ -150,10 +150,7 @@ impl Leaders {
         }
         // A claim may be out of date, so it is tried only once.
         let claimed = || Some(self.peers.claimed_leader(group).filter(|_| attempt == 0)?.0);
-        if let Some(node) = self
-            .hinted(group)
-            .or_else(|| claimed().filter(|node| self.peers.is_usable(*node)))
-        {
+        if let Some(node) = self.hinted(group).or_else(claimed) {
             return Some((node, None));
         }
         let pick = self.guess(group)?;
@@ -204,6 +201,19 @@ impl Leaders {
             .or_else(|| self.guess(group).map(|pick| pick.target))
     }
 
+    /// The node that is known to lead a group with a quorum, if requests get to it. This needs no request.
+    pub(super) fn working_leader(&self, group: GroupId) -> Option<u64> {
+        let claimed = || Some(self.peers.claimed_leader(group)?.0);
+        let leader = self.local_knowledge(group).or_else(claimed)?;
+        self.peers.is_usable(leader).then_some(leader)
+    }
+
+    /// Whether a write would fail although the group gives read indexes. A firewall may refuse the connection for writes
+    /// while that for reads lives on, and this node's request confirms a leader that can't send entries to anybody.
+    pub(super) fn fails_writes(&self, group: GroupId) -> bool {
+        self.node(group).is_some_and(|node| !self.peers.is_usable(node)) || self.lost(group).is_some()
+    }
+
     /// For how long the local replica heard of no majority of its group, if that is too long, and no other node is known
     /// to have one.
     pub fn lost(&self, group: GroupId) -> Option<Duration> {
@@ -219,7 +229,7 @@ impl Leaders {
             .and_then(|replica| replica.group().quorum_lost());
         lost.is_some_and(|lost| {
             let claim = self.peers.claimed_leader(group);
-            claim.is_some_and(|(node, age)| lost > age + CLAIM_OUTLIVES_QUORUM && self.peers.is_usable(node))
+            claim.is_some_and(|(_, age)| lost > age + CLAIM_OUTLIVES_QUORUM)
         })
     }
 
@@ -286,7 +296,7 @@ impl Leaders {
     }
 
     /// The leading node according to the local replica, if that is in touch with its group.
-    pub(super) fn local_knowledge(&self, group: GroupId) -> Option<u64> {
+    fn local_knowledge(&self, group: GroupId) -> Option<u64> {
         let replica = self.in_touch(group)?;
         let leader = replica.leader()?;
         if leader == replica.replica() {

@@ -124,21 +124,17 @@ impl Peers {
 
     /// As [`Self::channel`], whatever the node runs and whether or not it is admitted.
     pub(crate) fn dial(&self, node: u64, purpose: Purpose) -> Result<Channel, Status> {
-        if let Some(channel) = self
-            .table
-            .read()
-            .get(&node)
-            .and_then(|p| p.channels.get(&purpose))
-        {
-            return Ok(channel.clone());
+        let known = |table: &BTreeMap<u64, Peer>| table.get(&node)?.channels.get(&purpose).cloned();
+        if let Some(channel) = known(&self.table.read()) {
+            return Ok(channel);
         }
         let mut table = self.table.write();
+        if let Some(channel) = known(&table) {
+            return Ok(channel);
+        }
         let relay = self.connectivity().relay(node);
         let dial = self.route(&table, node, relay, purpose)?;
         let peer = table.get_mut(&node).ok_or_else(|| unknown(node))?;
-        if let Some(channel) = peer.channels.get(&purpose) {
-            return Ok(channel.clone());
-        }
         let dial = Dial {
             closed: peer.route_closed.clone(),
             suspects: Some(self.suspects.clone()),

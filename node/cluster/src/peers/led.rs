@@ -1,6 +1,5 @@
 //! Which groups each node says that it leads. So a node knows that a group works without a replica of it.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use quorate_raft_log::GroupId;
@@ -30,29 +29,15 @@ impl Peers {
         led.map(|(groups, _)| groups.clone()).unwrap_or_default()
     }
 
-    /// The other node that has lately said that it leads `group`, and how long ago it said so.
+    /// The reachable peer that has last said that it leads `group`, and how long ago it said so.
     pub(crate) fn claimed_leader(&self, group: GroupId) -> Option<(u64, Duration)> {
         let table = self.table.read();
-        let claims = table
-            .iter()
-            .filter(|(node, _)| **node != self.own)
-            .filter_map(|(node, peer)| {
-                let (groups, at) = peer.led.as_ref()?;
-                groups.contains(&group).then(|| (*node, at.elapsed()))
-            });
-        claims
-            .filter(|(_, age)| *age < VALID_FOR)
-            .min_by_key(|(_, age)| *age)
-    }
-
-    /// The groups that other nodes have lately said that they lead, each with that node.
-    pub(crate) fn led_by_peers(&self) -> BTreeMap<GroupId, u64> {
-        let mut leaders = BTreeMap::new();
-        for (node, peer) in self.table.read().iter().filter(|(node, _)| **node != self.own) {
-            if let Some((groups, _)) = peer.led.as_ref().filter(|(_, at)| at.elapsed() < VALID_FOR) {
-                leaders.extend(groups.iter().map(|group| (*group, *node)));
-            }
-        }
-        leaders
+        let claims = table.iter().filter_map(|(node, peer)| {
+            let (groups, at) = peer.led.as_ref()?;
+            (*node != self.own && groups.contains(&group)).then_some((*node, *at))
+        });
+        let valid = claims.filter(|(node, at)| at.elapsed() < VALID_FOR && self.is_usable(*node));
+        let (node, at) = valid.max_by_key(|(_, at)| *at)?;
+        Some((node, at.elapsed()))
     }
 }

@@ -85,13 +85,18 @@ impl Peers {
         self.connectivity.write().responded(node, began, now());
     }
 
+    /// Forgets the links to nodes that have left the cluster.
+    pub(crate) fn forget_former_links(&self) {
+        let table = self.table.read();
+        self.connectivity.write().retain(|node| table.contains_key(&node));
+    }
+
     /// Changes what is known of the link to `node`. If that changes its route, the connections on the old one are closed.
     pub(crate) fn change_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
         let mut table = self.table.write();
         let mut connectivity = self.connectivity.write();
         let before = connectivity.relay(node);
         let changed = change(&mut connectivity);
-        connectivity.retain(|node| table.contains_key(&node));
         if let Some(peer) = table
             .get_mut(&node)
             .filter(|_| connectivity.relay(node) != before)

@@ -198,3 +198,28 @@ fn callers_of_another_cluster_are_refused() {
         Err(ErrorCode::WrongCluster)
     );
 }
+
+#[test]
+fn of_two_nodes_that_claim_a_group_the_later_reachable_one_counts() {
+    let peers = Peers::new(1, [1, 2, 3].map(|id| info(id, "a:1", 1.0)));
+    let leader = || peers.claimed_leader(7).map(|(node, _)| node);
+    peers.set_led(vec![7]);
+    assert_eq!(leader(), None);
+    for node in [3, 2] {
+        peers.note_led(node, vec![7]);
+        assert_eq!(leader(), Some(node));
+    }
+    peers.change_link(2, |links| links.dialled(2, false, now(), now()));
+    assert_eq!(leader(), Some(3));
+}
+
+#[test]
+fn the_links_to_a_removed_node_are_forgotten() {
+    let peers = Peers::new(1, [1, 2, 3].map(|id| info(id, "a:1", 1.0)));
+    peers.adopt(roster(5, &[1, 3], &[2]));
+    for node in [2, 3] {
+        peers.change_link(node, |links| links.dialled(node, false, now(), now()));
+    }
+    peers.forget_former_links();
+    assert_eq!(Vec::from_iter(peers.links().iter().map(|link| link.to)), [3]);
+}
