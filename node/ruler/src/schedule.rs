@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use quorate_alerting::rules::{ActiveAlert, RuleGroup, next_tick, offset_ms};
+use quorate_fault::mutant;
 
 use crate::Ruler;
 use crate::evaluate::{Job, RuleOutcome, Version, Written};
@@ -16,6 +17,9 @@ use crate::tenant::{GroupName, Tenant};
 
 /// Missed ticks are evaluated late, as far back as this.
 const MAX_BEHIND_MS: i64 = 30 * 60_000;
+/// A group leaves out ticks once slow evaluations have set it back by this many intervals. Each counts for at most one, so
+/// a failover alone skips none.
+const MAX_LOST_INTERVALS: i64 = 3;
 /// Shortest time between two tries of a tick that the cluster couldn't answer.
 const RETRY_MS: i64 = 250;
 /// Groups are evaluated together while their last ticks took no longer than this in sum. A slower one is evaluated
@@ -30,6 +34,10 @@ struct Scheduled {
     /// The series that each rule wrote last.
     written: Vec<Option<Written>>,
     is_busy: bool,
+    /// When its last evaluation began.
+    began_ms: i64,
+    /// By how much evaluations have lately taken longer than the interval, with their reads and writes.
+    lost_ms: i64,
     /// When it is tried again, if the cluster couldn't answer.
     retry_at_ms: Option<i64>,
     /// When the cluster first couldn't answer this tick.
@@ -127,6 +135,8 @@ impl Schedule {
             next_tick_ms: next_tick(last_ms.unwrap_or(ruler.clock.now_ms()), interval_ms, phase_ms),
             written,
             is_busy: false,
+            began_ms: 0,
+            lost_ms: 0,
             retry_at_ms: None,
             postponed_since_ms: None,
             is_suspended: false,
@@ -166,7 +176,7 @@ impl Schedule {
             // The newest tick is never left out, however long the interval is.
             let oldest_ms = now_ms - MAX_BEHIND_MS.max(group.version.interval_ms);
             ruler.metrics.missed_ticks.inc_by(group.skip_to(oldest_ms));
-            group.is_busy = true;
+            (group.is_busy, group.began_ms) = (true, now_ms);
             let job = group.job(tenant);
             let last = tenant
                 .progress
@@ -204,9 +214,13 @@ impl Schedule {
         group.next_tick_ms = job.tick_ms + interval_ms;
         (group.retry_at_ms, group.postponed_since_ms, group.has_counted) = (None, None, true);
         let took: Duration = job.rules.iter().map(|rule| rule.took).sum();
+        let (now_ms, max_lost_ms) = (ruler.clock.now_ms(), MAX_LOST_INTERVALS * interval_ms);
+        let lost_ms = (now_ms - group.began_ms - interval_ms).min(interval_ms);
+        group.lost_ms = (group.lost_ms + lost_ms).clamp(0, max_lost_ms);
+        let falls_behind = group.lost_ms == max_lost_ms && !mutant!("slow_ticks_never_skipped");
         // It would never catch up, and its alerts would come later and later.
-        if took >= Duration::from_millis(interval_ms.unsigned_abs()) {
-            let missed = group.skip_to(ruler.clock.now_ms() - interval_ms);
+        if falls_behind || took >= Duration::from_millis(interval_ms.unsigned_abs()) {
+            let missed = group.skip_to(now_ms - interval_ms);
             ruler.metrics.missed_ticks.inc_by(missed);
         }
         true

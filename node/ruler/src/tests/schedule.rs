@@ -93,3 +93,49 @@ async fn a_group_that_fits_series_is_evaluated_alone() {
     ];
     assert_eq!(Vec::from_iter(names), expected);
 }
+
+/// Evaluates a group with an interval of 1 s, whose rules take no time themselves. Returns the ticks that it has missed,
+/// and the most that an evaluation began late.
+async fn evaluate_for(durations_ms: impl IntoIterator<Item = u64>) -> (u64, i64) {
+    let ruler = new_ruler(1, VirtualClock(Instant::now()));
+    let (tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    let group = super::group("{name: g, interval: 1s, rules: [{record: a, expr: up}]}");
+    let name = GroupName {
+        namespace: String::new(),
+        group: "g".into(),
+    };
+    schedule.add(
+        &ruler,
+        ("t", &tenant),
+        (&name, &group),
+        vec!["a".into()],
+        vec![None],
+    );
+    let mut max_late_ms = 0;
+    for duration_ms in durations_ms {
+        let wait_ms = (schedule.next_ms().unwrap() - ruler.clock.now_ms()).max(0);
+        advance(Duration::from_millis(wait_ms.unsigned_abs())).await;
+        let job = schedule.take_due(&ruler, &tenant).remove(0).remove(0);
+        max_late_ms = max_late_ms.max(ruler.clock.now_ms() - job.tick_ms);
+        advance(Duration::from_millis(duration_ms)).await;
+        assert!(schedule.done(&ruler, &job));
+    }
+    (ruler.metrics.missed_ticks.get(), max_late_ms)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_whose_reads_and_writes_are_slow_does_not_fall_behind() {
+    for pattern in [[1_100, 1_100], [2_000, 2_000], [1_600, 900]] {
+        let (missed, max_late_ms) = evaluate_for(pattern.repeat(100)).await;
+        assert!(
+            missed > 0 && max_late_ms <= 3_000,
+            "{pattern:?}: {missed}, {max_late_ms}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn evaluations_that_wait_for_a_failover_skip_no_tick() {
+    let failover = [vec![9_000, 3_000], vec![10; 20]].concat();
+    assert_eq!(evaluate_for(failover.repeat(5)).await, (0, 10_000));
+}
