@@ -49,3 +49,7 @@ pub const REMOVED_HEADER: &str = "quorate-removed";
 pub const ERROR_CODE_HEADER: &str = "quorate-error";
 /// Metadata key with the milliseconds to wait before a retry on a failed call.
 pub const RETRY_AFTER_MS_HEADER: &str = "quorate-retry-after-ms";
+
+/// The weight in a node's report of a source from which it has nothing, such as Kafka or an unread discovery provider. A
+/// stale provider weighs 1, because a node with old targets scrapes more than a node without any.
+pub const UNREAD_SOURCE_WEIGHT: u32 = 1_000;

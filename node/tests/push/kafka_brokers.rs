@@ -41,6 +41,8 @@ pub(super) struct Broker {
     /// The leader epoch and the offset of the last fetch that has succeeded.
     pub last_fetch: Option<(i32, usize)>,
     pub is_down: bool,
+    /// Whether clients may describe the topic, but not read it.
+    pub denies_reads: bool,
 }
 
 impl Broker {
@@ -224,6 +226,7 @@ impl Brokers {
         std::thread::sleep(Duration::from_millis(50));
         let (mut broker, mut records) = (self.get(own), Vec::new());
         let error = match broker.error(own, epoch) {
+            _ if broker.denies_reads => 29,
             0 => i16::from(offset > broker.log.len()),
             error => error,
         };

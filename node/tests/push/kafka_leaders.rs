@@ -6,7 +6,7 @@ use super::kafka_brokers::{Brokers, Protocol, TOPIC};
 use super::script::start_cluster;
 use super::value;
 use crate::support::nodes::Nodes;
-use crate::support::{Cluster, own_metric, wait_for};
+use crate::support::{Cluster, get, own_metric, wait_for};
 
 /// One node that knows only the first broker, and begins at the log's end.
 fn start(dir: &Path, brokers: &Brokers) -> Cluster {
@@ -186,4 +186,23 @@ fn a_node_that_cannot_reach_kafka_gives_its_partition_up() {
 
     brokers.get(reader as usize).is_down = false;
     await_reader(&nodes, 5.0, &[reader]);
+}
+
+/// KFK-3.
+#[test]
+fn a_topic_that_may_be_described_but_not_read_counts_as_a_failing_source() {
+    let (dir, brokers) = (
+        tempfile::tempdir().unwrap(),
+        Brokers::start(1, Protocol::TopicIds),
+    );
+    let cluster = start_reading(dir.path(), &brokers);
+    for is_denied in [true, false] {
+        brokers.get(0).denies_reads = is_denied;
+        wait_for(&format!("a status that names Kafka: {is_denied}"), || {
+            let (_, status) = get(cluster.http(0), "/api/v1/status/cluster", &[]);
+            (status.contains("fails to read some discovery or Kafka source") == is_denied).then_some(())
+        });
+    }
+    brokers.get(0).append("second", 0..5);
+    await_count(&cluster, "second", 5.0);
 }

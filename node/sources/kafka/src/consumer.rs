@@ -30,6 +30,7 @@ pub fn start(context: &Context) {
         config: config.clone(),
         naming: config.naming(),
         topics: watch::Sender::new(vec![Topic::default(); config.kafka.topics.0.len()]),
+        denied: watch::Sender::default(),
         documents: context.documents.clone(),
         write: context.write.clone(),
         traces: context.traces.clone(),
@@ -42,7 +43,13 @@ pub fn start(context: &Context) {
     let (ownership, peers) = (context.ownership.clone(), context.peers.clone());
     let consume = async move {
         tokio::join!(
-            monitor::run(&shared.config, &shared.topics, &shared.metrics, &peers),
+            monitor::run(
+                &shared.config,
+                &shared.topics,
+                &shared.denied,
+                &shared.metrics,
+                &peers
+            ),
             read_owned(&shared, &ownership)
         );
     };

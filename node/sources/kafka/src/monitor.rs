@@ -12,24 +12,27 @@ use quorate_backoff::{Backoff, Retries};
 use quorate_cluster::Peers;
 use quorate_config::{Config, HostPort, KafkaConfig};
 use quorate_fault::mutant;
+use quorate_proto::UNREAD_SOURCE_WEIGHT;
 use quorate_runtime::next_round;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::client::{BrokerError, Layout, connect};
+use crate::client::{BrokerError, Layout, Log, connect};
 use crate::metrics::KafkaMetrics;
 use crate::topology::{Report, Topic};
 
 /// How often each broker is asked. All nodes ask at the same times, so they notice a dead broker together.
 const REFRESH: Duration = Duration::from_secs(2);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(4));
-/// A broker that hasn't responded for this long is unreachable.
-const UNREACHABLE_AFTER: Duration = Duration::from_secs(5);
-/// A node without Kafka has nothing to fall back on, so it weighs as much as one that has never read a discovery source.
-const FAILURE_WEIGHT: u32 = 1_000;
+/// A broker that hasn't responded for this long is unreachable. The handover that follows takes four seconds more.
+const UNREACHABLE_AFTER: Duration = Duration::from_millis(3_500);
 /// Metadata has a budget of its own, so that a node which is busy with writes doesn't take the brokers for unreachable.
 const MAX_METADATA_BYTES: u64 = 64 << 20;
+
+/// The positions of the topics whose messages a broker has refused this node, although it may describe them. A topic stays
+/// here until a broker allows it, also while the node owns none of its partitions.
+pub(crate) type DeniedTopics = watch::Sender<BTreeSet<usize>>;
 
 /// What the task of a broker reports.
 enum Event {
@@ -50,6 +53,7 @@ struct Monitor<'a> {
     config: &'a Arc<Config>,
     /// The topics, in the order of the configuration.
     topics: &'a watch::Sender<Vec<Topic>>,
+    denied: &'a DeniedTopics,
     brokers: BTreeMap<HostPort, Broker>,
     events: mpsc::Sender<(HostPort, Event)>,
     budget: BytesInFlight,
@@ -59,6 +63,7 @@ struct Monitor<'a> {
 pub(crate) async fn run(
     config: &Arc<Config>,
     topics: &watch::Sender<Vec<Topic>>,
+    denied: &DeniedTopics,
     metrics: &KafkaMetrics,
     peers: &Peers,
 ) {
@@ -66,6 +71,7 @@ pub(crate) async fn run(
     let mut monitor = Monitor {
         config,
         topics,
+        denied,
         brokers: BTreeMap::new(),
         events,
         budget: BytesInFlight::new(MAX_METADATA_BYTES),
@@ -75,7 +81,7 @@ pub(crate) async fn run(
     loop {
         let new = monitor.failures();
         if failures.replace(new) != Some(new) && !mutant!("unreachable_kafka_not_reported") {
-            peers.note_failing_sources("kafka", new * FAILURE_WEIGHT);
+            peers.note_failing_sources("kafka", new * UNREAD_SOURCE_WEIGHT);
         }
         tokio::select! {
             Some((broker, event)) = received.recv() => monitor.apply(&broker, event),
@@ -158,6 +164,7 @@ impl Monitor<'_> {
                     config: self.config.clone(),
                     address: address.clone(),
                     budget: self.budget.clone(),
+                    denied: self.denied.clone(),
                     events: self.events.clone(),
                 };
                 Broker {
@@ -170,8 +177,8 @@ impl Monitor<'_> {
         }
     }
 
-    /// 2 if no broker is reachable, 1 if some leader isn't, and otherwise 0 (KFK-3). The leaders are not counted, because a node that
-    /// starts during an outage knows none, and would seem better than the others.
+    /// 3 if no broker is reachable. Otherwise 1 if some leader isn't, and 1 more if some topic is denied (KFK-3). The leaders are
+    /// not counted, because a node that starts during an outage knows none, and would seem better than the others.
     fn failures(&self) -> u32 {
         let is_recent = |time: Instant| time.elapsed() < UNREACHABLE_AFTER;
         if !self
@@ -179,13 +186,12 @@ impl Monitor<'_> {
             .values()
             .any(|broker| broker.responded.is_some_and(is_recent))
         {
-            return 2;
+            return 3;
         }
         let mut unreachable =
             (self.brokers.iter()).filter(|(_, broker)| !is_recent(broker.responded.unwrap_or(broker.added)));
-        unreachable
-            .any(|(address, _)| self.leaders().contains(address))
-            .into()
+        let lacks_leader = unreachable.any(|(address, _)| self.leaders().contains(address));
+        u32::from(lacks_leader) + u32::from(!self.denied.borrow().is_empty())
     }
 
     /// Counts a failure for each topic that no broker describes.
@@ -212,6 +218,7 @@ struct Poller {
     config: Arc<Config>,
     address: HostPort,
     budget: BytesInFlight,
+    denied: DeniedTopics,
     events: mpsc::Sender<(HostPort, Event)>,
 }
 
@@ -237,6 +244,18 @@ impl Poller {
                 match connection.layout(&topic.name).await {
                     Err(error) if BrokerError::of(&error).is_none() => return Err(error),
                     layout => self.send(Event::Metadata(position, layout)).await,
+                }
+                if self.denied.borrow().contains(&position) {
+                    let mut log = Log {
+                        connection,
+                        topic: topic.name.clone(),
+                        partition: 0,
+                        leader_epoch: None,
+                    };
+                    if log.may_read().await? {
+                        self.denied.send_if_modified(|denied| denied.remove(&position));
+                    }
+                    connection = log.connection;
                 }
             }
             retries.reset();

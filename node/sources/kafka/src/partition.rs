@@ -23,6 +23,7 @@ use tokio::time::{sleep, timeout};
 use crate::client::{BrokerError, Fetched, Log, Records, connect, throttled};
 use crate::messages::{Batcher, Tally};
 use crate::metrics::KafkaMetrics;
+use crate::monitor::DeniedTopics;
 use crate::offset::Offset;
 use crate::position::{self, Cause, Reset};
 use crate::spans::SpanMessages;
@@ -41,6 +42,7 @@ pub(crate) struct Shared {
     pub naming: Naming,
     /// The topics of the configuration, in its order.
     pub topics: watch::Sender<Vec<Topic>>,
+    pub denied: DeniedTopics,
     pub documents: DocumentStore,
     pub write: Arc<dyn WriteApi>,
     pub traces: Arc<dyn TraceApi>,
@@ -102,6 +104,9 @@ impl Partition {
             }
             if BrokerError::of(&error) == Some(BrokerError::FENCED_LEADER_EPOCH) {
                 self.fenced_epoch = route.as_ref().and_then(|route| route.leader.epoch);
+            }
+            if BrokerError::of(&error) == Some(BrokerError::TOPIC_AUTHORIZATION_FAILED) {
+                self.shared.denied.send_if_modified(|denied| denied.insert(index));
             }
             self.shared.metrics.failed(&self.topic.name, Some(number), error);
             let _ = timeout(self.retries.next_pause(), topics.wait_for(has_moved)).await;

@@ -8,7 +8,7 @@ use quorate_config::KafkaStart;
 
 use super::connection::{Api, Connection};
 use super::records::Records;
-use super::wire::{Reader, check, known_epoch, malformed, put_text};
+use super::wire::{BrokerError, Reader, check, known_epoch, malformed, put_text};
 
 /// The first version with zstd.
 const FETCH: Api = Api(1, 10);
@@ -81,6 +81,17 @@ impl Log {
 
     pub(crate) async fn fetch(&mut self, offset: i64) -> io::Result<Fetched> {
         self.fetch_up_to(offset, MANY_BATCHES).await
+    }
+
+    /// Whether the client may read the topic. Any broker tells, because it checks that before all else.
+    pub(crate) async fn may_read(&mut self) -> io::Result<bool> {
+        match self.fetch_up_to(i64::MAX, ONE_BATCH).await {
+            Ok(fetched) => Ok(!matches!(fetched, Fetched::Throttled)),
+            Err(error) => match BrokerError::of(&error) {
+                Some(code) => Ok(code != BrokerError::TOPIC_AUTHORIZATION_FAILED),
+                None => Err(error),
+            },
+        }
     }
 
     /// The leader epoch in which the message at `offset` was written. `None` if there is no such message, or it has no epoch.

@@ -98,6 +98,8 @@ pub(crate) struct BrokerError {
 }
 
 impl BrokerError {
+    /// The client may not read the topic.
+    pub(crate) const TOPIC_AUTHORIZATION_FAILED: BrokerError = BrokerError { code: 29 };
     /// The broker knows a newer leader epoch than the request has.
     pub(crate) const FENCED_LEADER_EPOCH: BrokerError = BrokerError { code: 74 };
 

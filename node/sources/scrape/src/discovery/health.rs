@@ -4,14 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_fault::mutant;
+use quorate_proto::UNREAD_SOURCE_WEIGHT;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 /// A provider that has been read counts as failing only after this time, so that a short failure moves no target.
 const STALE_AFTER: Duration = Duration::from_secs(5);
-/// A node with old targets scrapes more than a node without any. So when a provider is down for all nodes and one of them
-/// restarts, that node must count as worse than the others.
-const UNREAD_WEIGHT: u32 = 1_000;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Failure {
@@ -37,13 +35,14 @@ pub struct FailingProviders {
 }
 
 impl FailingProviders {
-    /// The number by which nodes are compared. An unread provider outweighs the stale ones.
+    /// The number by which nodes are compared. An unread provider outweighs the stale ones, so a node that restarts
+    /// during an outage counts as worse than the others.
     pub fn weight(self) -> u32 {
         if mutant!("unread_discovery_weighs_nothing") {
             return self.stale;
         }
         self.unread
-            .saturating_mul(UNREAD_WEIGHT)
+            .saturating_mul(UNREAD_SOURCE_WEIGHT)
             .saturating_add(self.stale)
     }
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_backoff::Backoff;
+use quorate_backoff::{Backoff, Retries};
 use quorate_fault::mutant;
 use serde_json::Value;
 use tokio::sync::mpsc;
@@ -105,10 +105,13 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
                         progress.position = None;
                     }
                     // Versions expire now and then. It is a problem only if new lists don't help.
-                    if !(matches!(error, ApiError::Expired) && (is_resumed || retries.failures() == 0)) {
+                    let is_usual =
+                        matches!(error, ApiError::Expired) && (is_resumed || retries.failures() == 0);
+                    let pause = pause_after(&error, is_resumed, &mut retries);
+                    if !is_usual {
                         self.send(Update::Failed(error.into())).await;
                     }
-                    sleep(retries.next_pause().max(retry_after.unwrap_or_default())).await;
+                    sleep(pause.max(retry_after.unwrap_or_default())).await;
                 }
             }
         }
@@ -148,5 +151,28 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
     async fn send(&self, update: Update<T, E>) {
         // Whoever drops the receiver also ends this task.
         let _ = self.updates.send((self.key.clone(), update)).await;
+    }
+}
+
+/// A server that has restarted takes a resumed watch, and then says that its version has expired. The outage is over then,
+/// and the objects count as current, so the list doesn't wait for the pause that the outage has built up.
+fn pause_after(error: &ApiError, is_resumed: bool, retries: &mut Retries) -> Duration {
+    let pause = retries.next_pause();
+    if is_resumed && matches!(error, ApiError::Expired) {
+        return BACKOFF.retries().next_pause();
+    }
+    pause
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_list_after_a_restart_of_the_server_waits_only_for_the_first_pause() {
+        let mut retries = BACKOFF.retries();
+        (0..10).for_each(|_| _ = retries.next_pause());
+        assert!(pause_after(&ApiError::Expired, true, &mut retries) <= BACKOFF.ceiling(1));
+        assert!(pause_after(&ApiError::Expired, false, &mut retries) > BACKOFF.ceiling(3));
     }
 }
