@@ -108,6 +108,8 @@ fn the_limits_on_queries_hold_for_one_tenant_and_not_for_another() {
     }
     let refused = "quorate_queue_refused_total{queue=\"queries\",reason=\"full\"}";
     assert_eq!(metric(address, refused), 3);
+    nodes.run("cluster limits set max_concurrent_queries=2 --for busy");
+    await_queries(address, 2, 1);
     drop(clients);
     await_queries(address, 0, 0);
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_api::{ApiError, ShardRead};
+use quorate_cluster::Peers;
 use quorate_proto::ErrorCode;
 use quorate_query::source::{SampleColumns, SeriesCursor, SourceError};
 use quorate_replica::ShardReplica;
@@ -34,6 +35,7 @@ pub(super) struct Selection<'a> {
 pub(super) async fn fresh_enough(
     replica: &ShardReplica,
     freshness: &Freshness,
+    peers: &Peers,
     level: Level,
     min_applied: u64,
     remaining: Duration,
@@ -48,9 +50,12 @@ pub(super) async fn fresh_enough(
             Ok(())
         }
         Level::Linearizable => {
-            let wait = freshness
-                .catch_up
-                .timeout(replica.group().quorum_lost().is_some());
+            let round_trips = peers
+                .others()
+                .into_iter()
+                .filter_map(|node| peers.round_trip(node));
+            let is_cut_off = replica.group().quorum_lost().is_some();
+            let wait = (freshness.catch_up).timeout(is_cut_off, round_trips.min().unwrap_or_default());
             let waited = replica
                 .group()
                 .wait_applied(min_applied, wait.min(remaining))

@@ -133,6 +133,10 @@ impl Reader {
         self.view.known()
     }
 
+    pub(super) fn views(&self) -> &CurrentView {
+        &self.view
+    }
+
     /// Ages of the local replicas.
     pub fn freshness(&self) -> &Arc<Freshness> {
         &self.freshness
@@ -218,7 +222,15 @@ impl Reader {
     ) -> Result<Arc<ShardReplica>, ApiError> {
         let replica = self.open_replica(shard)?;
         let remaining = deadline.saturating_duration_since(Instant::now());
-        local::fresh_enough(&replica, &self.freshness, level, min_applied, remaining).await?;
+        local::fresh_enough(
+            &replica,
+            &self.freshness,
+            &self.peers,
+            level,
+            min_applied,
+            remaining,
+        )
+        .await?;
         Ok(replica)
     }
 
@@ -407,6 +419,7 @@ impl Reader {
         local::fresh_enough(
             &replica,
             &self.freshness,
+            &self.peers,
             level,
             min_applied,
             session.remaining()?,

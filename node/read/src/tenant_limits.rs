@@ -1,12 +1,14 @@
 //! The limits that a tenant has on its reads: how many run at once, and how long a time range each may read.
 
+use std::time::Instant;
+
 use quorate_api::ApiError;
 use quorate_api::limits::{MAX_CONCURRENT_QUERIES, MAX_QUERY_RANGE};
-use quorate_cluster::View;
+use quorate_cluster::{CurrentView, View};
 use quorate_proto::ErrorCode;
 use quorate_query::ast::{DurationValue, Expr};
 use quorate_query::parse::DurationContext;
-use quorate_runtime::Bound;
+use quorate_runtime::{Bound, FairQueue, Permit};
 use quorate_series::show_duration_ms;
 use quorate_statistics::history::{POINT_MS, WEEK};
 
@@ -14,7 +16,7 @@ use quorate_statistics::history::{POINT_MS, WEEK};
 #[derive(Debug, Clone, Copy)]
 pub struct TenantLimits {
     /// The reads that a node runs at once for the tenant.
-    pub max_running: Bound,
+    max_running: Bound,
     max_range_ms: Option<u64>,
 }
 
@@ -35,17 +37,38 @@ impl TenantLimits {
         }
     }
 
+    /// Waits for a slot of `queue` within the tenant's limit, which may change meanwhile.
+    pub async fn slot(
+        view: &CurrentView,
+        queue: &FairQueue,
+        tenant: &str,
+        deadline: Instant,
+    ) -> Result<Permit, ApiError> {
+        let limit = |view: &View| TenantLimits::of(view, tenant).max_running;
+        let mut known = limit(&*view.known()?);
+        let mut slot = std::pin::pin!(queue.acquire_within(tenant, known, Some(deadline.into())));
+        loop {
+            known = tokio::select! {
+                biased;
+                permit = &mut slot => return Ok(permit?),
+                changed = view.until(move |view| limit(view) != known) => limit(&changed),
+            };
+            queue.set_max_running(tenant, known);
+        }
+    }
+
     /// Refuses a read whose time range is too long. `range_ms` is called only if there is a limit.
     pub fn check_range(&self, range_ms: impl FnOnce() -> i64) -> Result<(), ApiError> {
         let Some(max_ms) = self.max_range_ms else {
             return Ok(());
         };
-        let range_ms = u64::try_from(range_ms()).unwrap_or(0);
+        // Clients round an end up to a whole second, and Tempo's API includes the whole second at which a search ends.
+        let range_ms = u64::try_from(range_ms()).unwrap_or(0) / 1_000 * 1_000;
         if range_ms <= max_ms {
             return Ok(());
         }
         let message = format!(
-            "the request reads a time range of {}, and this tenant's limit is {}={}; ask for a shorter range",
+            "the request reads a time range of {}, and this tenant's limit is {}={}; give a later start or an earlier end",
             show_duration_ms(range_ms),
             MAX_QUERY_RANGE.name,
             show_duration_ms(max_ms)
@@ -120,13 +143,13 @@ mod tests {
     }
 
     #[test]
-    fn a_range_may_be_as_long_as_the_limit() {
+    fn a_range_may_be_as_long_as_the_limit_in_whole_seconds() {
         let limits = TenantLimits {
             max_range_ms: Some(60_000),
             ..TenantLimits::NONE
         };
-        assert_eq!(limits.check_range(|| MINUTE_MS), Ok(()));
-        let error = limits.check_range(|| MINUTE_MS + 1).unwrap_err();
+        assert_eq!(limits.check_range(|| MINUTE_MS + 999), Ok(()));
+        let error = limits.check_range(|| MINUTE_MS + 1_000).unwrap_err();
         assert_eq!(error.code, ErrorCode::QueryLimit);
         assert!(error.message.contains("max_query_range=1m"), "{error}");
         assert_eq!(TenantLimits::NONE.check_range(|| i64::MAX), Ok(()));

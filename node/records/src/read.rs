@@ -101,10 +101,8 @@ impl Reads {
         if let Question::Search(search) = &question {
             limits.check_range(|| past_ms(search.window))?;
         }
-        let slot = self
-            .requests
-            .acquire_within(&caller.tenant, limits.max_running, Some(deadline.into()));
-        let _slot = slot.await?;
+        let _slot =
+            TenantLimits::slot(&self.node.parts.view, &self.requests, &caller.tenant, deadline).await?;
         let Some(placement) = self.placement(is_linearizable, deadline).await? else {
             return Ok(Vec::new());
         };
@@ -236,11 +234,10 @@ impl Reads {
     }
 }
 
-/// The length of the part of a window that has passed: a search without an end asks for everything until now. It is
-/// rounded down to seconds, because Tempo's API includes the whole second at which a search ends.
+/// The length of the part of a window that has passed: a search without an end asks for everything until now.
 fn past_ms(window: Window) -> i64 {
     let [start_ms, end_ms] = [window.start_ns, window.end_ns].map(|ns| (ns / 1_000_000) as i64);
-    (end_ms.min(SystemClock.now_ms()) - start_ms) / 1_000 * 1_000
+    end_ms.min(SystemClock.now_ms()) - start_ms
 }
 
 /// The distinct entries of all lists.

@@ -1,6 +1,8 @@
 //! Every route, by every kind of credential.
 
+use futures_util::FutureExt as _;
 use quorate_access::{NewSecret, Tokens};
+use quorate_api::parsing::QUEUE;
 
 use super::*;
 
@@ -340,4 +342,27 @@ fn the_page_is_not_answered_with_a_dialogue_of_the_browser() {
         (refused.status, refused.header("www-authenticate")),
         (401, "Bearer")
     );
+}
+
+#[test]
+fn a_sender_that_floods_the_parser_is_refused_while_others_are_served() {
+    let server = server();
+    let mut tokens = Tokens::new();
+    let [busy, calm] = ["read@busy", "read@calm"].map(|scope| token(&mut tokens, scope, NOW_MS + 1));
+    server.access.set_tokens(tokens);
+    let mut flood = Vec::new();
+    loop {
+        let mut request = Box::pin(QUEUE.acquire("sender token read@busy", None));
+        match request.as_mut().now_or_never() {
+            Some(Err(_)) => break,
+            permit => flood.push((request, permit)),
+        }
+    }
+    let route = (
+        "GET",
+        "/api/v1/format_query?query=a%7Bb%3D~%22c%22%7D",
+        Needs::Login,
+    );
+    let statuses = [busy, calm].map(|token| server.status(route, Some(&format!("Bearer {token}"))));
+    assert_eq!(statuses, [503, 200]);
 }

@@ -181,15 +181,16 @@ impl Queries {
     async fn slot(&self, tenant: &str, deadline: Instant) -> Result<QuerySlot, ApiError> {
         let _waiting = self.activity.wait();
         let queues = self.reader.queues();
-        let queue = if self.is_internal {
-            &queues.internal_queries
-        } else {
-            &queues.queries
+        let permit = async {
+            if self.is_internal {
+                return Ok(queues
+                    .internal_queries
+                    .acquire(tenant, Some(deadline.into()))
+                    .await?);
+            }
+            TenantLimits::slot(self.reader.views(), &queues.queries, tenant, deadline).await
         };
-        let max_running = self.tenant_limits(tenant)?.max_running;
-        let permit = queue
-            .acquire_within(tenant, max_running, Some(deadline.into()))
-            .instrument(info_span!(target: OWN_SPANS, "wait for a slot"));
+        let permit = permit.instrument(info_span!(target: OWN_SPANS, "wait for a slot"));
         Ok(self.activity.begin(permit.await?))
     }
 

@@ -45,7 +45,7 @@ impl FairQueue {
     }
 
     /// Like [`acquire`](Self::acquire), for a tenant that has a limit of its own on its running requests. The limit
-    /// of a tenant's latest request applies to all that wait, so a change needs no other notice.
+    /// of a tenant's latest request applies to all that wait.
     pub async fn acquire_within(
         &self,
         tenant: &str,
@@ -70,6 +70,11 @@ impl FairQueue {
             return Err(error);
         }
         Ok(permit)
+    }
+
+    /// Changes the limit for the requests of a tenant that wait already.
+    pub fn set_max_running(&self, tenant: &str, max_running: Bound) {
+        self.0.lock().set_max_running(tenant, max_running);
     }
 
     /// The current numbers, for metrics.

@@ -92,10 +92,9 @@ impl State {
         max_running: Bound,
         start: oneshot::Sender<()>,
     ) -> Result<(Arc<str>, u64), QueueError> {
-        let max_running = std::cmp::min_by_key(max_running, self.options.max_running_per_tenant, |b| b.max);
         let (mut tenant, id) = (self.take(tenant), self.next_tick());
         let name = tenant.name.clone();
-        tenant.max_running = max_running;
+        tenant.max_running = self.within_options(max_running);
         tenant.waiting.insert(id, start);
         self.put(tenant);
         self.dispatch();
@@ -106,6 +105,19 @@ impl State {
             return Err(QueueError::Full(self.options.requests, max_waiting));
         }
         Ok((name, id))
+    }
+
+    pub(super) fn set_max_running(&mut self, tenant: &str, max_running: Bound) {
+        let mut tenant = self.take(tenant);
+        tenant.max_running = self.within_options(max_running);
+        self.put(tenant);
+        self.dispatch();
+    }
+
+    fn within_options(&self, max_running: Bound) -> Bound {
+        std::cmp::min_by_key(max_running, self.options.max_running_per_tenant, |bound| {
+            bound.max
+        })
     }
 
     /// Removes a request, whether it runs or waits.
