@@ -45,14 +45,26 @@ impl<R: AsyncRuntime> Group<R> {
     /// sees everything that was acknowledged, or that a reader of any replica saw, before this call. Confirmed by a
     /// majority of the voters; asked of the leader if this replica is not it. Concurrent callers share one round.
     pub async fn read_index(&self, timeout: Duration) -> Result<u64, ReadError> {
-        let asked = self.inner.reads.join(|| {
-            let group = self.clone();
-            async move { group.ask_read_index(timeout).await }
-        });
-        match R::timeout(timeout, asked).await {
-            Ok(answer) => answer,
-            Err(_) => Err(ReadError::NoQuorum(timeout)),
-        }
+        let ask = |group: Self| async move { group.ask_read_index(timeout).await };
+        self.in_rounds(timeout, ask).await
+    }
+
+    /// Joins the next round, and another one if that has run out of the shorter time of the caller that made it.
+    async fn in_rounds<F>(&self, timeout: Duration, ask: impl Fn(Self) -> F + Send + Sync) -> Answer
+    where
+        F: Future<Output = Answer> + Send + 'static,
+    {
+        let rounds = async {
+            loop {
+                match self.inner.reads.join(|| ask(self.clone())).await {
+                    Err(
+                        ReadError::NoQuorum(waited) | ReadError::Unreachable(NetworkError::Timeout(waited)),
+                    ) if waited < timeout => {}
+                    answer => return answer,
+                }
+            }
+        };
+        (R::timeout(timeout, rounds).await).unwrap_or(Err(ReadError::NoQuorum(timeout)))
     }
 
     async fn ask_read_index(&self, timeout: Duration) -> Answer {
@@ -125,17 +137,14 @@ impl<R: AsyncRuntime> Group<R> {
             return frame::encode(&frame::ReadAnswer::Index(index)).map_err(refused);
         }
         let timeout = Duration::from_millis(millis.min(60_000));
-        let asked = self.inner.reads.join(|| {
-            let group = self.clone();
-            async move { group.local_read_index(timeout).await }
-        });
-        let answer = match R::timeout(timeout, asked).await {
-            Ok(Ok(index)) => frame::ReadAnswer::Index(index),
-            Ok(Err(ReadError::NotLeader { leader })) => frame::ReadAnswer::NotLeader(leader),
-            Ok(Err(ReadError::QuorumLost(age))) => frame::ReadAnswer::QuorumLost(age.as_millis() as u64),
-            Ok(Err(ReadError::Stalled)) => frame::ReadAnswer::Stalled,
-            Ok(Err(ReadError::Stopped(reason))) => return Err(NetworkError::Refused(reason)),
-            Ok(Err(_)) | Err(_) => frame::ReadAnswer::NoQuorum,
+        let ask = |group: Self| async move { group.local_read_index(timeout).await };
+        let answer = match self.in_rounds(timeout, ask).await {
+            Ok(index) => frame::ReadAnswer::Index(index),
+            Err(ReadError::NotLeader { leader }) => frame::ReadAnswer::NotLeader(leader),
+            Err(ReadError::QuorumLost(age)) => frame::ReadAnswer::QuorumLost(age.as_millis() as u64),
+            Err(ReadError::Stalled) => frame::ReadAnswer::Stalled,
+            Err(ReadError::Stopped(reason)) => return Err(NetworkError::Refused(reason)),
+            Err(_) => frame::ReadAnswer::NoQuorum,
         };
         frame::encode(&answer).map_err(refused)
     }

@@ -313,7 +313,7 @@ impl<R: AsyncRuntime> NetSnapshot<C<R>> for Peer<R> {
         else {
             return Err(Unreachable::from_string("the local snapshot has no content to send").into());
         };
-        self.matching = Matching::Sent;
+        self.peers.flags.snapshots_sent.fetch_add(1, Relaxed);
         let at = position(last);
         let header = SnapshotHeader {
             vote: frame::to_stored(&vote),

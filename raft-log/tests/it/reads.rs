@@ -1,5 +1,7 @@
 //! Up to where to read: what a leader answers, and who has to confirm it.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use quorate_raft_log::{GroupStatus, LastVote};
 
@@ -171,5 +173,22 @@ async fn a_learner_confirms_no_read() {
         Some(index)
     );
     assert_eq!(group.read_index_with(&follows(204)), None);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_keeps_its_time_when_it_shares_a_round_with_one_that_has_less() {
+    let (cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
+    let committed = cluster.commit("first").await;
+    let group = cluster.group(leader);
+    cluster.hub.lose(&[LAST_VOTE]);
+    let read = |millis| group.read_index(Duration::from_millis(millis));
+    // The first read keeps the next round open. The second makes that round, and the others join it.
+    let heal = async {
+        assert!(read(500).await.is_err());
+        cluster.hub.lose(&[]);
+    };
+    let (.., patient, ()) = tokio::join!(biased; read(50), read(50), group.read_index(LIMIT), heal);
+    assert!(patient.unwrap() >= committed);
     cluster.shutdown().await;
 }

@@ -60,6 +60,8 @@ struct Rival {
     rating: Rating,
     start_count: Option<u64>,
     hold_down: HoldDown,
+    /// The same for its distance alone, because a narrow link may be long only while the node leads.
+    nearness: HoldDown,
     /// Whether it has been as good as this node for long enough.
     is_steady: bool,
     better_since: Option<Duration>,
@@ -122,7 +124,7 @@ impl LeaderChoice {
             let start_count = connectivity.start_count(node);
             if std::mem::replace(&mut rival.start_count, start_count) != start_count {
                 // A restart is no sign of a link that flaps.
-                rival.hold_down = HoldDown::default();
+                (rival.hold_down, rival.nearness) = Default::default();
             }
             rival.rating = connectivity.rating(node, nodes, now);
             rival.note_black_hole(may_lead(node) && connectivity.loses_probes(node, now), now);
@@ -136,13 +138,14 @@ impl LeaderChoice {
             let better_for = now.saturating_sub(rival.better_since.unwrap_or(now));
             rival.has_more_cut_links = rival.rating.cut_links > own.cut_links;
             let has_just_recovered = rival.has_just_recovered(&own, now);
+            let stays_near = rival.nearness.observe(!rival.rating.is_too_far, now);
             let is_trusted = |drawback| match drawback {
                 Drawback::BlackHole | Drawback::CutOff => true,
                 // A release that reports no links would give the groups back at once.
                 _ if start_count.is_none() => false,
-                // Work is left undone meanwhile, so earlier faults of the rival don't count.
+                // Work is left undone meanwhile, so earlier broken links of the rival don't count.
                 Drawback::TooFar => rival.rating.round_trip.is_some(),
-                Drawback::FailingSources => !has_just_recovered,
+                Drawback::FailingSources => stays_near && !has_just_recovered,
                 // Relays keep the group working, and two nodes may be blamed in turn for a narrow link to a third.
                 Drawback::BrokenLinks => rival.is_steady,
                 Drawback::SlowLinks => rival.hold_down.has_worked_lately(now),
@@ -166,6 +169,11 @@ impl LeaderChoice {
             .is_some_and(|rival| rival.has_more_cut_links)
     }
 
+    /// Whether `node` gets this node's heartbeats, and nothing larger.
+    pub fn is_in_black_hole(&self, node: u64) -> bool {
+        self.rivals.get(&node).is_some_and(|rival| rival.is_in_black_hole)
+    }
+
     /// Of these nodes, those that no other of them is clearly better than.
     pub fn best_of(&self, nodes: &[u64]) -> Vec<u64> {
         let rating = |node: &u64| self.rivals.get(node).map(|rival| &rival.rating);
@@ -182,7 +190,7 @@ impl LeaderChoice {
     /// Where a group that this node leads should go, if anywhere.
     pub fn choose(&self, group: &Candidates<'_>) -> Option<Handover> {
         // No reports arrive then, but a majority of others is the only one that can commit.
-        let is_beyond = |node: &&u64| self.rivals.get(node).is_some_and(|rival| rival.is_in_black_hole);
+        let is_beyond = |node: &&u64| self.is_in_black_hole(**node);
         let beyond: Vec<u64> = group.voters.iter().filter(is_beyond).copied().collect();
         if beyond.len() * 2 > group.voters.len() {
             let node = beyond[group.group as usize % beyond.len()];

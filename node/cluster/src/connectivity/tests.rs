@@ -420,3 +420,18 @@ fn a_leader_whose_heartbeats_arrive_gives_way_only_if_no_probe_does() {
     assert_eq!(cluster.seconds_until(|now| now.handover(1, 1) == gives_way), 6);
     assert_eq!(cluster.handover(2, 1), None);
 }
+
+#[test]
+fn the_only_node_with_a_source_waits_longer_each_time_that_it_was_too_far() {
+    let mut cluster = Cluster::new(3);
+    cluster.table(2).set_failing_sources("kafka", 1);
+    cluster.table(3).set_failing_sources("kafka", 1);
+    let waits = [(); 3].map(|()| {
+        cluster.set_all(1, Some(ms(400)));
+        cluster.run(20);
+        assert_eq!(cluster.handover(2, 2), None);
+        cluster.links.clear();
+        cluster.seconds_until(|now| now.handover(2, 2).is_some())
+    });
+    assert_eq!(waits, [6, 11, 21]);
+}

@@ -122,9 +122,11 @@ impl Handovers {
     /// A leader behind a narrow link may take entries faster than it can send them, so no follower would ever catch up.
     async fn give_way(&self, replica: &Replica, to: ReplicaId, drawback: Drawback) {
         let is_lagging = matches!(transfer(replica, to).await, Err(TransferError::Lagging { .. }));
+        // The longest log is likely to be on this side of a black hole.
+        let is_better = |node| drawback != Drawback::BlackHole || self.choice.lock().is_in_black_hole(node);
         if is_lagging
             && drawback != Drawback::FailingSources
-            && let Some(to) = self.any_other(&replica.group().status())
+            && let Some(to) = self.best_among(&replica.group().status(), is_better)
             && let Err(error) = replica.step_down(to).await
         {
             tracing::debug!(group = replica.id(), to, %error, "stepping down failed");
@@ -134,11 +136,16 @@ impl Handovers {
     /// The voter with the longest log among those whose nodes can lead. One that is damaged, is leaving or has worse
     /// links is the last choice.
     fn any_other(&self, status: &GroupStatus) -> Option<ReplicaId> {
+        self.best_among(status, |_| true)
+    }
+
+    fn best_among(&self, status: &GroupStatus, is_allowed: impl Fn(u64) -> bool) -> Option<ReplicaId> {
         let view = self.view.get().filter(|_| status.role == Role::Leader)?;
         let info = view.groups.get(&status.group)?;
         let able = |replica: &ReplicaId| {
             let node = info.node_of(*replica)?;
-            (node != self.peers.own() && self.peers.may_lead(node)).then_some((*replica, node))
+            (node != self.peers.own() && self.peers.may_lead(node) && is_allowed(node))
+                .then_some((*replica, node))
         };
         let voters: Vec<(ReplicaId, u64)> = status.voters.iter().flatten().filter_map(able).collect();
         let nodes: Vec<u64> = voters.iter().map(|(_, node)| *node).collect();

@@ -30,8 +30,8 @@ const UNREACHABLE_AFTER: Duration = Duration::from_millis(3_500);
 /// Metadata has a budget of its own, so that a node which is busy with writes doesn't take the brokers for unreachable.
 const MAX_METADATA_BYTES: u64 = 64 << 20;
 
-/// The positions of the topics whose messages a broker has refused this node, although it may describe them. A topic stays
-/// here until a broker allows it, also while the node owns none of its partitions.
+/// The positions of the topics that a broker has refused this node. A topic stays here until a broker allows a fetch, also
+/// while the node owns none of its partitions. Other topics get no such fetches, because a quota would delay the metadata.
 pub(crate) type DeniedTopics = watch::Sender<BTreeSet<usize>>;
 
 /// What the task of a broker reports.
@@ -241,7 +241,13 @@ impl Poller {
         let mut connection = connect(&self.address, config, &self.budget).await?;
         loop {
             for (position, topic) in config.topics.0.iter().enumerate() {
-                match connection.layout(&topic.name).await {
+                let layout = connection.layout(&topic.name).await;
+                if layout.as_ref().err().and_then(BrokerError::of)
+                    == Some(BrokerError::TOPIC_AUTHORIZATION_FAILED)
+                {
+                    self.denied.send_if_modified(|denied| denied.insert(position));
+                }
+                match layout {
                     Err(error) if BrokerError::of(&error).is_none() => return Err(error),
                     layout => self.send(Event::Metadata(position, layout)).await,
                 }
