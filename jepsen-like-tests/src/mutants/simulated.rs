@@ -65,7 +65,7 @@ const SIMULATED: [Simulated; 30] = [
         &["crashed", "lost", "diverged", "wrong_outcome"],
     ),
     bug("no_vote_guard", &["stale_linearizable", "went_back"]),
-    bug("old_answer_confirms", &["stale_linearizable"]),
+    bug("old_answer_confirms", &["stale_linearizable", "went_back"]),
     bug("purge_beyond_snapshot", &["purged_too_far"]),
     // RFT-17: node heartbeats go on for a leader that has offered its leadership, and so appends nothing any more.
     bug("quiescent_after_offer", &["slow_failover", "not_live"]),
