@@ -67,7 +67,7 @@ impl Matching {
             return Some(Ok(Some(last)));
         }
         // Another leader may have overwritten this log between the request's making and the comparison with the member's.
-        if request.entries.iter().any(|entry| entry.log_id == end) {
+        if request.entries.iter().any(|entry| entry.log_id == end) || mutant!("foreign_tail_matches") {
             request.entries.retain(|entry| entry.log_id.index > end.index);
             request.prev_log_id = Some(end);
         }
