@@ -2,6 +2,8 @@
 
 use std::sync::atomic::Ordering::SeqCst;
 
+use futures_util::future::join_all;
+
 use crate::support::Cluster;
 use crate::support::cluster::LIMIT;
 use crate::support::network::Node;
@@ -42,14 +44,17 @@ async fn a_new_leader_sends_no_entries_that_its_followers_have() {
 async fn a_follower_whose_last_entries_are_not_the_leaders_loses_them() {
     let (cluster, leader) = with_long_log().await;
     let (deposed, others) = (cluster.group(leader), cluster.others(leader));
-    cluster.hub.isolate(leader);
-    let lost = (0..40).map(|_| deposed.propose("lost".into()));
-    assert!(
-        futures_util::future::join_all(lost)
-            .await
-            .iter()
-            .all(Result::is_err)
-    );
+    // Heartbeats go on, because a leader appends nothing without its lease.
+    cluster.hub.stall_bulk(true);
+    let end = deposed.status().committed.map(|at| at.index + 40);
+    let lost = join_all((0..50).map(|_| deposed.propose("lost".into())));
+    let depose = async {
+        let appended = deposed.wait_for("a tail", LIMIT, |status| status.last_log >= end);
+        appended.await.unwrap();
+        cluster.hub.isolate(leader);
+        cluster.hub.stall_bulk(false);
+    };
+    assert!(tokio::join!(lost, depose).0.iter().all(Result::is_err));
     for _ in 0..100 {
         cluster.commit_among(&others, "kept").await;
     }
