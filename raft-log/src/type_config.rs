@@ -11,6 +11,7 @@ use openraft::raft::responder::Responder;
 use openraft::type_config::TypeConfigExt;
 use openraft::vote::RaftLeaderId;
 use openraft::{AsyncRuntime, OptionalSend, RaftTypeConfig};
+use rand::Rng as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -21,6 +22,11 @@ use crate::position::{LogPosition, ReplicaId};
 /// Terms have one leader each (openraft's `leader_id_std`), so that an entry is identified by
 /// (term, index) alone, which is what the log's keys and [`LogPosition`] hold.
 pub(crate) struct TypeConfig<R>(PhantomData<fn() -> R>);
+
+/// A number from 0 to 1. The runtime's randomness keeps a simulation repeatable.
+pub(crate) fn random_fraction<R: AsyncRuntime>() -> f64 {
+    f64::from(R::thread_rng().next_u32()) / f64::from(u32::MAX)
+}
 
 pub(crate) type LeaderId = openraft::vote::leader_id_std::LeaderId<u64, ReplicaId>;
 pub(crate) type Vote = openraft::impls::Vote<LeaderId>;

@@ -55,7 +55,7 @@ struct Arguments {
     /// Don't make a failing run smaller.
     #[arg(long)]
     no_shrink: bool,
-    /// Check availability on a network that half works. Seeds below 18 are named cases, those below 402 all cuts of three
+    /// Check availability on a network that half works. Seeds below 19 are named cases, those below 403 all cuts of three
     /// nodes, and the others random cuts of five.
     #[arg(long, conflicts_with_all = ["faults", "clients", "for_ms"])]
     network: bool,

@@ -32,7 +32,7 @@ pub enum Trouble {
     Distant(Duration),
     /// The leader's links carry 1 Mbit/s, and it is sent more than that.
     Narrow,
-    /// The leader's links drop large packets, and carry its heartbeats.
+    /// The leader's links drop large packets, and carry its heartbeats. With five nodes, its link to the last one works.
     BlackHole,
     /// The link between the leader and a follower is lost and back, for this long each.
     Flapping(Duration),
@@ -95,6 +95,7 @@ fn named() -> Vec<Case> {
         (3, Trouble::RegionsWithBursts, Elections),
         (3, Trouble::BlackHole, Relays),
         (3, Trouble::RegionsWithFailovers, Elections),
+        (5, Trouble::BlackHole, Handovers),
     ];
     let case = |(nodes, trouble, remedies)| Case {
         nodes,
@@ -106,7 +107,7 @@ fn named() -> Vec<Case> {
 
 impl Case {
     /// The named cases come first.
-    pub const NAMED: u64 = 18;
+    pub const NAMED: u64 = 19;
     /// Then come all 64 ways to cut the links of three nodes, as lost packets and as refused dials, with each remedy.
     /// Higher numbers are random cuts of five nodes.
     pub const ALL_OF_THREE: u64 = Self::NAMED + 64 * 2 * 3;
@@ -146,7 +147,7 @@ impl Case {
         let cut = match &self.trouble {
             Trouble::Lost(links) | Trouble::Refused(links) => links.clone(),
             Trouble::Distant(_) | Trouble::Narrow | Trouble::BlackHole | Trouble::ClosedPort => {
-                vec![(FIRST_LEADER, 2), (FIRST_LEADER, 3)]
+                (2..=self.nodes).map(|node| (FIRST_LEADER, node)).collect()
             }
             // No majority lasts, and each failover has a check of its own.
             Trouble::RegionsWithFailovers => links_of(self.nodes),

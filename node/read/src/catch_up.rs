@@ -19,12 +19,12 @@ pub(crate) struct CatchUp(Mutex<Option<Instant>>);
 impl CatchUp {
     /// How long to wait for a replica. One that `is_cut_off` from its group gets no entries. A read of another replica
     /// costs a `round_trip`, which is also how far a replica is behind a distant leader.
-    pub(crate) fn timeout(&self, is_cut_off: bool, round_trip: Duration) -> Duration {
+    pub(crate) fn timeout(&self, is_cut_off: bool, round_trip: impl FnOnce() -> Duration) -> Duration {
         let has_failed = self.0.lock().is_some_and(|at| at.elapsed() < SHORT_FOR);
         if is_cut_off {
             SHORT_TIMEOUT
         } else if has_failed {
-            SHORT_TIMEOUT + round_trip.min(TIMEOUT / 2)
+            SHORT_TIMEOUT + round_trip().min(TIMEOUT / 2)
         } else {
             TIMEOUT
         }
@@ -45,24 +45,24 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_query_waits_long_for_one_shard_at_most() {
         let catch_up = CatchUp::default();
-        assert_eq!(catch_up.timeout(true, Duration::ZERO), SHORT_TIMEOUT);
+        assert_eq!(catch_up.timeout(true, Duration::default), SHORT_TIMEOUT);
         let began = Instant::now();
         for _ in 0..128 {
-            let timeout = catch_up.timeout(false, Duration::ZERO);
+            let timeout = catch_up.timeout(false, Duration::default);
             tokio::time::advance(timeout).await;
             catch_up.timed_out(timeout);
         }
         assert_eq!(began.elapsed(), TIMEOUT + 127 * SHORT_TIMEOUT);
         tokio::time::advance(SHORT_FOR - 127 * SHORT_TIMEOUT).await;
-        assert_eq!(catch_up.timeout(false, Duration::ZERO), TIMEOUT);
+        assert_eq!(catch_up.timeout(false, Duration::default), TIMEOUT);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_distant_node_waits_for_its_replica_as_long_as_another_one_would_take() {
         let (catch_up, round_trip) = (CatchUp::default(), Duration::from_millis(400));
         catch_up.timed_out(TIMEOUT);
-        assert_eq!(catch_up.timeout(false, round_trip), round_trip + SHORT_TIMEOUT);
-        assert_eq!(catch_up.timeout(true, round_trip), SHORT_TIMEOUT);
-        assert!(catch_up.timeout(false, 10 * round_trip) < TIMEOUT);
+        assert_eq!(catch_up.timeout(false, || round_trip), round_trip + SHORT_TIMEOUT);
+        assert_eq!(catch_up.timeout(true, || round_trip), SHORT_TIMEOUT);
+        assert!(catch_up.timeout(false, || 10 * round_trip) < TIMEOUT);
     }
 }

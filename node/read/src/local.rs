@@ -50,12 +50,15 @@ pub(super) async fn fresh_enough(
             Ok(())
         }
         Level::Linearizable => {
-            let round_trips = peers
-                .others()
-                .into_iter()
-                .filter_map(|node| peers.round_trip(node));
+            let round_trip = || {
+                let others = peers.others().into_iter();
+                others
+                    .filter_map(|node| peers.round_trip(node))
+                    .min()
+                    .unwrap_or_default()
+            };
             let is_cut_off = replica.group().quorum_lost().is_some();
-            let wait = (freshness.catch_up).timeout(is_cut_off, round_trips.min().unwrap_or_default());
+            let wait = freshness.catch_up.timeout(is_cut_off, round_trip);
             let waited = replica
                 .group()
                 .wait_applied(min_applied, wait.min(remaining))

@@ -414,17 +414,11 @@ impl Reader {
         session: &Session,
         shard: u32,
     ) -> Result<(Arc<ShardReplica>, Level), ApiError> {
-        let replica = self.open_replica(shard)?;
+        session.remaining()?;
         let (level, min_applied) = (session.level_of(shard), session.min_applied(shard));
-        local::fresh_enough(
-            &replica,
-            &self.freshness,
-            &self.peers,
-            level,
-            min_applied,
-            session.remaining()?,
-        )
-        .await?;
+        let replica = self
+            .fresh_replica(shard, level, min_applied, session.deadline)
+            .await?;
         Ok((replica, level))
     }
 

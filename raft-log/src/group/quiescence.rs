@@ -31,7 +31,7 @@ use crate::confirmations::Source;
 use crate::log::StoredVote;
 use crate::net::frame::{self, GroupHeartbeat};
 use crate::position::LogPosition;
-use crate::type_config::{TypeConfig, log_id, position};
+use crate::type_config::{TypeConfig, log_id, position, random_fraction};
 
 type Metrics<R> = RaftMetrics<TypeConfig<R>>;
 
@@ -196,7 +196,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
             .filter(|voter| Some(**voter) != status.leader);
         let longest = rivals.map(|voter| self.peers.allowance(*voter)).max();
         match longest.filter(|time| !time.is_zero() && !mutant!("campaigns_collide")) {
-            Some(longest) => longest.mul_f64(f64::from(R::thread_rng().next_u32()) / f64::from(u32::MAX)),
+            Some(longest) => longest.mul_f64(random_fraction::<R>()),
             None => Duration::ZERO,
         }
     }

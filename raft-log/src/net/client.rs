@@ -20,7 +20,6 @@ use openraft::raft::{
 };
 use openraft::{AsyncRuntime, Instant, OptionalSend, RaftNetworkFactory, Snapshot};
 use parking_lot::Mutex;
-use rand::Rng;
 use tokio::sync::Notify;
 
 use super::commits::{COMMIT_WAIT, paced};
@@ -34,7 +33,7 @@ use super::{NetworkError, Target};
 use crate::machine::SnapshotBody;
 use crate::membership;
 use crate::position::ReplicaId;
-use crate::type_config::{CommittedLeaderId, TypeConfig, Vote, log_id, position};
+use crate::type_config::{CommittedLeaderId, TypeConfig, Vote, log_id, position, random_fraction};
 
 type C<R> = TypeConfig<R>;
 type Snap = Snapshot<CommittedLeaderId, ReplicaId, (), SnapshotBody>;
@@ -135,9 +134,7 @@ impl<R: AsyncRuntime> Peer<R> {
 
 impl<R: AsyncRuntime> NetBackoff<C<R>> for Peer<R> {
     fn backoff(&self) -> Option<Backoff> {
-        // The runtime's randomness keeps a simulation repeatable.
-        let mut random = R::thread_rng();
-        let jitter = [(); 8].map(|()| f64::from(random.next_u32()) / f64::from(u32::MAX));
+        let jitter = [(); 8].map(|()| random_fraction::<R>());
         let pauses = (1..).zip(jitter.into_iter().cycle());
         let pauses = pauses.map(|(failures, jitter)| RECONNECT.pause(failures, jitter));
         Some(Backoff::new(pauses))

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_cluster::connectivity::{
-    Candidates, Connectivity, Drawback, Handover, LeaderChoice, PING_TIMEOUT, Prober, SUSPECT_AFTER,
-    check_link,
+    Candidates, Connectivity, Handover, LeaderChoice, PING_TIMEOUT, Prober, SUSPECT_AFTER, check_link,
 };
 use quorate_raft_log::{AsyncRuntime, Group, Role, TransferError};
 
@@ -193,11 +192,16 @@ impl Agent {
             let transferred = group.transfer_leader(to, TRANSFER_TIMEOUT).await;
             if let (Err(TransferError::Lagging { .. }), Handover::GiveWay(_, drawback)) =
                 (&transferred, handover)
-                && drawback != Drawback::FailingSources
                 && let Some((to, _)) = group
                     .status()
                     .matched
                     .into_iter()
+                    .filter(|(replica, _)| {
+                        let is_on =
+                            |node: &&u64| self.world.with_slot(**node, |slot| slot.replica) == *replica;
+                        let node = nodes.iter().find(is_on);
+                        node.is_some_and(|node| choice.may_step_down_for(*node, drawback))
+                    })
                     .max_by_key(|(_, matched)| *matched)
             {
                 let stepped = group.step_down(to, TRANSFER_TIMEOUT / 2).await;

@@ -27,13 +27,14 @@ pub trait Prober: Sync {
 pub async fn check_link(prober: &impl Prober, node: u64, uses_relays: bool) -> bool {
     let began = prober.now();
     let succeeded = prober.ping(node, None).await;
-    let (relay_before, mut is_down, candidates) = prober.with_link(node, |links| {
+    let (relay_before, mut is_down) = prober.with_link(node, |links| {
         let (relay, now) = (links.relay(node), prober.now());
         links.dialled(node, succeeded, began, now);
-        (relay, links.is_down(node), links.relay_candidates(node, now))
+        (relay, links.is_down(node))
     });
     let mut relay = None;
     if is_down && uses_relays {
+        let candidates = prober.with_link(node, |links| links.relay_candidates(node, prober.now()));
         // Traffic goes to a relay only after a request has got through it.
         for via in candidates.into_iter().take(MAX_RELAYS_TRIED) {
             if prober.ping(node, Some(via)).await {

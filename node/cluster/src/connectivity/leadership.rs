@@ -14,12 +14,14 @@ use super::table::Connectivity;
 fn min_lead_time(drawback: Drawback) -> Duration {
     match drawback {
         Drawback::CutOff => Duration::ZERO,
-        Drawback::BlackHole => Duration::from_millis(1_900),
+        Drawback::BlackHole => BLACK_HOLE_AFTER,
         Drawback::TooFar | Drawback::SlowLinks => Duration::from_millis(900),
         Drawback::FailingSources | Drawback::BrokenLinks => Duration::from_millis(2_900),
     }
 }
 
+/// How long a node has to get nothing but heartbeats.
+const BLACK_HOLE_AFTER: Duration = Duration::from_millis(1_900);
 /// A source that has failed for two nodes alike for this long is down for all.
 const OUTAGE_AFTER: Duration = Duration::from_secs(5);
 /// After such an outage, nodes back off for different times, of up to 30 s.
@@ -68,18 +70,20 @@ struct Rival {
     /// Why this node should give way to it now.
     outdoes_by: Option<Drawback>,
     has_more_cut_links: bool,
-    /// Since when it responds to Raft, but to no probe.
-    in_black_hole_since: Option<Duration>,
-    is_in_black_hole: bool,
+    /// When it was first and last seen to respond to Raft, but to no probe.
+    in_black_hole: Option<(Duration, Duration)>,
     shared_failure: Option<SharedFailure>,
 }
 
 impl Rival {
     fn note_black_hole(&mut self, gets_only_heartbeats: bool, now: Duration) {
-        self.in_black_hole_since = gets_only_heartbeats.then(|| self.in_black_hole_since.unwrap_or(now));
-        let lasts = |since| now.saturating_sub(since) >= min_lead_time(Drawback::BlackHole);
-        self.is_in_black_hole =
-            self.in_black_hole_since.is_some_and(lasts) && !mutant!("leader_stays_in_black_hole");
+        let since = self.in_black_hole.map_or(now, |(since, _)| since);
+        self.in_black_hole = gets_only_heartbeats.then_some((since, now));
+    }
+
+    fn is_in_black_hole(&self) -> bool {
+        let lasts = |(since, now): (Duration, Duration)| now.saturating_sub(since) >= BLACK_HOLE_AFTER;
+        self.in_black_hole.is_some_and(lasts) && !mutant!("leader_stays_in_black_hole")
     }
 
     /// Whether it has only recovered sooner than this node from an outage that both had.
@@ -159,7 +163,7 @@ impl LeaderChoice {
     pub fn is_outdone(&self) -> bool {
         self.rivals
             .values()
-            .any(|rival| rival.outdoes_by.is_some() || rival.is_in_black_hole)
+            .any(|rival| rival.outdoes_by.is_some() || rival.is_in_black_hole())
     }
 
     /// Whether `node` would give a group back at once, because more nodes are cut off from it than from this one.
@@ -170,8 +174,18 @@ impl LeaderChoice {
     }
 
     /// Whether `node` gets this node's heartbeats, and nothing larger.
-    pub fn is_in_black_hole(&self, node: u64) -> bool {
-        self.rivals.get(&node).is_some_and(|rival| rival.is_in_black_hole)
+    fn is_in_black_hole(&self, node: u64) -> bool {
+        self.rivals.get(&node).is_some_and(Rival::is_in_black_hole)
+    }
+
+    /// Whether a leader with this drawback may step down for `node`, after a transfer has failed because no follower
+    /// catches up. The longest log is likely to be on the leader's side of a black hole, where it is of no use.
+    pub fn may_step_down_for(&self, node: u64, drawback: Drawback) -> bool {
+        match drawback {
+            Drawback::FailingSources => false,
+            Drawback::BlackHole => self.is_in_black_hole(node),
+            _ => true,
+        }
     }
 
     /// Of these nodes, those that no other of them is clearly better than.

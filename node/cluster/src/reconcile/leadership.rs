@@ -64,7 +64,7 @@ impl Handovers {
                     info.node_of(other)
                         .is_some_and(|node| !self.choice.lock().would_give_back(node))
                 };
-                let other = self.any_other(&replica.group().status());
+                let other = self.best_among(&replica.group().status(), |_| true);
                 others.extend(
                     other
                         .filter(|other| !is_damaged(*other) && keeps_it(*other))
@@ -122,10 +122,8 @@ impl Handovers {
     /// A leader behind a narrow link may take entries faster than it can send them, so no follower would ever catch up.
     async fn give_way(&self, replica: &Replica, to: ReplicaId, drawback: Drawback) {
         let is_lagging = matches!(transfer(replica, to).await, Err(TransferError::Lagging { .. }));
-        // The longest log is likely to be on this side of a black hole.
-        let is_better = |node| drawback != Drawback::BlackHole || self.choice.lock().is_in_black_hole(node);
+        let is_better = |node| self.choice.lock().may_step_down_for(node, drawback);
         if is_lagging
-            && drawback != Drawback::FailingSources
             && let Some(to) = self.best_among(&replica.group().status(), is_better)
             && let Err(error) = replica.step_down(to).await
         {
@@ -133,12 +131,8 @@ impl Handovers {
         }
     }
 
-    /// The voter with the longest log among those whose nodes can lead. One that is damaged, is leaving or has worse
+    /// The voter with the longest log among those whose nodes can lead and are allowed. One that is damaged, is leaving or has worse
     /// links is the last choice.
-    fn any_other(&self, status: &GroupStatus) -> Option<ReplicaId> {
-        self.best_among(status, |_| true)
-    }
-
     fn best_among(&self, status: &GroupStatus, is_allowed: impl Fn(u64) -> bool) -> Option<ReplicaId> {
         let view = self.view.get().filter(|_| status.role == Role::Leader)?;
         let info = view.groups.get(&status.group)?;
@@ -167,7 +161,7 @@ impl Handovers {
     pub(super) async fn hand_over(&self) {
         let all = self.replicas.with_successors();
         let transfers = all.iter().map(|replica| async move {
-            if let Some(to) = self.any_other(&replica.group().status()) {
+            if let Some(to) = self.best_among(&replica.group().status(), |_| true) {
                 // The caller tries again, or stops and lets the others elect.
                 let _ = transfer(replica, to).await;
             }

@@ -30,7 +30,7 @@ pub fn start(context: &Context) {
         config: config.clone(),
         naming: config.naming(),
         topics: watch::Sender::new(vec![Topic::default(); config.kafka.topics.0.len()]),
-        denied: watch::Sender::default(),
+        denied: Arc::default(),
         documents: context.documents.clone(),
         write: context.write.clone(),
         traces: context.traces.clone(),

@@ -7,6 +7,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use quorate_api::BytesInFlight;
 use quorate_backoff::{Backoff, Retries};
 use quorate_cluster::Peers;
@@ -32,7 +33,7 @@ const MAX_METADATA_BYTES: u64 = 64 << 20;
 
 /// The positions of the topics that a broker has refused this node. A topic stays here until a broker allows a fetch, also
 /// while the node owns none of its partitions. Other topics get no such fetches, because a quota would delay the metadata.
-pub(crate) type DeniedTopics = watch::Sender<BTreeSet<usize>>;
+pub(crate) type DeniedTopics = Arc<Mutex<BTreeSet<usize>>>;
 
 /// What the task of a broker reports.
 enum Event {
@@ -191,7 +192,7 @@ impl Monitor<'_> {
         let mut unreachable =
             (self.brokers.iter()).filter(|(_, broker)| !is_recent(broker.responded.unwrap_or(broker.added)));
         let lacks_leader = unreachable.any(|(address, _)| self.leaders().contains(address));
-        u32::from(lacks_leader) + u32::from(!self.denied.borrow().is_empty())
+        u32::from(lacks_leader) + u32::from(!self.denied.lock().is_empty())
     }
 
     /// Counts a failure for each topic that no broker describes.
@@ -245,13 +246,13 @@ impl Poller {
                 if layout.as_ref().err().and_then(BrokerError::of)
                     == Some(BrokerError::TOPIC_AUTHORIZATION_FAILED)
                 {
-                    self.denied.send_if_modified(|denied| denied.insert(position));
+                    self.denied.lock().insert(position);
                 }
                 match layout {
                     Err(error) if BrokerError::of(&error).is_none() => return Err(error),
                     layout => self.send(Event::Metadata(position, layout)).await,
                 }
-                if self.denied.borrow().contains(&position) {
+                if self.denied.lock().contains(&position) {
                     let mut log = Log {
                         connection,
                         topic: topic.name.clone(),
@@ -259,7 +260,7 @@ impl Poller {
                         leader_epoch: None,
                     };
                     if log.may_read().await? {
-                        self.denied.send_if_modified(|denied| denied.remove(&position));
+                        self.denied.lock().remove(&position);
                     }
                     connection = log.connection;
                 }

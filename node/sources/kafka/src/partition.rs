@@ -106,7 +106,7 @@ impl Partition {
                 self.fenced_epoch = route.as_ref().and_then(|route| route.leader.epoch);
             }
             if BrokerError::of(&error) == Some(BrokerError::TOPIC_AUTHORIZATION_FAILED) {
-                self.shared.denied.send_if_modified(|denied| denied.insert(index));
+                self.shared.denied.lock().insert(index);
             }
             self.shared.metrics.failed(&self.topic.name, Some(number), error);
             let _ = timeout(self.retries.next_pause(), topics.wait_for(has_moved)).await;
