@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use quorate_access::{Authority, Holder, JoinToken, Remote, Tls, hash_secret};
 use quorate_api::{ApiError, Change, Grant};
+use quorate_cluster::groups::ReadIndexes;
 use quorate_cluster::meta::{AdmissionCommand, AdmissionError, Admit, Command, Invitation, Reply};
-use quorate_cluster::{Audit, Identity, NodeInfo, Roster, level};
+use quorate_cluster::{Audit, Identity, NodeInfo, Roster, check_replacement, level};
 use quorate_config::HostPort;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{AdmitRequest, AdmitResponse, RenewResponse};
@@ -27,6 +28,8 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct Invitations {
     /// The meta group, with its audit log.
     pub audit: Audit,
+    /// Shows whether groups have a quorum.
+    pub indexes: Arc<ReadIndexes>,
     /// What this node is bound to.
     pub identity: Identity,
     /// This node's certificates.
@@ -187,6 +190,8 @@ impl Invitations {
         }
         if !is_admitted {
             self.check_silent(node)?;
+            let Audit { meta, peers, .. } = &self.audit;
+            check_replacement(meta, peers, &self.indexes, (node, admit.nonce)).await?;
             let record = Change {
                 time_ms: admit.now_ms,
                 who: if admit.invitation.is_some() {

@@ -2,11 +2,12 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use quorate_fault::mutant;
-use quorate_proto::internal::{FoundRequest, HelloRequest, HelloResponse};
+use quorate_proto::internal::{
+    BootstrapObjection, BootstrapTerms, FoundRequest, HelloRequest, HelloResponse,
+};
 use quorate_raft_log::LogKey;
 
 use super::identity::{DataDir, Identity, IdentityError};
@@ -15,6 +16,18 @@ use super::meta::FIRST_RESTORED_REPLICA;
 use super::pending_join::PendingJoin;
 use super::starts::{StartError, Starts};
 
+/// What a cluster may begin with that this node bootstraps.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Bootstrap {
+    /// Nothing.
+    #[default]
+    Empty,
+    /// A backup.
+    Restore,
+    /// The node takes part in no bootstrap.
+    Forbidden,
+}
+
 /// The data directory and what it is bound to, shared with the gRPC service that peers call.
 #[derive(Debug)]
 pub struct Binding {
@@ -22,36 +35,60 @@ pub struct Binding {
     identity: Mutex<Option<Identity>>,
     starts: Arc<Starts>,
     own: u64,
-    /// Whether a founding has to restore a backup.
-    restores: AtomicBool,
+    /// The identity of a directory that has been replaced by another one. The node counts as empty until it has rejoined.
+    former: Option<Identity>,
+    bootstrap: Mutex<Bootstrap>,
 }
 
 impl Binding {
     /// Reads the identity and the starts of a locked data directory.
     pub fn open(dir: DataDir, own: u64) -> Result<Arc<Binding>, StartError> {
         let dir = Arc::new(dir);
-        let identity = dir.identity(own)?;
+        let mut identity = dir.identity(own)?;
         let starts = Arc::new(Starts::open(dir.clone())?);
         if let Some(identity) = &identity {
             PendingJoin::forget(&dir)?;
             starts.bound_to(identity);
         }
         Ok(Arc::new(Binding {
+            former: identity.take_if(|_| starts.is_replaced()),
             dir,
             identity: Mutex::new(identity),
             starts,
             own,
-            restores: AtomicBool::new(false),
+            bootstrap: Mutex::default(),
         }))
     }
 
-    /// From now on, this node takes part only in a founding that restores a backup.
-    pub fn expect_restore(&self) {
-        self.restores.store(true, Ordering::Relaxed);
+    /// Sets in which bootstraps this node takes part. It must come before peers can call.
+    pub fn set_bootstrap(&self, bootstrap: Bootstrap) {
+        *self.bootstrap.lock() = bootstrap;
     }
 
     pub(crate) fn expects_restore(&self) -> bool {
-        self.restores.load(Ordering::Relaxed)
+        *self.bootstrap.lock() == Bootstrap::Restore
+    }
+
+    /// The terms of a node that belongs to no cluster. `is_claimed`: a member of one looks for it.
+    pub(crate) fn bootstrap_terms(&self, is_claimed: bool) -> BootstrapTerms {
+        let objection = if self.former.is_some() || self.dir.check_empty().is_err() {
+            BootstrapObjection::HasData
+        } else if *self.bootstrap.lock() == Bootstrap::Forbidden {
+            BootstrapObjection::Forbidden
+        } else if is_claimed {
+            BootstrapObjection::Claimed
+        } else {
+            BootstrapObjection::Unspecified
+        };
+        BootstrapTerms {
+            restores: self.expects_restore(),
+            objection: objection.into(),
+        }
+    }
+
+    /// What the directory was bound to when the node started, if it has been replaced by another one.
+    pub fn former(&self) -> Option<&Identity> {
+        self.former.as_ref()
     }
 
     /// The starts of this node and its peers.
@@ -102,6 +139,10 @@ impl Binding {
             ));
         }
         self.dir.check_empty().map_err(|e| e.to_string())?;
+        // An older founder doesn't ask for the terms.
+        if *self.bootstrap.lock() == Bootstrap::Forbidden {
+            return Err(format!("allow_bootstrap is false on node {}", self.own));
+        }
         let meta_replicas: Vec<_> = request
             .meta_replicas
             .iter()
@@ -184,12 +225,18 @@ impl Binding {
     }
 
     /// Binds unless the founder was faster. Returns the identity that is in force now.
-    pub(crate) fn bind_if_empty(&self, new: Identity) -> Result<Identity, IdentityError> {
+    pub(crate) fn bind_if_empty(&self, mut new: Identity) -> Result<Identity, IdentityError> {
         let mut identity = self.identity.lock();
         if let Some(bound) = identity.as_ref() {
             return Ok(bound.clone());
         }
-        self.dir.bind(&new)?;
+        match &self.former {
+            Some(former) => {
+                new.database = former.database;
+                self.dir.rebind(&new)?;
+            }
+            None => self.dir.bind(&new)?,
+        }
         self.starts.bound_to(&new);
         *identity = Some(new.clone());
         Ok(new)
@@ -201,7 +248,7 @@ mod tests {
     use quorate_proto::internal::MetaReplica;
 
     use super::*;
-    use crate::identity::Founding;
+    use crate::identity::FoundingProgress;
 
     fn binding(dir: &std::path::Path, own: u64) -> Arc<Binding> {
         Binding::open(DataDir::open(dir).unwrap(), own).unwrap()
@@ -277,7 +324,7 @@ mod tests {
             node_id: 1,
             meta_replica: Some(1),
             meta_replicas: vec![(1, 1), (2, 2), (3, 3)],
-            founding: Some(Founding { bound: vec![1, 2] }),
+            founding: Some(FoundingProgress { bound: vec![1, 2] }),
             database: true,
         };
         node.bind_if_empty(identity).unwrap();

@@ -133,10 +133,11 @@ impl Gate {
         let why = peers.claim().map(|claim| {
             let (own, member, at) = (peers.own(), claim.by.node_id, claim.by.grpc);
             format!(
-                "node {own} has founded a second cluster, probably after it lost its disk, and takes no writes: node \
-                 {member} at {at} looks for it as a member of another one. To rejoin that cluster, stop node {own}, move \
-                 its data directory away, and start it with --join {at}. Without a certificate, it also needs a token from \
-                 `quorate cluster invite --node {own}`. To keep the new cluster, stop the nodes of the old one"
+                "node {own} has founded a second cluster, probably because it started without its data, and serves no \
+                 requests: node {member} at {at} looks for it as a member of another one. If the volumes of this cluster's \
+                 nodes aren't mounted, stop those nodes and mount them. If their disks are lost, stop them, move their \
+                 data directories away, and start them with --join {at}. Without a certificate, a node also needs a token \
+                 from `quorate cluster invite --node {own}`. To keep the new cluster, stop the nodes of the old one"
             )
         });
         match (self.second_cluster(), &why) {

@@ -72,6 +72,7 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     if reply.cluster_id.is_empty() || peers.may_belong_to(&reply.cluster_id, &reply.origin) {
         peers.answered(node);
     }
+    peers.note_empty(node, reply.cluster_id.is_empty());
     peers.note_release(node, &reply.version, reply.highest_level.max(level::FIRST));
     peers.note_authority(node, reply.has_authority);
     if is_of_cluster {
@@ -121,6 +122,7 @@ pub fn answer_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, no
         local_setup: peers.own_setup().into_iter().collect(),
         connectivity: Some(peers.own_report()),
         led: peers.own_led(),
+        bootstrap: (binding.identity().is_none()).then(|| binding.bootstrap_terms(peers.claim().is_some())),
         ..binding.hello(request, now_ms)
     }
 }

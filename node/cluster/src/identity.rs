@@ -8,6 +8,7 @@ use quorate_fault::mutant;
 use quorate_raft_log::ReplicaId;
 use serde::{Deserialize, Serialize};
 
+use super::founding::Founding;
 use super::framed;
 
 const IDENTITY_FILE: &str = "IDENTITY";
@@ -130,7 +131,7 @@ pub struct Identity {
     /// before the first meta entry is applied.
     pub meta_replicas: Vec<(u64, ReplicaId)>,
     /// The founder's record: the cluster is not complete until every founding node is bound.
-    pub founding: Option<Founding>,
+    pub founding: Option<FoundingProgress>,
     /// The database was created: from then on its absence means that data was lost, and a replica
     /// that forgot its votes must not go on under its old ids.
     pub database: bool,
@@ -172,26 +173,19 @@ impl Identity {
     pub fn is_of(&self, cluster_id: &str, origin: &str) -> bool {
         self.cluster_id == cluster_id && self.origin == origin
     }
-}
 
-/// The name of one founding of a cluster. An older version refuses another origin too, because it compares the whole name.
-pub fn founding_name(cluster_id: &str, origin: &str) -> String {
-    match origin {
-        "" => cluster_id.to_owned(),
-        origin => format!("{cluster_id}/{origin}"),
+    /// The founding that the directory belongs to.
+    pub fn member_of(&self) -> Founding {
+        Founding {
+            cluster_id: self.cluster_id.clone(),
+            origin: self.origin.clone(),
+        }
     }
-}
-
-/// Whether the [founding](founding_name) `later` has come from `earlier` by recoveries. Each appends a dot and a random
-/// number to the origin.
-pub fn is_recovered_from(later: &str, earlier: &str) -> bool {
-    let rest = later.strip_prefix(earlier);
-    rest.is_some_and(|rest| rest.starts_with('.') || rest.starts_with("/."))
 }
 
 /// Progress of founding, kept by the founder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Founding {
+pub struct FoundingProgress {
     /// Nodes whose binding was confirmed; a confirmed node that comes back empty is not founded again.
     pub bound: Vec<u64>,
 }
@@ -253,6 +247,13 @@ impl DataDir {
         Ok(())
     }
 
+    /// Gives a directory with a database another replica of the meta group. The copy goes first, because a copy that
+    /// differs from the identity would mark the database as another node's.
+    pub(crate) fn rebind(&self, identity: &Identity) -> Result<(), IdentityError> {
+        self.remove(COPY_FILE)?;
+        self.bind(identity)
+    }
+
     /// `Err` if a database, or a part of one, would become part of a new cluster.
     pub(crate) fn check_empty(&self) -> Result<(), IdentityError> {
         // The root of a file system has this folder even when it is new.
@@ -274,7 +275,9 @@ impl DataDir {
 
     /// Removes a small file durably, if it exists.
     pub fn remove(&self, name: &str) -> Result<(), IdentityError> {
-        match fs::remove_file(self.dir.join(name)).and_then(|()| File::open(&self.dir)?.sync_all()) {
+        let path = self.dir.join(name);
+        let folder = path.parent().unwrap_or(&self.dir);
+        match fs::remove_file(&path).and_then(|()| File::open(folder)?.sync_all()) {
             Err(e) if e.kind() != ErrorKind::NotFound => Err(failed(&self.dir, format!("remove {name}"), e)),
             _ => Ok(()),
         }
@@ -343,7 +346,7 @@ mod tests {
             node_id: 2,
             meta_replica: Some(2),
             meta_replicas: vec![(1, 1), (2, 2), (3, 3)],
-            founding: Some(Founding { bound: vec![1, 2] }),
+            founding: Some(FoundingProgress { bound: vec![1, 2] }),
             database: true,
         }
     }

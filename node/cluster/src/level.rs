@@ -47,6 +47,8 @@ pub const ACTIVE_SERIES: u32 = 6;
 pub const BACKFILL: u32 = 6;
 /// From here on, nodes join and leave, and replicas move.
 pub const MEMBERS: u32 = 6;
+/// A node that knows this level gives an empty member new replicas only if its groups have a quorum without it.
+pub const CHECKED_REPLACEMENT: u32 = 7;
 /// From here on, a cluster can be backed up, and recovered after a lost majority.
 pub const BACKUPS: u32 = 6;
 /// From here on, every node can hold replicas of span groups.

@@ -4,7 +4,7 @@
 //! has answered there. The call also tells the callee where the caller listens. So one working address between two nodes
 //! is enough, and it needs no majority. Without certificates, the ids of its last starts prove who the caller is.
 //!
-//! The same call keeps a node that once founded the cluster alone, and has lost its disk, from founding another.
+//! The same call keeps the founders of a cluster that has grown from bootstrapping another when they have lost their disks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +12,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_proto::internal::locator_client::LocatorClient;
 use quorate_proto::internal::{FindMemberRequest, FindMemberResponse};
-use quorate_runtime::next_round;
+use quorate_runtime::{Clock as _, SystemClock, next_round};
 use tonic::Status;
 
 use crate::binding::Binding;
+use crate::founding::Founding;
 use crate::peers::{Peers, Purpose, answer_within};
 
 const ROUND: Duration = Duration::from_millis(500);
@@ -141,8 +142,16 @@ impl Locator {
         {
             return Ok(FindMemberResponse::default());
         }
+        let theirs = Founding {
+            cluster_id: request.cluster_id,
+            origin: request.origin,
+        };
         // A false claim only delays a node that has yet to found its cluster.
-        let may_claim = identity.is_none() || proof != (CallerProof::Unverified { is_open: false });
+        let may_claim = identity.is_none_or(|identity| {
+            let yields =
+                self.peers.is_alone() || identity.member_of().yields_to(&theirs, SystemClock.now_ms());
+            yields && proof != (CallerProof::Unverified { is_open: false })
+        });
         match request.caller {
             Some(caller) if is_of_cluster => {
                 let starts = self.binding.starts();
@@ -150,7 +159,7 @@ impl Locator {
                     self.peers.note_address(caller);
                 }
             }
-            Some(caller) if may_claim && self.peers.is_alone() => self.peers.note_claim(caller),
+            Some(caller) if may_claim => self.peers.note_claim(caller, theirs),
             _ => {}
         }
         Ok(FindMemberResponse {
@@ -215,7 +224,10 @@ mod tests {
             assert!(!answer.unwrap().is_wanted);
         }
         assert_eq!(node.peers.addresses_to_try(2), ["old:1"]);
-        assert!(node.peers.claim().is_none(), "it isn't alone");
+        assert!(
+            node.peers.claim().is_none(),
+            "it isn't alone, and its cluster isn't new"
+        );
         node.answer(from_node_2("", 1), CallerProof::Certificate).unwrap();
         assert_eq!(node.peers.addresses_to_try(2), ["old:1", "new:1"]);
     }

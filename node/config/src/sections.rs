@@ -73,6 +73,10 @@ section! {
         pub join_token: Secret = Secret(String::new()),
         /// A file that holds the value of `join_token`.
         pub join_token_file: Option<PathBuf> = None,
+        /// Whether empty nodes may bootstrap a new, empty cluster. Set it to false once the cluster exists: a
+        /// node that starts without its data then waits for the other members. `restore_from` works with
+        /// either value.
+        pub allow_bootstrap: bool = true,
         /// A store with backups, written like `store.url`. Empty nodes that all have this key form a new
         /// cluster from its newest backup. The other keys of `store` give the key and the credentials.
         pub restore_from: Option<StoreUrl> = None,

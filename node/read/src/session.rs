@@ -89,6 +89,9 @@ impl Session {
         shards: Vec<u32>,
         deadline: Instant,
     ) -> Result<Session, ApiError> {
+        if !matches!(level, Level::Local) {
+            indexes.check_only_cluster()?;
+        }
         let mut missing = BTreeMap::new();
         let min_applied = match level {
             Level::Linearizable => match indexes.get(&shards, deadline).await {

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures_util::Stream;
 use quorate_admin::{own_refusals, report_to_proto};
-use quorate_cluster::meta::{META_GROUP, decode_command};
-use quorate_cluster::{answer_hello, note_greeting, propose_error};
+use quorate_cluster::meta::{Command, META_GROUP, Reply, decode_command, encode_reply};
+use quorate_cluster::{Peers, answer_hello, check_replacement, note_greeting, propose_error};
 use quorate_proto::internal::peer_server::Peer;
 use quorate_proto::internal::{
     CleanTombstonesRequest, CleanTombstonesResponse, DeleteExpiredRequest, DeleteExpiredResponse,
@@ -19,6 +19,7 @@ use quorate_proto::internal::{
     VouchResponse, WatchCallRequest, WatchCallResponse,
 };
 use quorate_proto::{ErrorCode, status};
+use quorate_raft_log::Role;
 use quorate_read::{serve_changes, serve_extras, serve_part, serve_shard};
 use quorate_write::serve_forwards;
 use tokio::sync::mpsc;
@@ -89,7 +90,9 @@ impl Peer for PeerService {
 
     async fn meta(&self, request: Request<MetaRequest>) -> Result<Response<MetaResponse>, Status> {
         let node = self.node(request.metadata())?;
-        Ok(Response::new(meta_command(&node, request.into_inner()).await))
+        Ok(Response::new(
+            meta_command(&node, &self.cells.peers, request.into_inner()).await,
+        ))
     }
 
     type ForwardStream = Replies<ForwardResponse>;
@@ -235,29 +238,55 @@ impl Peer for PeerService {
 }
 
 /// Proposes a command of a peer to the meta group, if this node leads it.
-async fn meta_command(node: &ForPeers, request: MetaRequest) -> MetaResponse {
+async fn meta_command(node: &ForPeers, peers: &Peers, request: MetaRequest) -> MetaResponse {
     let meta = &node.meta;
     let wait = Duration::from_millis(request.timeout_ms.into());
     // Refused before the log, as every replica would have to.
-    if let Err(what) = decode_command(&request.command) {
-        return refused(
-            ErrorCode::BadData,
-            format!("unreadable meta command: {what}"),
-            None,
-        );
+    let command = match decode_command(&request.command) {
+        Ok(command) => command,
+        Err(what) => {
+            return refused(
+                ErrorCode::BadData,
+                format!("unreadable meta command: {what}"),
+                None,
+            );
+        }
+    };
+    if let Command::Join { node: joining, nonce } = command
+        && let Err(response) = check_join(node, peers, (joining.id, nonce)).await
+    {
+        return response;
     }
     match meta.group.propose_within(request.command, wait).await {
         Ok(committed) => MetaResponse {
             reply: committed.reply,
             ..MetaResponse::default()
         },
-        Err(error) => {
-            let leader = meta.group.status().leader;
-            let node_of = |replica| node.view.get()?.node_of(META_GROUP, replica);
-            let code = propose_error(&error).code;
-            refused(code, error.to_string(), leader.and_then(node_of))
-        }
+        Err(error) => refused(propose_error(&error).code, error.to_string(), meta_leader(node)),
     }
+}
+
+/// Fails with the response for an empty node that must not get new replicas yet.
+async fn check_join(node: &ForPeers, peers: &Peers, request: (u64, u64)) -> Result<(), MetaResponse> {
+    // Only the leader knows the newest placement.
+    if node.meta.group.status().role != Role::Leader {
+        let what = "this node doesn't lead the meta group".into();
+        return Err(refused(ErrorCode::NotLeader, what, meta_leader(node)));
+    }
+    let checked = check_replacement(&node.meta, peers, node.reader.indexes(), request).await;
+    // After an error, the caller would ask the other nodes, and report what the last one says.
+    checked.map_err(|error| match encode_reply(&Reply::Refused(error.message)) {
+        Ok(reply) => MetaResponse {
+            reply,
+            ..MetaResponse::default()
+        },
+        Err(what) => refused(ErrorCode::Internal, what, None),
+    })
+}
+
+fn meta_leader(node: &ForPeers) -> Option<u64> {
+    let leader = node.meta.group.status().leader?;
+    node.view.get()?.node_of(META_GROUP, leader)
 }
 
 fn refused(code: ErrorCode, message: String, leader_node: Option<u64>) -> MetaResponse {

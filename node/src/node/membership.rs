@@ -7,8 +7,9 @@ use quorate_access::{AccessControl, Authority, Descriptors, GrpcPort, JoinDialer
 use quorate_admin::Invitations;
 use quorate_api::Readiness;
 use quorate_cluster as cluster;
+use quorate_cluster::groups::ReadIndexes;
 use quorate_cluster::meta::MetaState;
-use quorate_cluster::{Audit, Binding, DataDir, Gate, Identity, MetaReplica, Peers, Roster};
+use quorate_cluster::{Audit, Binding, Bootstrap, DataDir, Gate, Identity, MetaReplica, Peers, Roster};
 use quorate_config::Config;
 use quorate_grpc::{Frontend, PublicGate};
 use quorate_metrics::Metrics;
@@ -31,7 +32,9 @@ pub(super) async fn join(
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let binding = Binding::open(DataDir::open(&config.data_dir)?, config.node_id)?;
     if config.restore_from.is_some() {
-        binding.expect_restore();
+        binding.set_bootstrap(Bootstrap::Restore);
+    } else if !config.allow_bootstrap {
+        binding.set_bootstrap(Bootstrap::Forbidden);
     }
     binding.database_expected(&config.data_dir.join("db"))?;
     let nodes = settings::nodes(config);
@@ -46,7 +49,7 @@ pub(super) async fn join(
     if let Some(cluster) = tls.cluster() {
         peers.plan_cluster_id(cluster);
     }
-    if let Some(identity) = binding.identity()
+    if let Some(identity) = binding.identity().or_else(|| binding.former().cloned())
         && let Some(roster) = Roster::read(binding.dir(), &identity)?
     {
         peers.adopt(roster);
@@ -205,9 +208,16 @@ pub(super) fn follow(
 }
 
 /// What this node needs to invite and admit others.
-pub(super) fn invitations(config: &Config, identity: &Identity, audit: Audit, tls: Arc<Tls>) -> Invitations {
+pub(super) fn invitations(
+    config: &Config,
+    identity: &Identity,
+    audit: Audit,
+    indexes: Arc<ReadIndexes>,
+    tls: Arc<Tls>,
+) -> Invitations {
     Invitations {
         audit,
+        indexes,
         identity: identity.clone(),
         tls,
         authority_dir: config

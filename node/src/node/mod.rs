@@ -35,8 +35,9 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
         membership::join(start.grpc, start.access, config, metrics, readiness, tasks).await?;
     let (groups, meta_states) = Groups::open(config, &identity, restore, &cells, readiness, tasks).await?;
     membership::follow(&groups.meta, meta_states.clone(), &cells, tasks);
-    let invitations = membership::invitations(config, &identity, groups.audit(), tls);
     let paths = Paths::start(config, &groups, metrics, tasks);
+    let indexes = paths.reader.indexes().clone();
+    let invitations = membership::invitations(config, &identity, groups.audit(), indexes, tls);
     let maintenance = Maintenance::start(config, identity, &groups, meta_states, &cells, readiness, tasks)?;
     let features = Features::start(config, &groups, &paths, &cells, metrics, tasks);
     let node = Arc::new(Node::new(

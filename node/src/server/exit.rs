@@ -16,8 +16,11 @@ impl std::fmt::Display for Removed {
     }
 }
 
-/// The error with which the server ends after `failure`.
+/// The error with which the server ends after `failure`. If a new process can go on, this one is replaced by it.
 pub(super) fn final_error(failure: &anyhow::Error) -> anyhow::Error {
+    if failure.downcast_ref().is_some_and(StartError::needs_restart) {
+        restart();
+    }
     let cause = match failure.downcast_ref() {
         Some(StartError::Directory(cause)) => Some(cause),
         _ => failure.downcast_ref(),

@@ -61,6 +61,11 @@ impl Recovery {
             .ok_or_else(|| internal("this node belongs to no cluster"))
     }
 
+    /// An empty node may wait to be admitted for ever, so it can be among the lost ones.
+    fn runs_with_data(&self, node: u64) -> bool {
+        self.peers.reachable(node) && !self.peers.is_empty(node)
+    }
+
     /// The open replicas. Fails while one with a log is still to be opened: its group would look as if it had lost that one too.
     fn replicas(&self) -> Result<Vec<ReplicaSurvey>, ApiError> {
         let Parts {
@@ -129,7 +134,14 @@ impl Recovery {
 
     /// The reasons why a restore may lose less than this recovery.
     async fn warnings(&self, assessment: &Assessment<'_>) -> Vec<String> {
-        let mut warnings = Vec::new();
+        let empty = self
+            .peers
+            .others()
+            .into_iter()
+            .filter(|node| self.peers.is_empty(*node));
+        let mut warnings = Vec::from_iter(empty.map(|node| {
+            format!("node {node} runs without its data. If its volume only isn't mounted, mounting it loses nothing")
+        }));
         match source::newest(&self.config.store, assessment).await {
             Ok(Some(newest)) if !assessment.behind(&newest).is_empty() => warnings.push(format!(
                 "backup {} is newer than what the survivors have of {}. Restoring it into empty nodes may lose less",
@@ -244,7 +256,7 @@ impl Recovery {
             )));
         }
         // Once the first node has applied the plan, the others have to follow, whoever returns.
-        let has_returned = |node: &u64| !plan.nodes.contains(node) && self.peers.reachable(*node);
+        let has_returned = |node: &u64| !plan.nodes.contains(node) && self.runs_with_data(*node);
         match self.peers.others().into_iter().find(has_returned) {
             Some(node) if plan.nodes.first() == Some(&own) => Err(refused(PlanError::Alive(node))),
             _ => Ok(()),
@@ -297,7 +309,7 @@ impl RecoveryApi for Recovery {
             reachable: peers
                 .others()
                 .into_iter()
-                .filter(|node| peers.reachable(*node))
+                .filter(|node| self.runs_with_data(*node))
                 .collect(),
             placement: self
                 .meta

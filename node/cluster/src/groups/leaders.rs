@@ -42,7 +42,7 @@ pub struct Leaders {
     replicas: Arc<Replicas>,
     view: Arc<CurrentView>,
     peers: Arc<Peers>,
-    gate: Arc<Gate>,
+    pub(super) gate: Arc<Gate>,
     hints: RwLock<HashMap<GroupId, u64>>,
     balancer: Mutex<Balancer<u64>>,
     started: Instant,

@@ -62,6 +62,12 @@ impl ReadIndexes {
         }
     }
 
+    /// Fails while another cluster looks for this node. An empty result would pass for that of the cluster with the data.
+    pub fn check_only_cluster(&self) -> Result<(), ApiError> {
+        let why = self.leaders.gate.second_cluster();
+        why.map_or(Ok(()), |why| Err(ApiError::new(ErrorCode::Starting, why)))
+    }
+
     /// The read index of every group in `wanted`, through changes of leadership, until the deadline or
     /// until a group turns out to have no majority.
     pub async fn get(&self, wanted: &[u32], deadline: Instant) -> Result<BTreeMap<u32, u64>, ApiError> {

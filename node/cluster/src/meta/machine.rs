@@ -63,6 +63,11 @@ pub fn decode_command(bytes: &[u8]) -> Result<Command, String> {
     }
 }
 
+/// Encodes the reply to a command.
+pub fn encode_reply(reply: &Reply) -> Result<Bytes, String> {
+    framed::encode(REPLY_MAGIC, VERSION, reply).map(Bytes::from)
+}
+
 /// Decodes the reply to a command.
 pub fn decode_reply(bytes: &[u8]) -> Result<Reply, String> {
     framed::decode(REPLY_MAGIC, VERSION, bytes)
@@ -234,9 +239,7 @@ impl StateMachine for MetaMachine {
         };
         inner.position = Some(position);
         match reply {
-            Some(reply) if want_reply => framed::encode(REPLY_MAGIC, VERSION, &reply)
-                .map(Bytes::from)
-                .map_err(io::Error::other),
+            Some(reply) if want_reply => encode_reply(&reply).map_err(io::Error::other),
             _ => Ok(Bytes::new()),
         }
     }

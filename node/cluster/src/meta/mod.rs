@@ -28,7 +28,9 @@ pub use documents::{
 };
 pub use invitations::{Invitation, Invitations};
 pub use limits::{ClusterLimits, LeaseRequest, QuotaReturn, Tenants};
-pub use machine::{MetaMachine, column_family, decode_command, decode_reply, encode_command, has_left};
+pub use machine::{
+    MetaMachine, column_family, decode_command, decode_reply, encode_command, encode_reply, has_left,
+};
 pub(crate) use machine::{key as row_key, stored_replicas};
 pub use membership::{MemberCommand, Setting};
 pub use moves::MoveCommand;

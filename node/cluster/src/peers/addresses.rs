@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use quorate_proto::internal::NodeAddress;
 
 use super::{Peer, Peers};
+use crate::founding::Founding;
 use crate::meta::NodeInfo;
 
 /// How long a [`Claim`] holds. A member repeats it at least every few seconds.
@@ -26,11 +27,13 @@ pub(super) struct Addresses {
     told: Option<NodeAddress>,
 }
 
-/// A member of another cluster looks for this node, which has no peers, as one of its own.
+/// A member of another cluster looks for this node as one of its own.
 #[derive(Debug, Clone)]
 pub(crate) struct Claim {
     /// That member.
     pub(crate) by: NodeAddress,
+    /// Its cluster.
+    pub(crate) founding: Founding,
     at: Instant,
 }
 
@@ -98,6 +101,11 @@ impl Peers {
         }
     }
 
+    /// Whether `node` is this one, or has answered the last `Hello` as a node of this founding.
+    pub(crate) fn is_found(&self, node: u64) -> bool {
+        node == self.own || self.table.read().get(&node).is_some_and(|peer| peer.is_found)
+    }
+
     /// Returns when a peer hasn't answered a `Hello`.
     pub(crate) async fn missed(&self) {
         self.missed.notified().await;
@@ -155,19 +163,21 @@ impl Peers {
     }
 
     /// Notes a [`Claim`].
-    pub(crate) fn note_claim(&self, by: NodeAddress) {
+    pub(crate) fn note_claim(&self, by: NodeAddress, founding: Founding) {
         let at = Instant::now();
-        *self.claim.write() = Some(Claim { by, at });
+        *self.claim.write() = Some(Claim { by, founding, at });
     }
 
-    /// The claim that holds at the moment, if this node is still alone.
+    /// The claim that holds at the moment. One that this node has followed holds no longer.
     pub(crate) fn claim(&self) -> Option<Claim> {
-        let claim = self.claim.read().clone();
-        claim.filter(|claim| claim.at.elapsed() < CLAIM_HOLDS && self.is_alone())
+        let claim = self.claim.read().clone()?;
+        let Founding { cluster_id, origin } = &claim.founding;
+        let is_followed = self.cluster_id().is_some() && self.may_belong_to(cluster_id, origin);
+        (claim.at.elapsed() < CLAIM_HOLDS && !is_followed).then_some(claim)
     }
 
     /// Makes the member that claims this node a peer, through which this node can rejoin.
-    pub(crate) fn accept_claim(&self, claim: &Claim) {
-        self.update([at(claim.by.node_id, &claim.by.grpc)]);
+    pub(crate) fn accept_claim(&self, by: &NodeAddress) {
+        self.update([at(by.node_id, &by.grpc)]);
     }
 }

@@ -10,7 +10,7 @@ use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::{Request, Status};
 
 use super::{Peer, Peers};
-use crate::identity::{founding_name, is_recovered_from};
+use crate::founding::{founding_name, is_recovered_from};
 use crate::level;
 
 /// A peer that was away for longer is compared again: a third node may have been restored meanwhile.

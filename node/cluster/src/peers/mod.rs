@@ -49,6 +49,8 @@ struct Peer {
     is_member: bool,
     /// Whether it has answered the last `Hello`, as a node of this founding.
     is_found: bool,
+    /// Whether it belonged to no cluster when it last answered.
+    is_empty: bool,
     has_authority: bool,
     leaving: bool,
     /// When it was last found to fit together with this node.
@@ -84,6 +86,7 @@ impl Peer {
             addresses,
             is_member: true,
             is_found: false,
+            is_empty: false,
             has_authority: false,
             leaving: false,
             admitted: None,
@@ -297,6 +300,18 @@ impl Peers {
     /// Whether `node` answered lately.
     pub fn reachable(&self, node: u64) -> bool {
         node == self.own || self.answered_within(node, REACHABLE_WITHIN)
+    }
+
+    /// Notes whether `node` says that it belongs to no cluster.
+    pub(crate) fn note_empty(&self, node: u64, is_empty: bool) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            peer.is_empty = is_empty;
+        }
+    }
+
+    /// Whether `node` answered lately, but without its data.
+    pub fn is_empty(&self, node: u64) -> bool {
+        self.reachable(node) && self.table.read().get(&node).is_some_and(|peer| peer.is_empty)
     }
 
     /// Whether `node` has answered before, but not lately. A request to a frozen process would wait for seconds.

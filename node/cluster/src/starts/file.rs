@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use quorate_fault::mutant;
 use quorate_raft_log::{GroupId, ReplicaId};
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +45,14 @@ impl Known {
             .get(&node)
             .filter(|known| known.directory == directory);
         current.or_else(|| self.replaced.get(&(directory, node)))
+    }
+
+    /// How `history` compares with what was known of its directory, if `node` has had a later directory since.
+    pub(super) fn replaced_standing(&self, node: u64, history: &History) -> Option<Standing> {
+        let is_replaced = self.current.get(&node)?.directory > history.directory;
+        let known = self.of(node, history.directory);
+        (is_replaced && !mutant!("old_disk_refused"))
+            .then(|| known.map_or(Standing::Current, |known| history.standing(known)))
     }
 
     /// Every history, with its node.
@@ -137,6 +146,9 @@ pub enum Conflict {
         /// This node.
         node: u64,
     },
+    /// The node has got new replicas while it ran without this directory.
+    #[error("has been replaced: the node has run with another one since")]
+    Replaced,
 }
 
 impl Conflict {
@@ -145,6 +157,7 @@ impl Conflict {
         let dir = dir.path().to_path_buf();
         match self {
             Conflict::Removed { node } => IdentityError::Removed { dir, node }.into(),
+            Conflict::Replaced => StartError::Replaced { dir },
             conflict => StartError::Conflict { dir, conflict },
         }
     }
@@ -167,7 +180,7 @@ pub enum StartError {
     /// Most nodes are of another founding.
     #[error(
         "data directory {dir} belongs to another founding of a cluster than nodes {nodes:?} do: it is an old disk, or \
-         peers names the wrong nodes. If it is an old disk, move the directory away, without deleting it, and start \
+         peers names the wrong nodes, or those nodes have started without their volumes. If it is an old disk, move the directory away, without deleting it, and start \
          the node: it joins empty"
     )]
     OtherFounding {
@@ -176,6 +189,18 @@ pub enum StartError {
         /// The majority.
         nodes: Vec<u64>,
     },
+    /// The directory has to rejoin, which takes a [restart](StartError::needs_restart).
+    #[error(
+        "the node has run with another data directory since it last used {dir}, so it restarts and rejoins under new \
+         replica ids"
+    )]
+    Replaced {
+        /// The data directory.
+        dir: PathBuf,
+    },
+    /// An empty node has begun to join one cluster, and its peers now belong to another.
+    #[error("the peers of this empty node belong to another cluster than before, so it restarts")]
+    PeersChanged,
     /// The operator accepts a rollback that nobody has found.
     #[error(
         "data directory {dir} was not refused for being older than its cluster, so there is nothing to accept"
@@ -187,6 +212,13 @@ pub enum StartError {
     /// The directory can't be read or written.
     #[error(transparent)]
     Directory(#[from] IdentityError),
+}
+
+impl StartError {
+    /// Whether a new process can go on by itself.
+    pub fn needs_restart(&self) -> bool {
+        matches!(self, StartError::Replaced { .. } | StartError::PeersChanged)
+    }
 }
 
 impl Stored {

@@ -7,6 +7,9 @@
 //! A start is counted only when the node is about to work with a peer. So a directory that is merely behind has done
 //! no harm, and its node stops. One that has a start of its own has helped to write another history. Then the node
 //! that remembers the lost one stops, because its replicas may hold the only copy of it.
+//!
+//! A directory that the node has replaced by another one is outdated too, but its replicas are no members any more. So
+//! it can rejoin as an empty one does.
 
 mod file;
 mod history;
@@ -19,7 +22,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use quorate_fault::mutant;
-use quorate_proto::internal::{HelloRequest, HelloResponse};
+use quorate_proto::internal::{HelloRequest, HelloResponse, NodeAddress};
 use quorate_runtime::{Clock as _, SystemClock};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
@@ -27,7 +30,8 @@ use tokio::sync::{Notify, watch};
 pub use self::file::{Conflict, StartError, accept_rollback};
 use self::file::{Known, Stored};
 use self::history::{History, Standing};
-use crate::identity::{DataDir, Identity, IdentityError, founding_name, is_recovered_from};
+use crate::founding::Founding;
+use crate::identity::{DataDir, Identity, IdentityError};
 use crate::peers::Peers;
 
 /// What a node answers to `Hello`. All of it is on its disk.
@@ -78,6 +82,11 @@ enum Refusal {
         "a peer belongs to another founding of a cluster; check the peers list, and whether it has an old disk"
     )]
     OtherFounding,
+    #[error(
+        "a peer has bootstrapped a second cluster, probably because it started without its data. Keep the data \
+         directory of this node; the log of that peer says what to do"
+    )]
+    SecondCluster,
     #[error("a peer and this node differ by a recovery; if that lasts, run `quorate cluster recover` again")]
     Recovering,
     #[error("node {0} answers at the address of a peer; correct the peers list")]
@@ -101,13 +110,19 @@ enum Outcome {
     Refused(Refusal),
     /// It has yet to store that this node's rollback is accepted.
     NotYetAccepted,
+    /// It knows a later directory of this node.
+    KnowsSuccessor,
 }
 
 impl Starts {
-    /// Reads what a locked data directory remembers. One that was found in conflict is refused.
+    /// Reads what a locked data directory remembers. One that was found in conflict is refused, unless it can rejoin.
     pub(crate) fn open(dir: Arc<DataDir>) -> Result<Starts, StartError> {
         let stored = Stored::read(&dir)?;
-        if let Some(conflict) = stored.conflict {
+        if let Some(conflict) = stored
+            .conflict
+            .clone()
+            .filter(|found| *found != Conflict::Replaced)
+        {
             return Err(conflict.refusing(&dir));
         }
         let state = State {
@@ -132,6 +147,11 @@ impl Starts {
             *state = State::default();
             state.stored.own = History::of(directory);
         }
+    }
+
+    /// Whether the node has run with another directory since this one.
+    pub(crate) fn is_replaced(&self) -> bool {
+        self.state.lock().stored.conflict == Some(Conflict::Replaced)
     }
 
     /// The count that this start gets. It must be read before the first comparison.
@@ -179,7 +199,9 @@ impl Starts {
             let node = identity.node_id;
             return Err(self.refuse(peers, Conflict::Removed { node }).await);
         }
-        if let Some(nodes) = other_majority(identity, answers, peers.nodes().len()) {
+        let (own, now_ms) = (identity.member_of(), SystemClock.now_ms());
+        note_earlier_cluster(&own, peers, answers, now_ms);
+        if let Some(nodes) = other_majority(&own, answers, peers.nodes().len(), now_ms) {
             let dir = self.dir.path().to_path_buf();
             return Err(StartError::OtherFounding { dir, nodes });
         }
@@ -297,6 +319,9 @@ impl State {
         for (node, answer) in answers {
             outcomes.push((*node, self.outcome(identity, *node, answer)?));
         }
+        if is_replaced(identity, peers, &outcomes) {
+            return Err(Conflict::Replaced);
+        }
         let is_held = self.has_conflict || outcomes.iter().any(|(_, o)| matches!(o, Outcome::NotYetAccepted));
         for (node, outcome) in outcomes {
             if let Outcome::Refused(refusal) = outcome {
@@ -330,14 +355,11 @@ impl State {
         if answer.node_id != node {
             return Ok(Outcome::Refused(Refusal::OtherNode(answer.node_id)));
         }
-        if answer.cluster_id.is_empty() {
+        let Some(founding) = Founding::of_peer(answer) else {
             return Ok(Outcome::Empty);
-        }
-        if !identity.is_of(&answer.cluster_id, &answer.origin) {
-            return Ok(Outcome::Refused(match differs_by_recovery(identity, answer) {
-                true => Refusal::Recovering,
-                false => Refusal::OtherFounding,
-            }));
+        };
+        if let Some(refusal) = refusal_of(&identity.member_of(), &founding, SystemClock.now_ms()) {
+            return Ok(Outcome::Refused(refusal));
         }
         // Older versions report nothing.
         let report = postcard::from_bytes::<Report>(&answer.starts).ok();
@@ -355,7 +377,14 @@ impl State {
         let mut outcome = match known.map_or(Standing::Current, |known| own.standing(known)) {
             Standing::Current => Outcome::Agrees,
             Standing::Behind if own.accepts_rollback => Outcome::NotYetAccepted,
-            Standing::Behind => return Err(Conflict::Behind { seen_by: node }),
+            Standing::Behind => match peers.replaced_standing(identity.node_id, own) {
+                None => return Err(Conflict::Behind { seen_by: node }),
+                Some(Standing::Forked) => {
+                    let node = identity.node_id;
+                    return Err(Conflict::PeerForked { node });
+                }
+                Some(Standing::Current | Standing::Behind) => Outcome::KnowsSuccessor,
+            },
             Standing::Forked => Outcome::Refused(Refusal::Forked(identity.node_id)),
         };
         // The restored node itself may be down by now, or have another disk.
@@ -386,28 +415,63 @@ impl State {
     }
 }
 
-/// The survivors of a lost majority get their new origin one after another.
-fn differs_by_recovery(identity: &Identity, answer: &HelloResponse) -> bool {
-    let own = founding_name(&identity.cluster_id, &identity.origin);
-    let theirs = founding_name(&answer.cluster_id, &answer.origin);
-    is_recovered_from(&own, &theirs) || is_recovered_from(&theirs, &own)
+/// Why a node of the founding `own` exchanges nothing with one of `theirs`.
+fn refusal_of(own: &Founding, theirs: &Founding, now_ms: i64) -> Option<Refusal> {
+    if own == theirs {
+        None
+    } else if own.differs_by_recovery(theirs) {
+        // The survivors of a lost majority get their new origin one after another.
+        Some(Refusal::Recovering)
+    } else if theirs.yields_to(own, now_ms) {
+        Some(Refusal::SecondCluster)
+    } else {
+        Some(Refusal::OtherFounding)
+    }
 }
 
-/// The nodes of another founding, if they are more than half of all `nodes`.
+/// The nodes of another founding that doesn't yield to `own`, if they are more than half of all `nodes`.
 fn other_majority(
-    identity: &Identity,
+    own: &Founding,
     answers: &BTreeMap<u64, HelloResponse>,
     nodes: usize,
+    now_ms: i64,
 ) -> Option<Vec<u64>> {
-    let mut foundings: BTreeMap<_, Vec<u64>> = BTreeMap::new();
+    let mut foundings: BTreeMap<Founding, Vec<u64>> = BTreeMap::new();
     for (node, answer) in answers {
-        let is_other = !answer.cluster_id.is_empty() && !identity.is_of(&answer.cluster_id, &answer.origin);
-        if is_other && !differs_by_recovery(identity, answer) {
-            let founding = (&answer.cluster_id, &answer.origin);
-            foundings.entry(founding).or_default().push(*node);
+        let is_other = |theirs: &Founding| refusal_of(own, theirs, now_ms) == Some(Refusal::OtherFounding);
+        if let Some(theirs) = Founding::of_peer(answer).filter(is_other) {
+            foundings.entry(theirs).or_default().push(*node);
         }
     }
     foundings.into_values().find(|members| members.len() * 2 > nodes)
+}
+
+/// Takes a peer whose cluster `own` yields to for a claim. Its own claim doesn't count at a node that requires
+/// credentials and has no certificates, but this node has dialled it.
+fn note_earlier_cluster(own: &Founding, peers: &Peers, answers: &BTreeMap<u64, HelloResponse>, now_ms: i64) {
+    for (node, answer) in answers.iter().filter(|(node, answer)| answer.node_id == **node) {
+        let theirs = Founding::of_peer(answer).filter(|theirs| own.yields_to(theirs, now_ms));
+        if let Some((theirs, peer)) = theirs.zip(peers.info(*node)) {
+            let by = NodeAddress {
+                node_id: peer.id,
+                grpc: peer.grpc,
+                start_count: 0,
+            };
+            peers.note_claim(by, theirs);
+        }
+    }
+}
+
+/// Whether the cluster has given this node new replicas since this directory. The roster shows it even if the node was
+/// stopped before it could use them. A node that reaches no member stays as it is, so that its samples can be exported.
+fn is_replaced(identity: &Identity, peers: &Peers, outcomes: &[(u64, Outcome)]) -> bool {
+    let listed = peers.roster();
+    let listed = listed.and_then(|roster| roster.meta_replicas.get(&identity.node_id).copied());
+    outcomes.iter().any(|(_, outcome)| match outcome {
+        Outcome::KnowsSuccessor => true,
+        Outcome::Agrees => listed > identity.meta_replica && !are_ignored(),
+        Outcome::Empty | Outcome::Refused(_) | Outcome::NotYetAccepted => false,
+    })
 }
 
 /// Start counts would hide these planted bugs.

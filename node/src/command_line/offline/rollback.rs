@@ -23,6 +23,9 @@ pub(crate) fn run(RollbackArgs { dir }: RollbackArgs) -> anyhow::Result<()> {
     );
     let next = match accept_rollback(&DataDir::open(&dir)?)? {
         Conflict::Behind { .. } => "Start its node while the nodes with newer data run.",
+        Conflict::Replaced => {
+            "It rejoins as soon as it meets a member, so keep those down until you have exported its samples."
+        }
         Conflict::PeerForked { .. } | Conflict::Contradicted { .. } | Conflict::Removed { .. } => {
             "It stops again as soon as it meets a node that has gone on with the other history, so keep those down."
         }

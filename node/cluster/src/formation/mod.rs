@@ -6,30 +6,37 @@
 //! that meets a bound peer never founds and never votes under its old replica ids: it asks the meta
 //! group for new ones. A directory with a database but no identity may join like this, and is never part of a founding.
 //!
-//! A node without peers listens for a moment before it founds. If a member of a cluster looks for it, it has founded that
-//! cluster before and has lost its disk. With certificates it joins like any other empty node, and without it waits.
+//! The founder listens for a moment before it bootstraps. If a member of a cluster looks for it, it has belonged to that
+//! cluster and has lost its disk. With certificates it joins like any other empty node, and without it waits.
+
+mod decision;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_api::Readiness;
 use quorate_fault::mutant;
 use quorate_proto::internal::{FoundRequest, HelloResponse, MetaReplica};
 use quorate_raft_log::ReplicaId;
+use quorate_runtime::{Clock as _, SystemClock};
 
+pub use self::decision::{Decision, Situation, Wait};
 use super::binding::Binding;
+use super::founding::Founding;
 use super::hello::{CALL_TIMEOUT, hello};
-use super::identity::{Founding, Identity, IdentityError};
+use super::identity::{FoundingProgress, Identity, IdentityError};
 use super::level;
 use super::meta::{Command, FIRST_RESTORED_REPLICA, NodeInfo, Reply};
 use super::meta_replica::propose;
 use super::peers::{Peers, Purpose};
+use super::replacement;
+use super::starts::StartError;
 
 const POLL: Duration = Duration::from_millis(200);
 /// How long an empty node leaves a founder the chance to bind it before it asks to join.
 const JOIN_AFTER_POLLS: u32 = 15;
-/// How long an empty node without peers listens for members that look for it. Every first start takes that much longer.
+/// How long a founder listens for members that look for it. Every first start takes that much longer.
 const LISTEN_BEFORE_FOUNDING: Duration = Duration::from_millis(400);
 /// The same with certificates. The first handshake of a process can take most of a second on a busy machine.
 const LISTEN_WITH_CERTIFICATES: Duration = Duration::from_millis(1_500);
@@ -40,116 +47,90 @@ pub async fn form(
     own: &NodeInfo,
     peers: &Arc<Peers>,
     readiness: &Readiness,
-) -> Result<Identity, IdentityError> {
+) -> Result<Identity, StartError> {
     let mut polls_bound_elsewhere = 0;
     // All attempts share one nonce, so that a repeated request gets the same replica ids.
     let nonce = rand::random();
     peers.set_start_count(binding.starts().next_count());
-    let is_claimed = binding.identity().is_none() && is_claimed(peers, readiness).await;
+    let listens_until = Instant::now() + listening_time(peers);
     loop {
         if let Some(identity) = binding.identity() {
-            peers.set_cluster(&identity.cluster_id, &identity.origin);
+            follow(peers, &identity.member_of())?;
             readiness.done("cluster");
             return Ok(identity);
         }
-        let (answers, silent) = hello_all(peers).await;
+        let has_listened = Instant::now() >= listens_until;
+        let situation = look(binding, peers).await;
         if peers.is_removed(own.id) {
             let (dir, node) = (binding.dir().path().to_path_buf(), own.id);
-            return Err(IdentityError::Removed { dir, node });
+            return Err(IdentityError::Removed { dir, node }.into());
         }
-        let foundings = most_common_foundings(&answers);
-        if foundings.len() > 1 {
-            let reason =
-                "the peers to agree: they belong to different foundings of a cluster, so one has an old disk";
-            readiness.wait_for("cluster", reason);
-        } else if let Some(bound) = foundings.first() {
-            polls_bound_elsewhere += 1;
-            let awaited = answers.values().any(|a| a.awaiting_caller);
-            if mutant!("wiped_keeps_id") {
-                binding.bind_if_empty(old_identity(own.id, peers, bound))?;
+        match situation.decide() {
+            Decision::Bootstrap if has_listened => {
+                let identity = binding.bind_if_empty(found_identity(binding, peers))?;
+                tracing::info!(cluster = identity.cluster_id, "founding a new cluster");
                 continue;
             }
-            if !awaited && polls_bound_elsewhere >= JOIN_AFTER_POLLS {
-                join(binding, own, peers, readiness, bound, nonce).await?;
-            } else {
-                if awaited {
-                    binding.check_empty()?;
-                }
+            Decision::Bootstrap => {}
+            Decision::Join(founding) if mutant!("wiped_keeps_id") => {
+                binding.bind_if_empty(old_identity(binding, peers, founding))?;
+            }
+            Decision::Join(founding) if polls_bound_elsewhere >= JOIN_AFTER_POLLS => {
+                join(binding, own, peers, readiness, founding, nonce).await?;
+            }
+            Decision::Join(_) => {
+                polls_bound_elsewhere += 1;
                 readiness.wait_for("cluster", "the other nodes to admit this node");
             }
-        } else if !silent.is_empty() {
-            readiness.wait_for(
-                "cluster",
-                format!("peers that have not answered yet: {}", silent.join(", ")),
-            );
-        } else if is_claimed {
-            readiness.wait_for("cluster", "a member of the cluster that has looked for this node");
-        } else if peers.others().iter().all(|id| *id > own.id) {
-            binding.check_empty()?;
-            let first = match binding.expects_restore() {
-                true => FIRST_RESTORED_REPLICA,
-                false => 1,
-            };
-            let identity = binding.bind_if_empty(found_identity(own.id, peers, first))?;
-            tracing::info!(cluster = identity.cluster_id, "founding a new cluster");
-            continue;
-        } else {
-            binding.check_empty()?;
-            readiness.wait_for("cluster", "the peer with the lowest id to found the cluster");
+            Decision::AcceptClaim(by) => {
+                tracing::warn!(
+                    member = by.node_id,
+                    at = by.grpc,
+                    "this node is empty, and a running cluster looks for it; it rejoins that cluster instead of founding one"
+                );
+                peers.accept_claim(&by);
+            }
+            Decision::Wait(wait) => {
+                // A database without an identity can only join a cluster that runs.
+                if matches!(wait, Wait::Founder | Wait::Belongs(_)) {
+                    binding.check_empty()?;
+                }
+                readiness.wait_for("cluster", wait.to_string());
+            }
         }
         tokio::time::sleep(POLL).await;
     }
 }
 
-/// Whether a cluster looks for this node although it has no peers. The member that has called is then its peer.
-async fn is_claimed(peers: &Peers, readiness: &Readiness) -> bool {
-    if !peers.is_alone() {
-        return false;
+fn listening_time(peers: &Peers) -> Duration {
+    if peers.has_certificates() {
+        LISTEN_WITH_CERTIFICATES
+    } else {
+        LISTEN_BEFORE_FOUNDING
     }
-    let listening = match peers.has_certificates() {
-        true => LISTEN_WITH_CERTIFICATES,
-        false => LISTEN_BEFORE_FOUNDING,
-    };
-    tokio::time::sleep(listening).await;
-    let Some(claim) = peers.claim() else {
-        return false;
-    };
-    // Without a certificate, this may be an unrelated server on the port of a stopped member, whose replicas it would replace.
-    if !peers.has_certificates() {
-        let (own, member, at) = (peers.own(), claim.by.node_id, claim.by.grpc);
-        let decision = format!(
-            "node {member} at {at} looks for this empty node as a member of its cluster. If this node has lost its disk, \
-             start it with --join {at} and a token from `quorate cluster invite --node {own}`. To found a new cluster, give it \
-             another grpc_listen"
-        );
-        tracing::error!("{decision}");
-        readiness.wait_for("cluster", format!("a decision: {decision}"));
-        while peers.claim().is_some() {
-            tokio::time::sleep(POLL).await;
-        }
-        return false;
-    }
-    tracing::warn!(
-        member = claim.by.node_id,
-        at = claim.by.grpc,
-        "this node is empty, and a running cluster looks for it; it rejoins that cluster instead of founding one"
-    );
-    peers.accept_claim(&claim);
-    true
 }
 
-/// An answer from each of the foundings that most peers belong to.
-fn most_common_foundings(answers: &BTreeMap<u64, HelloResponse>) -> Vec<&HelloResponse> {
-    let mut foundings: BTreeMap<_, Vec<&HelloResponse>> = BTreeMap::new();
-    for answer in answers.values().filter(|a| !a.cluster_id.is_empty()) {
-        foundings
-            .entry((&answer.cluster_id, &answer.origin))
-            .or_default()
-            .push(answer);
+/// Asks all peers.
+async fn look(binding: &Binding, peers: &Arc<Peers>) -> Situation {
+    let (responses, silent) = hello_all(peers).await;
+    let claim = peers.claim().map(|claim| claim.by);
+    Situation {
+        own: peers.own(),
+        terms: binding.bootstrap_terms(claim.is_some()),
+        former: binding.former().map(Identity::member_of),
+        responses,
+        silent,
+        claim: claim.filter(|by| peers.info(by.node_id).is_none()),
+        has_certificates: peers.has_certificates(),
+        now_ms: SystemClock.now_ms(),
     }
-    let most = foundings.values().map(Vec::len).max();
-    let common = foundings.values().filter(|members| Some(members.len()) == most);
-    common.filter_map(|members| members.first().copied()).collect()
+}
+
+/// Makes all calls of this process those of a member of `founding`. That can be done only once.
+fn follow(peers: &Peers, Founding { cluster_id, origin }: &Founding) -> Result<(), StartError> {
+    peers.set_cluster(cluster_id, origin);
+    let is_followed = peers.may_belong_to(cluster_id, origin);
+    is_followed.then_some(()).ok_or(StartError::PeersChanged)
 }
 
 /// The founder's remaining work: bind every peer. Runs beside the meta group, which needs only a
@@ -223,7 +204,13 @@ async fn bind_peer(peers: &Peers, identity: &Identity, node: u64) -> Result<(), 
 
 /// Meta replica ids at founding follow from the positions of the nodes, so that every founder that
 /// ever tries picks the same.
-fn found_identity(own: u64, peers: &Peers, first: ReplicaId) -> Identity {
+fn found_identity(binding: &Binding, peers: &Peers) -> Identity {
+    let (own, cluster_id, nonce) = (peers.own(), peers.new_cluster_id(), rand::random());
+    let (first, founding): (ReplicaId, _) = if binding.expects_restore() {
+        (FIRST_RESTORED_REPLICA, Founding::restored(cluster_id, nonce))
+    } else {
+        (1, Founding::empty(cluster_id, nonce, SystemClock.now_ms()))
+    };
     let meta_replicas: Vec<(u64, ReplicaId)> = peers
         .nodes()
         .iter()
@@ -232,10 +219,9 @@ fn found_identity(own: u64, peers: &Peers, first: ReplicaId) -> Identity {
         .collect();
     // An older version would be bound without the origin.
     let all_know_origins = peers.common_level().is_ok_and(|common| common >= level::ORIGIN);
-    let origin =
-        (all_know_origins && !mutant!("origin_ignored")).then(|| format!("{:016x}", rand::random::<u64>()));
+    let origin = (all_know_origins && !mutant!("origin_ignored")).then_some(founding.origin);
     Identity {
-        cluster_id: peers.new_cluster_id(),
+        cluster_id: founding.cluster_id,
         origin: origin.unwrap_or_default(),
         node_id: own,
         meta_replica: meta_replicas
@@ -243,18 +229,18 @@ fn found_identity(own: u64, peers: &Peers, first: ReplicaId) -> Identity {
             .find(|(node, _)| *node == own)
             .map(|(_, r)| *r),
         meta_replicas,
-        founding: Some(Founding { bound: vec![own] }),
+        founding: Some(FoundingProgress { bound: vec![own] }),
         database: false,
     }
 }
 
 /// What this node was when the cluster was founded, as if it had lost nothing.
-fn old_identity(own: u64, peers: &Peers, bound: &HelloResponse) -> Identity {
+fn old_identity(binding: &Binding, peers: &Peers, Founding { cluster_id, origin }: Founding) -> Identity {
     Identity {
-        cluster_id: bound.cluster_id.clone(),
-        origin: bound.origin.clone(),
+        cluster_id,
+        origin,
         founding: None,
-        ..found_identity(own, peers, 1)
+        ..found_identity(binding, peers)
     }
 }
 
@@ -263,14 +249,10 @@ async fn join(
     own: &NodeInfo,
     peers: &Peers,
     readiness: &Readiness,
-    bound: &HelloResponse,
+    founding: Founding,
     nonce: u64,
-) -> Result<(), IdentityError> {
-    readiness.wait_for(
-        "cluster",
-        "new replica ids from the meta group, because this node came back empty",
-    );
-    peers.set_cluster(&bound.cluster_id, &bound.origin);
+) -> Result<(), StartError> {
+    follow(peers, &founding)?;
     let command = Command::Join {
         node: own.clone(),
         nonce,
@@ -282,8 +264,8 @@ async fn join(
         }) => {
             tracing::info!(meta_replica, "joining under new replica ids");
             binding.bind_if_empty(Identity {
-                cluster_id: bound.cluster_id.clone(),
-                origin: bound.origin.clone(),
+                cluster_id: founding.cluster_id,
+                origin: founding.origin,
                 node_id: own.id,
                 meta_replica: Some(meta_replica),
                 meta_replicas,
@@ -297,7 +279,13 @@ async fn join(
         Ok(Reply::Done | Reply::Leased(_) | Reply::LeaseAwaits(_) | Reply::Document(_)) => {
             readiness.wait_for("cluster", "an answer of the meta group that names replica ids")
         }
-        Err(e) => readiness.wait_for("cluster", format!("the meta group to answer: {}", e.message)),
+        Err(error) => {
+            // The message differs with each attempt, and each new reason is logged.
+            tracing::debug!(error = error.message, "the meta group has not answered");
+            let advice = replacement::advice(own.id);
+            let reason = format!("the meta group to answer, because this node has to rejoin. {advice}");
+            readiness.wait_for("cluster", reason);
+        }
     }
     Ok(())
 }

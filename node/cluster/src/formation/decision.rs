@@ -1,0 +1,308 @@
+//! What a node that belongs to no cluster does next. It does no I/O.
+//!
+//! Enforces IDS-3 and IDS-8.
+
+use std::collections::BTreeMap;
+
+use quorate_fault::mutant;
+use quorate_proto::internal::{BootstrapObjection, BootstrapTerms, HelloResponse, NodeAddress};
+
+use crate::founding::Founding;
+use crate::level;
+
+/// What such a node knows.
+#[derive(Debug, Clone, Default)]
+pub struct Situation {
+    /// Its id.
+    pub own: u64,
+    /// Under which terms it takes part in a bootstrap.
+    pub terms: BootstrapTerms,
+    /// The cluster of its data directory, if that has been replaced by another one.
+    pub former: Option<Founding>,
+    /// The responses of its peers to `Hello`.
+    pub responses: BTreeMap<u64, HelloResponse>,
+    /// The peers that haven't responded, as text.
+    pub silent: Vec<String>,
+    /// A member of some cluster that looks for it, and isn't one of its peers.
+    pub claim: Option<NodeAddress>,
+    /// Whether it has certificates.
+    pub has_certificates: bool,
+    /// The time, in milliseconds since 1970.
+    pub now_ms: i64,
+}
+
+/// The next step of a node that belongs to no cluster.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Decision {
+    /// It begins a new cluster.
+    Bootstrap,
+    /// It asks this cluster for new replicas.
+    Join(Founding),
+    /// It makes this member a peer.
+    AcceptClaim(NodeAddress),
+    /// It waits.
+    Wait(Wait),
+}
+
+/// What a node waits for. The texts complete "waiting for".
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Wait {
+    /// The peers belong to several clusters.
+    #[error("the peers to agree: they belong to different foundings of a cluster, so one has an old disk")]
+    Agreement,
+    /// Another node bootstraps, or is going to.
+    #[error("the peer with the lowest id to bootstrap the cluster")]
+    Founder,
+    /// These peers may have data.
+    #[error("peers that have not answered yet: {}", .0.join(", "))]
+    Silent(Vec<String>),
+    /// Without a certificate, the node may be an unrelated server on the port of a stopped member.
+    #[error(
+        "a decision: node {member} at {at} looks for this empty node as a member of its cluster. If this node's volume \
+         isn't mounted, stop the node and mount it. If it has lost its disk, start it with --join {at} and a token from \
+         `quorate cluster invite --node {own}`, or see `quorate cluster recover --help` if most disks are lost. To \
+         bootstrap a new cluster, give it another grpc_listen"
+    )]
+    Claimed {
+        /// This node.
+        own: u64,
+        /// The member.
+        member: u64,
+        /// Its address.
+        at: String,
+    },
+    /// The node's key forbids a bootstrap.
+    #[error(
+        "a member of the cluster, because the data directory of node {0} is empty and its allow_bootstrap is false. If \
+         its volume isn't mounted, stop it and mount the volume. To begin a new, empty cluster, start it with \
+         allow_bootstrap: true"
+    )]
+    Forbidden(u64),
+    /// A node has data, or a cluster looks for it.
+    #[error("the cluster that node {0} belongs to; the /-/ready of that node says more")]
+    Belongs(u64),
+    /// Only some nodes are to restore a backup.
+    #[error(
+        "the peers to agree: node {with} has restore_from, and node {without} doesn't. Restart the nodes so that all \
+         have the key or none"
+    )]
+    Restore {
+        /// A node with the key.
+        with: u64,
+        /// A node without it.
+        without: u64,
+    },
+    /// The directory was replaced, and its cluster doesn't respond.
+    #[error(
+        "a member of its cluster. The node has run with another data directory since this one, so it has to rejoin. If \
+         the cluster is lost, `quorate accept-rollback` lets this directory start as it is"
+    )]
+    Members,
+    /// An older leader would replace replicas that their groups still need.
+    #[error(
+        "node {0} to be upgraded: this node has run with another data directory since this one, and that version \
+         can't check whether it is safe to rejoin"
+    )]
+    Upgrade(u64),
+}
+
+impl Situation {
+    /// The next step.
+    pub fn decide(&self) -> Decision {
+        let decided = self.by_members().or_else(|| self.by_claim());
+        decided.unwrap_or_else(|| self.obstacle().map_or(Decision::Bootstrap, Decision::Wait))
+    }
+
+    /// `None` if no peer belongs to a cluster that this node could join.
+    fn by_members(&self) -> Option<Decision> {
+        let foundings = self.most_common_foundings();
+        let (founding, others) = foundings.split_first()?;
+        let mut peers = self.responses.values();
+        let wait = if !others.is_empty() {
+            Some(Wait::Agreement)
+        } else if self.former.is_some() {
+            let older = peers.find(|peer| peer.highest_level < level::CHECKED_REPLACEMENT);
+            older.map(|peer| Wait::Upgrade(peer.node_id))
+        } else {
+            peers.any(|peer| peer.awaiting_caller).then_some(Wait::Founder)
+        };
+        Some(wait.map_or_else(|| Decision::Join(founding.clone()), Decision::Wait))
+    }
+
+    fn most_common_foundings(&self) -> Vec<Founding> {
+        let all: Vec<Founding> = self.responses.values().filter_map(Founding::of_peer).collect();
+        let may_join = |founding: &&Founding| match &self.former {
+            Some(former) => *founding == former,
+            None => !all.iter().any(|other| founding.yields_to(other, self.now_ms)),
+        };
+        let mut counts: BTreeMap<&Founding, usize> = BTreeMap::new();
+        for founding in all.iter().filter(may_join) {
+            *counts.entry(founding).or_default() += 1;
+        }
+        let most = counts.values().copied().max();
+        counts.retain(|_, count| Some(*count) == most);
+        counts.into_keys().cloned().collect()
+    }
+
+    fn by_claim(&self) -> Option<Decision> {
+        let is_alone = self.responses.is_empty() && self.silent.is_empty();
+        let claim = self.claim.clone();
+        let claim = claim.filter(|_| is_alone || !mutant!("claim_ignored_with_peers"))?;
+        if self.has_certificates {
+            return Some(Decision::AcceptClaim(claim));
+        }
+        self.former.is_none().then_some(Decision::Wait(Wait::Claimed {
+            own: self.own,
+            member: claim.node_id,
+            at: claim.grpc,
+        }))
+    }
+
+    /// Why this node doesn't bootstrap a cluster.
+    fn obstacle(&self) -> Option<Wait> {
+        if self.former.is_some() {
+            return Some(Wait::Members);
+        }
+        if !self.silent.is_empty() {
+            return Some(Wait::Silent(self.silent.clone()));
+        }
+        // Older versions state no terms.
+        let peers = self.responses.iter();
+        let peers = peers.filter_map(|(node, peer)| Some((*node, peer.bootstrap?)));
+        let terms: Vec<(u64, BootstrapTerms)> = [(self.own, self.terms)].into_iter().chain(peers).collect();
+        let objection = terms.iter().find_map(|(node, terms)| match terms.objection() {
+            BootstrapObjection::Unspecified => None,
+            BootstrapObjection::Forbidden if mutant!("bootstrap_not_forbidden") => None,
+            BootstrapObjection::Forbidden => Some(Wait::Forbidden(*node)),
+            BootstrapObjection::Claimed if mutant!("claim_ignored_with_peers") => None,
+            BootstrapObjection::HasData | BootstrapObjection::Claimed => Some(Wait::Belongs(*node)),
+        });
+        let first_with = |restores| terms.iter().find(|(_, terms)| terms.restores == restores);
+        let mismatch = first_with(true).zip(first_with(false));
+        let mismatch = mismatch.filter(|_| !mutant!("restore_mismatch_ignored"));
+        objection
+            .or(mismatch.map(|(&(with, _), &(without, _))| Wait::Restore { with, without }))
+            .or_else(|| (self.responses.keys().any(|node| *node < self.own)).then_some(Wait::Founder))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW_MS: i64 = 1_800_000_000_000;
+
+    /// Node 1, whose peers 2 and 3 are empty.
+    fn three_empty_nodes() -> Situation {
+        let empty = |node_id| HelloResponse {
+            node_id,
+            highest_level: level::HIGHEST,
+            bootstrap: Some(BootstrapTerms::default()),
+            ..HelloResponse::default()
+        };
+        Situation {
+            own: 1,
+            responses: [2, 3].map(|node| (node, empty(node))).into(),
+            now_ms: NOW_MS,
+            ..Situation::default()
+        }
+    }
+
+    fn with_peer(mut situation: Situation, node: u64, change: impl FnOnce(&mut HelloResponse)) -> Situation {
+        change(situation.responses.get_mut(&node).unwrap());
+        situation
+    }
+
+    fn with_member(situation: Situation, node: u64, founding: &Founding) -> Situation {
+        with_peer(situation, node, |peer| {
+            (peer.cluster_id, peer.origin) = (founding.cluster_id.clone(), founding.origin.clone());
+        })
+    }
+
+    fn bootstrapped(at_ms: i64) -> Founding {
+        Founding::empty("c".into(), 7, at_ms)
+    }
+
+    fn objecting(objection: BootstrapObjection) -> BootstrapTerms {
+        BootstrapTerms {
+            objection: objection.into(),
+            restores: false,
+        }
+    }
+
+    #[test]
+    fn only_the_lowest_of_empty_peers_bootstraps_and_only_if_all_respond() {
+        let mut situation = three_empty_nodes();
+        assert_eq!(situation.decide(), Decision::Bootstrap);
+        situation.own = 4;
+        assert_eq!(situation.decide(), Decision::Wait(Wait::Founder));
+        situation.silent.push("node 5".into());
+        assert!(matches!(situation.decide(), Decision::Wait(Wait::Silent(_))));
+    }
+
+    #[test]
+    fn nobody_bootstraps_while_a_member_looks_for_one_of_the_peers() {
+        let member = NodeAddress {
+            node_id: 4,
+            ..NodeAddress::default()
+        };
+        let mut claimed = three_empty_nodes();
+        claimed.claim = Some(member.clone());
+        assert!(matches!(
+            claimed.decide(),
+            Decision::Wait(Wait::Claimed { member: 4, .. })
+        ));
+        claimed.has_certificates = true;
+        assert_eq!(claimed.decide(), Decision::AcceptClaim(member));
+        let terms = Some(objecting(BootstrapObjection::Claimed));
+        let beside = with_peer(three_empty_nodes(), 3, |peer| peer.bootstrap = terms);
+        assert_eq!(beside.decide(), Decision::Wait(Wait::Belongs(3)));
+    }
+
+    #[test]
+    fn one_node_that_forbids_it_stops_a_bootstrap_and_no_join() {
+        let terms = objecting(BootstrapObjection::Forbidden);
+        let beside = with_peer(three_empty_nodes(), 3, |peer| peer.bootstrap = Some(terms));
+        assert_eq!(beside.decide(), Decision::Wait(Wait::Forbidden(3)));
+        let own = Situation {
+            terms,
+            ..three_empty_nodes()
+        };
+        assert_eq!(own.decide(), Decision::Wait(Wait::Forbidden(1)));
+        let cluster = bootstrapped(0);
+        assert_eq!(with_member(own, 2, &cluster).decide(), Decision::Join(cluster));
+    }
+
+    #[test]
+    fn nobody_bootstraps_while_only_some_peers_restore() {
+        let terms = BootstrapTerms {
+            restores: true,
+            ..BootstrapTerms::default()
+        };
+        let situation = with_peer(three_empty_nodes(), 2, |peer| peer.bootstrap = Some(terms));
+        let wait = Wait::Restore { with: 2, without: 1 };
+        assert_eq!(situation.decide(), Decision::Wait(wait));
+    }
+
+    #[test]
+    fn an_empty_node_joins_the_cluster_that_a_new_one_yields_to() {
+        let (old, new) = (bootstrapped(0), bootstrapped(NOW_MS));
+        let situation = with_member(with_member(three_empty_nodes(), 2, &new), 3, &old);
+        assert_eq!(situation.decide(), Decision::Join(old));
+    }
+
+    #[test]
+    fn a_replaced_directory_joins_only_its_own_cluster_and_never_bootstraps() {
+        let (own, other) = (bootstrapped(0), bootstrapped(1));
+        let replaced = Situation {
+            former: Some(own.clone()),
+            ..three_empty_nodes()
+        };
+        let replaced = with_member(replaced, 2, &other);
+        assert_eq!(replaced.decide(), Decision::Wait(Wait::Members));
+        let replaced = with_member(replaced, 3, &own);
+        assert_eq!(replaced.decide(), Decision::Join(own));
+        let older = with_peer(replaced, 3, |peer| peer.highest_level = level::MEMBERS);
+        assert_eq!(older.decide(), Decision::Wait(Wait::Upgrade(3)));
+    }
+}

@@ -1,0 +1,116 @@
+//! One founding of a cluster, and which of two that meet has to give way.
+//!
+//! Nodes that all start without their volumes can't know of their data, and bootstrap a second cluster. It has to stop
+//! passing for the first one as soon as a member of that appears (IDS-9).
+
+use std::fmt;
+
+use quorate_fault::mutant;
+use quorate_proto::internal::HelloResponse;
+
+/// For this long after its bootstrap, a cluster may be an accident. Later, an old disk must not be able to stop it.
+const YOUNG_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// A cluster since its bootstrap, its restore or its last recovery.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Founding {
+    /// The id that the certificates name, or a random one.
+    pub cluster_id: String,
+    /// Tells foundings with one id apart. It is empty if an older version took part in the founding.
+    pub origin: String,
+}
+
+impl Founding {
+    /// A cluster that begins without data, at `now_ms`.
+    pub fn empty(cluster_id: String, nonce: u64, now_ms: i64) -> Founding {
+        let origin = format!("{nonce:016x}-{now_ms}");
+        Founding { cluster_id, origin }
+    }
+
+    /// A cluster that begins with a backup.
+    pub fn restored(cluster_id: String, nonce: u64) -> Founding {
+        let origin = format!("{nonce:016x}");
+        Founding { cluster_id, origin }
+    }
+
+    /// The founding that a peer belongs to, if any.
+    pub fn of_peer(response: &HelloResponse) -> Option<Founding> {
+        (!response.cluster_id.is_empty()).then(|| Founding {
+            cluster_id: response.cluster_id.clone(),
+            origin: response.origin.clone(),
+        })
+    }
+
+    /// Whether one has come from the other by recoveries.
+    pub fn differs_by_recovery(&self, other: &Founding) -> bool {
+        let (own, other) = (self.to_string(), other.to_string());
+        is_recovered_from(&own, &other) || is_recovered_from(&other, &own)
+    }
+
+    /// Whether this cluster has to stop serving while a member of `other` looks for its nodes: it has begun empty, a
+    /// short time ago, and later than `other`.
+    pub fn yields_to(&self, other: &Founding, now_ms: i64) -> bool {
+        let Some(began_ms) = self
+            .began_empty_ms()
+            .filter(|_| !mutant!("second_cluster_serves"))
+        else {
+            return false;
+        };
+        began_ms.abs_diff(now_ms) < YOUNG_MS
+            && other.began_empty_ms().is_none_or(|other_ms| other_ms < began_ms)
+            && !self.differs_by_recovery(other)
+    }
+
+    /// `None` also after a recovery, which appends to the origin: an operator has chosen that cluster.
+    fn began_empty_ms(&self) -> Option<i64> {
+        self.origin.split_once('-')?.1.parse().ok()
+    }
+}
+
+impl fmt::Display for Founding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&founding_name(&self.cluster_id, &self.origin))
+    }
+}
+
+/// The name of one founding of a cluster. An older version refuses another origin too, because it compares the whole name.
+pub fn founding_name(cluster_id: &str, origin: &str) -> String {
+    match origin {
+        "" => cluster_id.to_owned(),
+        origin => format!("{cluster_id}/{origin}"),
+    }
+}
+
+/// Whether the [founding](founding_name) `later` has come from `earlier` by recoveries. Each appends a dot and a random
+/// number to the origin.
+pub fn is_recovered_from(later: &str, earlier: &str) -> bool {
+    let rest = later.strip_prefix(earlier);
+    rest.is_some_and(|rest| rest.starts_with('.') || rest.starts_with("/."))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW_MS: i64 = 1_800_000_000_000;
+
+    fn recovered(founding: &Founding) -> Founding {
+        Founding {
+            origin: format!("{}.0000000000000001", founding.origin),
+            ..founding.clone()
+        }
+    }
+
+    #[test]
+    fn only_a_young_empty_cluster_yields_and_only_to_an_earlier_one() {
+        let young = Founding::empty("c".into(), 1, NOW_MS);
+        let earlier = Founding::empty("c".into(), 2, NOW_MS - 1);
+        let restored = Founding::restored("c".into(), 3);
+        for other in [&earlier, &restored, &recovered(&earlier), &Founding::default()] {
+            assert!(young.yields_to(other, NOW_MS), "{other}");
+            assert!(!other.yields_to(&young, NOW_MS), "{other}");
+            assert!(!young.yields_to(other, NOW_MS + YOUNG_MS.cast_signed()));
+        }
+        assert!(!young.yields_to(&young, NOW_MS) && !young.yields_to(&recovered(&young), NOW_MS));
+    }
+}

@@ -1,0 +1,87 @@
+//! Whether a member that has come back without its data may get new replicas.
+//!
+//! New replicas take the place of the old ones for good, and only a leader can fill them. So a node that has started
+//! before its volume was mounted must not get any while a group needs one of the old ones (IDS-10).
+
+use std::time::Duration;
+
+use quorate_api::ApiError;
+use quorate_fault::mutant;
+use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
+
+use crate::catch_up::list_groups;
+use crate::groups::read_index::ReadIndexes;
+use crate::meta::{Cluster, META_GROUP, MetaState};
+use crate::meta_replica::MetaReplica;
+use crate::peers::Peers;
+
+/// It is below the timeout of a command for the meta group.
+const QUORUM_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// The groups that have to show a quorum before `node` gets new replicas for its request `nonce`. The meta group shows
+/// its own by committing the request.
+pub fn groups_at_stake(cluster: &Cluster, node: u64, nonce: u64) -> Vec<GroupId> {
+    if cluster.joins.get(&node) == Some(&nonce) || mutant!("empty_node_admitted_at_once") {
+        return Vec::new();
+    }
+    let groups = cluster.groups.iter();
+    let held = groups.filter(|(group, info)| **group != META_GROUP && info.serving().any(|r| r.node == node));
+    held.map(|(group, _)| *group).collect()
+}
+
+/// Fails while `node` must not get new replicas. The same request may succeed later.
+pub async fn check_replacement(
+    meta: &MetaReplica,
+    peers: &Peers,
+    indexes: &ReadIndexes,
+    (node, nonce): (u64, u64),
+) -> Result<(), ApiError> {
+    let at_stake = |_, state: &MetaState| Some(groups_at_stake(state.cluster.as_ref()?, node, nonce));
+    let mut groups = meta.machine.read(at_stake).unwrap_or_default();
+    if let Some(running) = peers.info(node).filter(|_| peers.is_found(node)) {
+        let what = format!(
+            "node {node} still answers at {} with its data; stop it before another takes its place",
+            running.grpc
+        );
+        return Err(ApiError::new(ErrorCode::Starting, what));
+    }
+    // The old replicas don't run, so a read index proves a quorum without them.
+    let (working, _) = indexes.try_once(&groups, QUORUM_TIMEOUT).await;
+    groups.retain(|group| !working.contains_key(group));
+    if groups.is_empty() {
+        return Ok(());
+    }
+    let what = format!(
+        "these groups have no quorum without the data that node {node} had: {}. {}",
+        list_groups(&groups),
+        advice(node)
+    );
+    Err(ApiError::new(ErrorCode::NoQuorum, what))
+}
+
+/// What the operator can do for a node that the cluster can't admit.
+pub(crate) fn advice(node: u64) -> String {
+    format!(
+        "If the node's volume isn't mounted, stop the node and mount it. If other nodes are down, start them. If the \
+         disk is gone, `quorate cluster recover --lost {node} --dry-run` at a member shows how to go on without it"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::meta::{GroupInfo, ReplicaInfo, test_cluster};
+
+    #[test]
+    fn the_groups_in_which_a_node_votes_are_at_stake_until_it_has_joined() {
+        let mut cluster = test_cluster();
+        let on = |node| GroupInfo::founded(vec![ReplicaInfo { replica: 9, node }], node);
+        cluster.groups.retain(|group, _| *group == META_GROUP);
+        cluster.groups.extend([(1, on(1)), (2, on(2))]);
+        assert_eq!(groups_at_stake(&cluster, 2, 7), [2]);
+        cluster.joins.insert(2, 7);
+        assert!(groups_at_stake(&cluster, 2, 7).is_empty());
+        assert_eq!(groups_at_stake(&cluster, 2, 8), [2]);
+    }
+}
