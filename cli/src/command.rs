@@ -91,6 +91,7 @@ impl Command {
         self,
         check_data: CheckData,
         read_shard: crate::ReadShard,
+        read_tenant: crate::TenantReader,
     ) -> LocalBoxFuture<'static, anyhow::Result<()>> {
         Box::pin(async move {
             match self {
@@ -108,7 +109,7 @@ impl Command {
                 Command::Write(args) => crate::write::run(args).await,
                 Command::Import(args) => crate::import::run(args).await,
                 Command::Export(args) => crate::export::run(args).await,
-                Command::Backup(command) => crate::backup::run(command, read_shard).await,
+                Command::Backup(command) => crate::backup::run(command, read_shard, read_tenant).await,
                 Command::Scrape(args) => crate::scrape::run(args).await,
                 Command::Cleaning(args) => crate::cleaning::run(args).await,
                 Command::Agent(args) => crate::agent::run(args).await,

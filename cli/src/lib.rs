@@ -46,6 +46,7 @@ pub mod traces;
 pub mod tsdb;
 pub mod write;
 
+pub use backup::restore::source::{OmittedSpans, StoredDashboard, TenantReader, TenantRows, TenantSelection};
 pub use command::Command;
 pub use export::from_backup::{ReadShard, ShardSelection};
 pub use membership::{HookCommand, ID_STEP, MAX_PODS, pod_of, read_replicas, write_admin_certificate};

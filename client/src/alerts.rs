@@ -42,6 +42,11 @@ impl Client {
         find_routes(FindRoutesRequest) -> FindRoutesResponse;
         render_template(RenderTemplateRequest) -> RenderTemplateResponse;
         acknowledge_alerts(AcknowledgeAlertsRequest) -> AcknowledgeAlertsResponse;
+        change_rules(ChangeRulesRequest) -> ChangeRulesResponse;
+        apply_config_at_revision(ApplyConfigAtRevisionRequest) -> ApplyConfigResponse;
+        compare_config(ApplyConfigFilesRequest) -> CompareConfigResponse;
+        put_silence_at_revision(PutSilenceAtRevisionRequest) -> PutSilenceResponse;
+        restore_silences(RestoreSilencesRequest) -> RestoreSilencesResponse;
         unacknowledge_alerts(UnacknowledgeAlertsRequest) -> AcknowledgeAlertsResponse;
     }
 
@@ -71,6 +76,54 @@ impl Client {
         request: &v1::ApplyRuleFilesRequest,
     ) -> Result<v1::ApplyRuleFilesResponse, ClientError> {
         self.apply_rule_files(request.clone()).await
+    }
+
+    /// Sets or deletes rule groups and namespaces: all of them, or none.
+    ///
+    /// Like all changes at a revision, it fails with [`Conflict`](crate::ErrorCode::Conflict) if the stored revision is
+    /// another one, as it may when it is retried after a lost response. The revision 0 means that there must be no such object.
+    pub async fn edit_rules(&self, changes: Vec<v1::RuleChange>) -> Result<(), ClientError> {
+        self.change_rules(v1::ChangeRulesRequest { changes })
+            .await
+            .map(drop)
+    }
+
+    /// Like [`Client::set_notify_files`], if the stored configuration has this revision.
+    pub async fn set_notify_files_at(
+        &self,
+        revision: u64,
+        text: &str,
+        templates: Vec<v1::TemplateFile>,
+    ) -> Result<(), ClientError> {
+        let text = text.to_owned();
+        let config = Some(v1::ApplyConfigFilesRequest { text, templates });
+        let message = v1::ApplyConfigAtRevisionRequest { config, revision };
+        self.apply_config_at_revision(message).await.map(drop)
+    }
+
+    /// Whether this is the stored configuration, secrets included, and the revision of that. Requires the role `admin`.
+    pub async fn compare_notify_files(
+        &self,
+        text: &str,
+        templates: Vec<v1::TemplateFile>,
+    ) -> Result<v1::CompareConfigResponse, ClientError> {
+        let text = text.to_owned();
+        self.compare_config(v1::ApplyConfigFilesRequest { text, templates })
+            .await
+    }
+
+    /// Updates a silence, if the stored one has this revision. Returns its id.
+    pub async fn set_silence_at(&self, revision: u64, silence: v1::Silence) -> Result<String, ClientError> {
+        let silence = Some(silence);
+        let message = v1::PutSilenceAtRevisionRequest { silence, revision };
+        Ok(self.put_silence_at_revision(message).await?.id)
+    }
+
+    /// Stores silences with their ids and times. Requires the role `admin`.
+    pub async fn set_restored_silences(&self, silences: Vec<v1::RestoredSilence>) -> Result<(), ClientError> {
+        self.restore_silences(v1::RestoreSilencesRequest { silences })
+            .await
+            .map(drop)
     }
 
     /// The rule groups that match. Unlike [`Client::rules`], this streams them, so they need not fit into one message.

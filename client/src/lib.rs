@@ -72,6 +72,10 @@ pub use quorate_proto::v1::{
 };
 pub use quorate_proto::v1::{ClusterHealth, ImpairedLink, Problem, impaired_link, problem};
 pub use quorate_proto::v1::{
+    CompareConfigResponse, RestoreSpansRequest, RestoreSpansResponse, RestoredSilence, RuleChange,
+    SilenceMatcher,
+};
+pub use quorate_proto::v1::{
     DashboardReport, DashboardSummary, GetDashboardResponse, PanelProblem, SaveDashboardResponse,
 };
 pub use quorate_proto::v1::{

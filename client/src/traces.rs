@@ -1,4 +1,4 @@
-//! Reads and deletes traces.
+//! Reads, deletes and restores traces.
 
 use crate::call::{AttemptLimit, Client};
 use crate::error::ClientError;
@@ -34,6 +34,19 @@ impl Client {
             };
             let request = self.request(message, Some(attempt.timeout));
             let reply = attempt.traces().search_traces(request).await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
+        })
+        .await
+    }
+
+    /// Stores those of the spans that the tenant doesn't have, without counting them in metrics. Requires the role `admin`.
+    pub async fn restore_spans(
+        &self,
+        spans: &v1::RestoreSpansRequest,
+    ) -> Result<v1::RestoreSpansResponse, ClientError> {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
+            let request = self.request(spans.clone(), Some(attempt.timeout));
+            let reply = attempt.traces().restore_spans(request).await;
             Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
         })
         .await

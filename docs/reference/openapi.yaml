@@ -485,6 +485,11 @@ paths:
               schema:
                 $ref: "#/components/schemas/Silence"
           description: Get a silence
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
           $ref: "#/components/responses/JsonString400"
         "401":
@@ -564,6 +569,8 @@ paths:
       operationId: post_alertmanager_alertmanager_api_v2_silences
       parameters:
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       requestBody:
         content:
           application/json:
@@ -591,6 +598,8 @@ paths:
           $ref: "#/components/responses/Json403"
         "404":
           $ref: "#/components/responses/JsonString404"
+        "412":
+          $ref: "#/components/responses/JsonString412"
         "413":
           $ref: "#/components/responses/JsonString413"
         "503":
@@ -637,6 +646,8 @@ paths:
       operationId: delete_alertmanager_api_v1_alerts
       parameters:
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       responses:
         "200":
           content:
@@ -668,6 +679,8 @@ paths:
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
+        "412":
+          $ref: "#/components/responses/Json412"
         "503":
           $ref: "#/components/responses/Json503"
       security:
@@ -690,6 +703,11 @@ paths:
           description: >-
             The body holds the configuration as a string in `alertmanager_config`, and
             templates by name in `template_files`.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
           $ref: "#/components/responses/Json400"
         "401":
@@ -713,6 +731,8 @@ paths:
       operationId: post_alertmanager_api_v1_alerts
       parameters:
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       requestBody:
         content:
           application/yaml: {}
@@ -751,6 +771,8 @@ paths:
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
+        "412":
+          $ref: "#/components/responses/Json412"
         "413":
           $ref: "#/components/responses/Json413"
         "503":
@@ -1097,6 +1119,11 @@ paths:
               schema:
                 $ref: "#/components/schemas/Silence"
           description: Get a silence
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
           $ref: "#/components/responses/JsonString400"
         "401":
@@ -1176,6 +1203,8 @@ paths:
       operationId: post_alertmanager_api_v2_silences
       parameters:
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       requestBody:
         content:
           application/json:
@@ -1203,6 +1232,8 @@ paths:
           $ref: "#/components/responses/Json403"
         "404":
           $ref: "#/components/responses/JsonString404"
+        "412":
+          $ref: "#/components/responses/JsonString412"
         "413":
           $ref: "#/components/responses/JsonString413"
         "503":
@@ -3231,6 +3262,8 @@ paths:
         schema:
           type: integer
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       requestBody:
         content:
           application/json: {}
@@ -3269,6 +3302,8 @@ paths:
           $ref: "#/components/responses/Json403"
         "409":
           $ref: "#/components/responses/Json409"
+        "412":
+          $ref: "#/components/responses/Json412"
         "413":
           $ref: "#/components/responses/Json413"
         "503":
@@ -3292,6 +3327,8 @@ paths:
         schema:
           type: string
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       responses:
         "200":
           content:
@@ -3325,6 +3362,8 @@ paths:
           $ref: "#/components/responses/Json403"
         "404":
           $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
         "503":
           $ref: "#/components/responses/Json503"
       security:
@@ -3371,6 +3410,11 @@ paths:
                 - data
                 type: object
           description: Get a dashboard
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
           $ref: "#/components/responses/Json400"
         "401":
@@ -7715,6 +7759,8 @@ paths:
         schema:
           type: string
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       responses:
         "202":
           content:
@@ -7748,6 +7794,8 @@ paths:
           $ref: "#/components/responses/Json403"
         "404":
           $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
         "503":
           $ref: "#/components/responses/Json503"
       security:
@@ -7773,6 +7821,11 @@ paths:
           content:
             application/yaml: {}
           description: The body holds a list of rule groups for each namespace.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
           $ref: "#/components/responses/Json400"
         "401":
@@ -7801,6 +7854,8 @@ paths:
         schema:
           type: string
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       requestBody:
         content:
           application/yaml: {}
@@ -7839,6 +7894,8 @@ paths:
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
+        "412":
+          $ref: "#/components/responses/Json412"
         "413":
           $ref: "#/components/responses/Json413"
         "503":
@@ -7868,6 +7925,8 @@ paths:
         schema:
           type: string
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       responses:
         "202":
           content:
@@ -7901,6 +7960,8 @@ paths:
           $ref: "#/components/responses/Json403"
         "404":
           $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
         "503":
           $ref: "#/components/responses/Json503"
       security:
@@ -7932,6 +7993,11 @@ paths:
           content:
             application/yaml: {}
           description: The body holds the rule group.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
           $ref: "#/components/responses/Json400"
         "401":
@@ -10531,6 +10597,8 @@ paths:
         schema:
           type: string
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       responses:
         "202":
           content:
@@ -10564,6 +10632,8 @@ paths:
           $ref: "#/components/responses/Json403"
         "404":
           $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
         "503":
           $ref: "#/components/responses/Json503"
       security:
@@ -10589,6 +10659,11 @@ paths:
           content:
             application/yaml: {}
           description: The body holds a list of rule groups for each namespace.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
           $ref: "#/components/responses/Json400"
         "401":
@@ -10617,6 +10692,8 @@ paths:
         schema:
           type: string
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       requestBody:
         content:
           application/yaml: {}
@@ -10655,6 +10732,8 @@ paths:
           $ref: "#/components/responses/Json401"
         "403":
           $ref: "#/components/responses/Json403"
+        "412":
+          $ref: "#/components/responses/Json412"
         "413":
           $ref: "#/components/responses/Json413"
         "503":
@@ -10684,6 +10763,8 @@ paths:
         schema:
           type: string
       - $ref: "#/components/parameters/tenant"
+      - $ref: "#/components/parameters/If-Match"
+      - $ref: "#/components/parameters/If-None-Match"
       responses:
         "202":
           content:
@@ -10717,6 +10798,8 @@ paths:
           $ref: "#/components/responses/Json403"
         "404":
           $ref: "#/components/responses/Json404"
+        "412":
+          $ref: "#/components/responses/Json412"
         "503":
           $ref: "#/components/responses/Json503"
       security:
@@ -10748,6 +10831,11 @@ paths:
           content:
             application/yaml: {}
           description: The body holds the rule group.
+          headers:
+            ETag:
+              description: The revision, for `If-Match`.
+              schema:
+                type: string
         "400":
           $ref: "#/components/responses/Json400"
         "401":
@@ -12004,6 +12092,18 @@ paths:
       x-role: write@TENANT
 components:
   parameters:
+    If-Match:
+      description: The `ETag` that the stored object must have, or `*` if it only has to exist.
+      in: header
+      name: If-Match
+      schema:
+        type: string
+    If-None-Match:
+      description: "`*` if the object must not exist, or an `ETag` that it must not have."
+      in: header
+      name: If-None-Match
+      schema:
+        type: string
     max_staleness:
       description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
       in: query
@@ -12075,6 +12175,12 @@ components:
           schema:
             $ref: "#/components/schemas/Error"
       description: The object is not at the revision that the request expects.
+    Json412:
+      content:
+        application/json:
+          schema:
+            $ref: "#/components/schemas/Error"
+      description: "`If-Match` or `If-None-Match` does not hold."
     Json413:
       content:
         application/json:
@@ -12105,6 +12211,12 @@ components:
           schema:
             type: string
       description: The object does not exist.
+    JsonString412:
+      content:
+        application/json:
+          schema:
+            type: string
+      description: "`If-Match` or `If-None-Match` does not hold."
     JsonString413:
       content:
         application/json:

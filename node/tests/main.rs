@@ -40,6 +40,7 @@ mod query_memory;
 mod reference;
 mod released;
 mod remote_write_2;
+mod revisions;
 mod rule_commands;
 mod scraping;
 mod support;

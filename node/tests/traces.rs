@@ -87,7 +87,7 @@ fn spans_of(nodes: &Nodes, node: u64, trace: u64) -> Vec<Value> {
     found["data"][0]["spans"].as_array().cloned().unwrap_or_default()
 }
 
-fn await_value(nodes: &Nodes, query: &str, expected: &str) {
+pub(crate) fn await_value(nodes: &Nodes, query: &str, expected: &str) {
     wait_for(&format!("{query} = {expected}"), || {
         let found = data(nodes.http(1), "/api/v1/query", &[("query", query)]);
         (found["result"][0]["value"][1] == expected).then_some(())

@@ -4,9 +4,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use hashbrown::HashMap;
+use quorate_fault::mutant;
 use quorate_span::{Span, Text};
 
-use crate::columns::Arrival;
+use crate::columns::{Arrival, Tag};
 use crate::error::{Result, StoreError};
 use crate::extent::Extent;
 use crate::rows::SpanDecoder;
@@ -14,6 +15,7 @@ use crate::scan::{Scanner, Source};
 use crate::select::keep;
 use crate::store::Store;
 use crate::table::Table;
+use crate::values;
 
 /// Takes a tenant, and spans of one of its traces, each with the index of its entry.
 pub type VisitTrace<'a> = dyn FnMut(&str, &[(u64, Span)]) + 'a;
@@ -59,7 +61,7 @@ impl Store {
     /// It gives those spans, and the trace's spans of earlier entries that arrived at most `lookback_ms` before its first
     /// entry in the range, up to [`Options::max_lookback_spans`](crate::Options::max_lookback_spans) of the latest. They
     /// are in the order of their ids. A span that came twice appears once, with its first entry. Spans of different
-    /// kinds are distinct, because Zipkin's clients and servers share an id.
+    /// kinds are distinct, because Zipkin's clients and servers share an id. Restored spans are left out.
     ///
     /// The whole range is in memory. With `only`, it is small whatever the spans carry: they and their resources have just
     /// the attributes with these keys, and no scope, events, links, trace state or status message.
@@ -126,6 +128,12 @@ fn decoder<'a>(
     selection: &mut [bool],
 ) -> Result<Option<SpanDecoder<'a>>> {
     scanner.mask(source).keep_visible(table, selection)?;
+    if !mutant!("restored_spans_counted") {
+        let details = table.property(Tag::Details)?;
+        let is_restored = |item| values::details(item).is_some_and(|details| details.is_restored);
+        let restored: Vec<bool> = details.items().map(is_restored).collect();
+        keep(selection, &details.codes, |code| !restored[*code as usize]);
+    }
     selection
         .contains(&true)
         .then(|| SpanDecoder::new(table, only, selection))

@@ -80,7 +80,7 @@ impl TableBuilder {
         self.numbers.len()
     }
 
-    pub(crate) fn push_span(&mut self, span: &Span) {
+    pub(crate) fn push_span(&mut self, span: &Span, is_restored: bool) {
         let stream = self
             .last_stream
             .take()
@@ -98,7 +98,7 @@ impl TableBuilder {
             item.push(span.status as u8);
             item.extend_from_slice(span.status_message.as_bytes());
         });
-        self.push_property(Tag::Details, |item| values::put_details(item, span));
+        self.push_property(Tag::Details, |item| values::put_details(item, span, is_restored));
         self.push_property(Tag::Events, |item| values::put_events(item, span));
         self.push_property(Tag::Links, |item| values::put_links(item, span));
         let mut item = std::mem::take(&mut self.item);

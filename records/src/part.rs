@@ -21,9 +21,11 @@ const PART: &[u8; 4] = b"QRPT";
 /// Snappy can't shrink anything by a greater factor.
 const MAX_RATIO: usize = 32;
 
-fn table_of(spans: &[&Span]) -> Vec<u8> {
+fn table_of(spans: &[&Span], are_restored: bool) -> Vec<u8> {
     let mut builder = TableBuilder::default();
-    spans.iter().for_each(|span| builder.push_span(span));
+    spans
+        .iter()
+        .for_each(|span| builder.push_span(span, are_restored));
     builder.finish().inline()
 }
 
@@ -45,7 +47,7 @@ fn unpack(packed: &[u8]) -> Option<Bytes> {
 
 /// Encodes less than 3 GiB of spans for another node. They keep their order. A parent with the id 0 becomes none.
 pub fn encode_spans(spans: &[&Span]) -> Vec<u8> {
-    pack(header(SPANS), &table_of(spans))
+    pack(header(SPANS), &table_of(spans, false))
 }
 
 /// The reverse of [`encode_spans`].
@@ -60,10 +62,19 @@ pub fn decode_spans(bytes: &[u8]) -> Result<Vec<Span>, StoreError> {
 
 /// Encodes spans for [`Command::Write`](crate::Command::Write). Equal input gives equal bytes, which are stored once.
 pub fn encode_part(tenant: &str, spans: &[&Span]) -> Bytes {
-    let (mut out, table) = (header(PART), table_of(spans));
-    out.extend(xxh3_128_with_seed(&table, xxh3_64(tenant.as_bytes())).to_le_bytes());
+    part_of(tenant, &table_of(spans, false), 0)
+}
+
+/// Like [`encode_part`], for restored spans. Parts with different values of `salt` are no repeats of each other.
+pub(crate) fn encode_restored_part(tenant: &str, spans: &[&Span], salt: u64) -> Bytes {
+    part_of(tenant, &table_of(spans, true), salt)
+}
+
+fn part_of(tenant: &str, table: &[u8], salt: u64) -> Bytes {
+    let mut out = header(PART);
+    out.extend(xxh3_128_with_seed(table, xxh3_64(tenant.as_bytes()) ^ salt).to_le_bytes());
     put_bytes(&mut out, tenant.as_bytes());
-    pack(out, &table).into()
+    pack(out, table).into()
 }
 
 /// The 32 bits by which the head knows whether a part may have a trace.

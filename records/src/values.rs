@@ -138,25 +138,31 @@ pub(crate) struct Details {
     pub(crate) dropped_attributes: u32,
     pub(crate) dropped_events: u32,
     pub(crate) dropped_links: u32,
+    /// The span came from a backup, so metrics have counted it before.
+    pub(crate) is_restored: bool,
 }
 
-pub(crate) fn put_details(out: &mut Vec<u8>, span: &Span) {
+/// The bit above OTLP's flags, which marks a restored span. From format level 7 on.
+const RESTORED: u64 = 1 << 32;
+
+pub(crate) fn put_details(out: &mut Vec<u8>, span: &Span, is_restored: bool) {
     put_bytes(out, span.trace_state.as_bytes());
-    for number in [
-        span.flags,
-        span.dropped_attributes,
-        span.dropped_events,
-        span.dropped_links,
-    ] {
+    put_u64(
+        out,
+        u64::from(span.flags) | if is_restored { RESTORED } else { 0 },
+    );
+    for number in [span.dropped_attributes, span.dropped_events, span.dropped_links] {
         put_u64(out, number.into());
     }
 }
 
 pub(crate) fn details(bytes: &[u8]) -> Option<Details> {
     whole(bytes, |reader| {
+        let (trace_state, flags) = (text(reader)?.into(), reader.varint()?);
         Some(Details {
-            trace_state: text(reader)?.into(),
-            flags: small(reader)?,
+            trace_state,
+            flags: u32::try_from(flags & !RESTORED).ok()?,
+            is_restored: flags & RESTORED != 0,
             dropped_attributes: small(reader)?,
             dropped_events: small(reader)?,
             dropped_links: small(reader)?,

@@ -11,5 +11,6 @@ mod model;
 mod random;
 mod replica;
 mod replication;
+mod restore;
 mod scrub;
 mod snapshots;

@@ -76,6 +76,8 @@ export interface Silence {
   createdBy: string;
   comment: string;
   status: { state: 'active' | 'pending' | 'expired' };
+  /** Only a silence that was fetched by its id has one. */
+  etag?: string | undefined;
 }
 
 /** The most alerts that the node lists at once. */
@@ -177,17 +179,27 @@ export const fetchReceivers = (signal: AbortSignal) => alertmanager<{ name: stri
 export const fetchSilences = (withExpired: boolean, signal: AbortSignal) =>
   alertmanager<Silence[]>(`silences?expired=${withExpired}`, signal);
 
-export const fetchSilence = (id: string, signal?: AbortSignal) =>
-  alertmanager<Silence>(`silence/${encodeURIComponent(id)}`, signal);
+export async function fetchSilence(id: string, signal?: AbortSignal): Promise<Silence> {
+  const response = await request(`./alertmanager/api/v2/silence/${encodeURIComponent(id)}`, { signal });
+  return { ...(await response.json()), etag: response.headers.get('ETag') ?? undefined };
+}
 
-type PostedSilence = Pick<Silence, 'matchers' | 'startsAt' | 'endsAt' | 'comment'> & {
+type PostedSilence = Pick<Silence, 'matchers' | 'startsAt' | 'endsAt' | 'comment' | 'etag'> & {
   id?: string | undefined;
 };
 
-/** Creates a silence, or changes the one with that id. */
-export async function saveSilence({ id, matchers, startsAt, endsAt, comment }: PostedSilence) {
+/** Creates a silence, or changes the one with that id unless somebody else has changed it since it was fetched. */
+export async function saveSilence({ id, matchers, startsAt, endsAt, comment, etag }: PostedSilence) {
   const body = { id, matchers, startsAt, endsAt, comment, createdBy: ownName() };
-  await request('./alertmanager/api/v2/silences', { method: 'POST', body });
+  const post = (ifMatch?: string) =>
+    request('./alertmanager/api/v2/silences', { method: 'POST', body, ifMatch });
+  await post(etag).catch((error) => {
+    if (error.status === 412)
+      throw new ApiError(412, 'Somebody else has changed this silence. Open it again.');
+    // A cluster has no revisions until its upgrade is finalized.
+    if (etag && error.status === 503 && error.message.includes('cluster finalize')) return post();
+    throw error;
+  });
 }
 
 export async function expireSilence(id: string) {

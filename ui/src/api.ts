@@ -78,15 +78,18 @@ export interface RequestOptions {
   form?: URLSearchParams;
   /** Overrides the tenant of the URL. */
   tenant?: string;
+  /** The `ETag` that the stored object must still have. */
+  ifMatch?: string | undefined;
 }
 
-function headers({ body, text, tenant }: RequestOptions): Headers {
+function headers({ body, text, tenant, ifMatch }: RequestOptions): Headers {
   // Other origins can't send `Quorate-Page`, so the node recognises the web UI by it.
   const found = new Headers({ 'Quorate-Page': '1', Accept: 'application/json' });
   const credential = sessionStorage.getItem(CREDENTIAL);
   if (credential) found.set('Authorization', credential);
   const scope = tenant ?? urlState().params.get('tenant');
   if (scope) found.set('X-Scope-OrgID', scope);
+  if (ifMatch) found.set('If-Match', ifMatch);
   if (body !== undefined || text !== undefined) found.set('Content-Type', 'application/json');
   return found;
 }

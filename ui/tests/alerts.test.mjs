@@ -166,6 +166,17 @@ test('a silence shows what it would match, and is extended, edited and expired',
     (await silences()).map((one) => [one.id, hoursOf(one), one.comment]),
     [[made.id, 31, 'Longer maintenance']],
   );
+  await page.goto(`${cluster.url()}/#/silences/${made.id}`);
+  await editor().getByRole('textbox', { name: 'Reason' }).fill('Out of date');
+  await fetch(`${cluster.url()}/alertmanager/api/v2/silences`, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify({ ...(await silences())[0], comment: 'By somebody else' }),
+  });
+  await button(editor(), 'Save').click();
+  await editor().getByText('Somebody else has changed this silence.').waitFor();
+  assert.equal((await silences())[0].comment, 'By somebody else');
+  await button(editor(), 'Cancel').click();
   await button(page, 'Expire').click();
   await page.getByText('No active silences.').waitFor();
 

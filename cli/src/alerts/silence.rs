@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
-use quorate_client::{Client, SearchAlertsRequest, Silence};
+use quorate_client::{Client, ErrorCode, SearchAlertsRequest, Silence};
 use serde_json::{Value, json};
 
 use super::matchers;
@@ -174,9 +174,21 @@ async fn extend(client: &Client, id: &str, duration: Duration, end_ms: Option<i6
         "the silence already ends later, at {old_end}"
     );
     silence.ends_at_ms = ends_at_ms;
-    print::line(client.set_silence(silence).await?)?;
+    print::line(update(client, silence).await?)?;
     print::note(format_args!("silenced until {}", show_second(ends_at_ms)));
     Ok(())
+}
+
+/// Stores a silence, unless somebody else has changed or expired it since it was listed.
+async fn update(client: &Client, silence: Silence) -> anyhow::Result<String> {
+    if silence.revision > 0 {
+        match client.set_silence_at(silence.revision, silence.clone()).await {
+            // A cluster has no revisions until its upgrade is finalized.
+            Err(error) if error.is_unknown_method() || error.code() == Some(ErrorCode::Disabled) => {}
+            updated => return Ok(updated?),
+        }
+    }
+    Ok(client.set_silence(silence).await?)
 }
 
 fn describe(silences: &[Silence]) -> String {

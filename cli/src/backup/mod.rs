@@ -3,6 +3,7 @@
 mod copy;
 mod create;
 mod list;
+pub(crate) mod restore;
 pub(crate) mod store;
 mod verify;
 
@@ -35,6 +36,11 @@ pub enum BackupCommand {
     ///
     /// It needs disk space for one shard at a time. An interrupted export resumes when you run the same command again.
     Export(Box<from_backup::ExportArgs>),
+    /// Restore one tenant's rules, silences, receivers, dashboards or spans into the running cluster.
+    ///
+    /// It adds what the tenant lacks, and removes nothing. An object that differs from the backup is kept and makes the
+    /// command fail, unless you pass --replace. Running the command again is harmless.
+    Restore(Box<restore::RestoreArgs>),
 }
 
 /// Flags of `quorate backup status`.
@@ -45,7 +51,11 @@ pub struct StatusArgs {
 }
 
 /// Runs `quorate backup`.
-pub(crate) async fn run(command: BackupCommand, read_shard: ReadShard) -> anyhow::Result<()> {
+pub(crate) async fn run(
+    command: BackupCommand,
+    read_shard: ReadShard,
+    read_tenant: restore::source::TenantReader,
+) -> anyhow::Result<()> {
     match command {
         BackupCommand::Create(args) => create::run(args).await,
         BackupCommand::Status(args) => create::status(&args.nodes.client().await?).await,
@@ -53,6 +63,7 @@ pub(crate) async fn run(command: BackupCommand, read_shard: ReadShard) -> anyhow
         BackupCommand::Verify(args) => verify::run(args).await,
         BackupCommand::Copy(args) => copy::run(args).await,
         BackupCommand::Export(args) => from_backup::run(*args, read_shard).await,
+        BackupCommand::Restore(args) => restore::run(*args, read_tenant).await,
     }
 }
 

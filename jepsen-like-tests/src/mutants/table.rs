@@ -320,6 +320,41 @@ pub const TESTED: &[Tested] = &[
         "no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do",
     ),
     (
+        "group_deleted_outside_leader",
+        "node/ruler/src/tests/revisions.rs",
+        "deleting_a_group_keeps_one_that_is_added_meanwhile",
+    ),
+    (
+        "precondition_ignored",
+        "node/ruler/src/tests/revisions.rs",
+        "of_two_changes_at_one_revision_only_the_first_is_made",
+    ),
+    (
+        "secret_keeps_revision",
+        "node/ruler/src/tests/revisions.rs",
+        "the_revision_of_a_configuration_follows_its_secrets_and_survives_the_leader",
+    ),
+    (
+        "restore_overwrites",
+        "node/tests/backup/tenant.rs",
+        "a_tenant_gets_back_what_it_lacks_and_keeps_what_it_has",
+    ),
+    (
+        "restored_spans_counted",
+        "records/tests/restore.rs",
+        "restored_spans_are_read_like_others_and_never_counted",
+    ),
+    (
+        "restored_spans_duplicated",
+        "node/tests/backup/tenant.rs",
+        "spans_are_restored_once_and_counted_once",
+    ),
+    (
+        "restore_evicts_spans",
+        "node/tests/backup/tenant.rs",
+        "restored_spans_displace_no_stored_ones",
+    ),
+    (
         "broken_link_taken_for_dead_node",
         "node/admin/src/health/tests.rs",
         "a_node_behind_a_broken_link_is_up_and_still_leads",

@@ -13,7 +13,7 @@
 //! | 4 | parts with deltas; meta commands with their audit record; version 4 of the meta state, which holds what is scraped |
 //! | 5 | version 5 of the meta state, which holds documents; the journal |
 //! | 6 | changes of the rules group that take several entries; its intents without texts; an origin for a cluster that is founded at it; returns of quota, and version 6 of the meta state, which holds them; learners, moves and the states of nodes, also in that version; the documents of backups, and the command that recovers; dashboards; span groups, their document and their limits; the series and the file of usage |
-//! | 7 | the limits `max_concurrent_queries` and `max_query_range` |
+//! | 7 | the limits `max_concurrent_queries` and `max_query_range`; the nonce of a notification configuration; restored spans |
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
@@ -59,6 +59,10 @@ pub const USAGE: u32 = 6;
 pub const DASHBOARDS: u32 = 6;
 /// From here on, rules may call Quorate's own functions.
 pub const OWN_FUNCTIONS: u32 = 6;
+/// From here on, changes of rules, silences and notification configurations can require a revision.
+pub const REVISIONS: u32 = 7;
+/// From here on, a stored span may be marked as restored.
+pub const RESTORED_SPANS: u32 = 7;
 
 /// `Err` if this version can't take part in a cluster at `level`.
 pub fn check(level: u32) -> Result<(), String> {

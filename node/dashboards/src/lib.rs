@@ -12,5 +12,5 @@ mod tests;
 
 pub use decide::{Decision, Limits, decide};
 pub use request::{Change, DashboardGroup, Draft, Request, Response};
-pub use rows::{PREFIX, Packed};
+pub use rows::{PREFIX, Packed, read_row, tenant_prefix};
 pub use service::Dashboards;

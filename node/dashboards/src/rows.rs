@@ -50,7 +50,7 @@ pub(crate) struct Stored {
 }
 
 /// What the keys of a tenant's dashboards begin with, and those of no other tenant.
-pub(crate) fn tenant_prefix(tenant: &str) -> Vec<u8> {
+pub fn tenant_prefix(tenant: &str) -> Vec<u8> {
     [PREFIX, tenant.as_bytes(), &[0]].concat()
 }
 
@@ -74,6 +74,11 @@ impl Stored {
             packed: Packed(Blob(value.slice(value.len() - rest.len()..))),
         })
     }
+}
+
+/// The summary and the compressed text in the value of a dashboard's row.
+pub fn read_row(value: &Bytes) -> Result<(Summary, Packed), ApiError> {
+    Stored::decode(value).map(|stored| (stored.summary, stored.packed))
 }
 
 /// The row with the last revision that any dashboard got. It outlasts deletions, so that no revision is used twice.

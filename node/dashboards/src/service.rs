@@ -172,10 +172,15 @@ impl DashboardApi for Dashboards {
         .boxed()
     }
 
-    fn delete<'a>(&'a self, by: &'a Grant, uid: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
+    fn delete<'a>(
+        &'a self,
+        by: &'a Grant,
+        uid: &'a str,
+        revision: Option<u64>,
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
         let deleted = self.change(
             by,
-            Change::Delete(uid.to_owned(), None),
+            Change::Delete(uid.to_owned(), revision),
             format!("delete dashboard {uid}"),
         );
         deleted.map(|response| response.map(drop)).boxed()

@@ -43,6 +43,9 @@ fn need(path: &str) -> Option<Need> {
             "quorate.v1.Alerts",
             "ApplyRules"
             | "ApplyRuleFiles"
+            | "ChangeRules"
+            | "ApplyConfigAtRevision"
+            | "PutSilenceAtRevision"
             | "PutSilence"
             | "ExpireSilence"
             | "GetConfig"
@@ -54,6 +57,8 @@ fn need(path: &str) -> Option<Need> {
             | "AcknowledgeAlerts"
             | "UnacknowledgeAlerts",
         ) => Need::Tenant(Role::Rules),
+        // Comparing reveals whether a secret was guessed.
+        ("quorate.v1.Alerts", "CompareConfig" | "RestoreSilences") => Need::Tenant(Role::Admin),
         ("quorate.v1.Membership", "ListEndpoints") => Need::Login,
         ("quorate.v1.Membership", "GetMembership" | "PlanMoves") => Need::Cluster(Role::Read),
         (
@@ -76,7 +81,7 @@ fn need(path: &str) -> Option<Need> {
         // Jobs use the network and the files of the nodes, which belong to no tenant.
         ("quorate.v1.Scrape", "ApplyScrapeConfig") => Need::Cluster(Role::Admin),
         ("quorate.v1.Traces", "GetTrace" | "SearchTraces") => Need::Tenant(Role::Read),
-        ("quorate.v1.Traces", "DeleteSpans") => Need::Tenant(Role::Admin),
+        ("quorate.v1.Traces", "DeleteSpans" | "RestoreSpans") => Need::Tenant(Role::Admin),
         ("quorate.v1.Invitations", "Invite") => Need::Cluster(Role::Admin),
         ("grpc.health.v1.Health", _) => Need::Nothing,
         ("grpc.reflection.v1.ServerReflection" | "grpc.reflection.v1alpha.ServerReflection", _) => {

@@ -76,7 +76,7 @@ impl Dashboards for DashboardsService {
     ) -> Result<Response<DeleteDashboardResponse>, Status> {
         let _inside = self.0.gate.enter()?;
         let (by, uid) = (grant(&request)?, &request.get_ref().uid);
-        self.0.apis()?.dashboards.delete(by, uid).await?;
+        self.0.apis()?.dashboards.delete(by, uid, None).await?;
         Ok(Response::new(DeleteDashboardResponse {}))
     }
 }

@@ -1,11 +1,11 @@
-//! `quorate.v1.Traces`: reads and deletes traces.
+//! `quorate.v1.Traces`: reads, deletes and restores traces.
 
 use prost::Message as _;
 use quorate_api::ApiError;
-use quorate_ingest::spans::encode_protobuf;
+use quorate_ingest::spans::{SpanFormat, encode_protobuf};
 use quorate_proto::v1::traces_server::Traces;
 use quorate_proto::v1::{self, search_traces_request};
-use quorate_proto::{ErrorCode, NO_BACKUP_HEADER};
+use quorate_proto::{DEFAULT_TENANT, ErrorCode, NO_BACKUP_HEADER};
 use quorate_records_api::{Deletion, Trace};
 use quorate_runtime::off_worker;
 use quorate_search::{Found, Query, Search, SimpleQuery, SpanSet};
@@ -89,6 +89,28 @@ impl Traces for TracesService {
             )
             .await?;
         Ok(Response::new(v1::DeleteSpansResponse {}))
+    }
+
+    async fn restore_spans(
+        &self,
+        request: Request<v1::RestoreSpansRequest>,
+    ) -> Result<Response<v1::RestoreSpansResponse>, Status> {
+        let _inside = self.0.gate.enter()?;
+        let (caller, apis) = (caller(&request, self.0.write_timeout)?, self.0.apis()?);
+        let v1::RestoreSpansRequest { otlp, dry_run } = request.into_inner();
+        let mut charge = self.0.metrics.span_bytes_in_flight().charge(otlp.len() as u64)?;
+        let limits = apis.traces.limits(&caller.tenant);
+        let max_bytes = apis.write.decode_limits(DEFAULT_TENANT).max_decompressed_bytes;
+        let decoded = quorate_intake::spans::decode(SpanFormat::Protobuf, &otlp, &limits, max_bytes)?;
+        charge.grow_by_held(decoded.memory_bytes)?;
+        let restored = apis.traces.restore(&caller, &decoded, dry_run).await?;
+        Ok(Response::new(v1::RestoreSpansResponse {
+            added: restored.added,
+            existing: (decoded.spans.len() as u64).saturating_sub(restored.added),
+            rejected: decoded.rejected,
+            truncated: decoded.truncated,
+            retention_ms: restored.retention_ms,
+        }))
     }
 }
 

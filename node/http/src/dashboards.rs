@@ -15,6 +15,7 @@ use serde::Serialize;
 use crate::app::{App, grant};
 use crate::body::{self, BodyLimits};
 use crate::params::Params;
+use crate::precondition::{self, with_412, with_etag};
 use crate::{long_uri, query};
 
 /// A response is compressed in pieces of this size, so that other tasks run in between.
@@ -71,7 +72,9 @@ pub(crate) async fn get(State(app): State<App>, Path(uid): Path<String>, head: P
         let report = dashboards.check(tenant, &json).await?;
         Ok(DashboardJson::new(summary, Some(json), Some(report)))
     };
-    respond(&app, &head, found.await)
+    let found: Result<DashboardJson, ApiError> = found.await;
+    let revision = found.as_ref().ok().map(|dashboard| dashboard.revision);
+    with_etag(respond(&app, &head, found), revision)
 }
 
 pub(crate) async fn save(State(app): State<App>, request: Request) -> Response {
@@ -80,23 +83,53 @@ pub(crate) async fn save(State(app): State<App>, request: Request) -> Response {
         let (file, _charge) = read_file(&app, &head, body).await?;
         let revision = Params::new(&[], long_uri::query(&head))?.count("revision")?;
         let (by, revision) = (grant(&head.extensions)?, revision.map(|revision| revision as u64));
-        let saved = app
-            .backend
-            .apis()?
-            .dashboards
-            .save(by, as_text(&file)?, revision)
-            .await?;
+        let (dashboards, json) = (&app.backend.apis()?.dashboards, as_text(&file)?);
+        let precondition = precondition::read(&head.headers)?;
+        let revision = match revision {
+            revision if precondition.is_empty() => revision,
+            None => {
+                let uid = dashboards.check(&by.tenant, json).await?.uid;
+                let stored = stored_revision(&app, &by.tenant, &uid).await?;
+                precondition.check(format!("the dashboard {uid:?}"), stored)?;
+                Some(stored.unwrap_or(0))
+            }
+            Some(_) => {
+                let what = "the parameter revision can't be combined with If-Match or If-None-Match";
+                return Err(ApiError::new(ErrorCode::BadData, what));
+            }
+        };
+        let saved = dashboards.save(by, json, revision).await?;
         Ok(DashboardJson::new(saved.summary, None, Some(saved.report)))
     };
-    respond(&app, &head, saved.await)
+    let response = respond(&app, &head, saved.await);
+    if precondition::read(&head.headers).is_ok_and(|precondition| precondition.is_empty()) {
+        return response;
+    }
+    with_412(response)
+}
+
+/// A precondition is checked against this revision, which the leader then requires for the change.
+async fn stored_revision(app: &App, tenant: &str, uid: &str) -> Result<Option<u64>, ApiError> {
+    let summaries = app.backend.apis()?.dashboards.list(tenant).await?;
+    let stored = summaries.iter().find(|summary| summary.uid == uid);
+    Ok(stored.map(|summary| summary.revision))
 }
 
 pub(crate) async fn delete(State(app): State<App>, Path(uid): Path<String>, head: Parts) -> Response {
     let deleted = async {
         let by = grant(&head.extensions)?;
-        app.backend.apis()?.dashboards.delete(by, &uid).await
+        let (precondition, mut revision) = (precondition::read(&head.headers)?, None);
+        if !precondition.is_empty() {
+            let stored = stored_revision(&app, &by.tenant, &uid).await?;
+            // The deletion of a missing dashboard fails with 404, whatever the precondition is.
+            if stored.is_some() {
+                precondition.check(format!("the dashboard {uid:?}"), stored)?;
+            }
+            revision = Some(stored.unwrap_or(0));
+        }
+        app.backend.apis()?.dashboards.delete(by, &uid, revision).await
     };
-    respond(&app, &head, deleted.await)
+    with_412(respond(&app, &head, deleted.await))
 }
 
 pub(crate) async fn check(State(app): State<App>, request: Request) -> Response {

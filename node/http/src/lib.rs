@@ -25,6 +25,7 @@ mod origins;
 mod overview;
 mod params;
 mod paths;
+mod precondition;
 mod proxy;
 mod push;
 mod query;

@@ -45,11 +45,11 @@ impl Origins {
             ("access-control-allow-methods", "GET, POST, OPTIONS"),
             (
                 "access-control-allow-headers",
-                "Accept, Authorization, Content-Type, Origin, X-Scope-OrgID",
+                "Accept, Authorization, Content-Type, If-Match, If-None-Match, Origin, X-Scope-OrgID",
             ),
             (
                 "access-control-expose-headers",
-                "Date, Quorate-Read-Level, Quorate-Read-Report, Quorate-Warning",
+                "Date, ETag, Quorate-Read-Level, Quorate-Read-Report, Quorate-Warning",
             ),
         ] {
             headers.insert(name, HeaderValue::from_static(value));

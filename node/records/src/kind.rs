@@ -14,7 +14,7 @@ use quorate_cluster::groups::{
     storage_error,
 };
 use quorate_cluster::meta::SPAN_GROUPS;
-use quorate_raft_log::{GroupId, LogKey, LogPosition, run_blocking};
+use quorate_raft_log::{GroupId, LogKey, LogPosition, StateMachine, run_blocking};
 use quorate_records::{Options, Position, Store, StoreError, Verified, verify_directory};
 use quorate_runtime::at_low_priority;
 use tokio_util::sync::CancellationToken;
@@ -54,6 +54,12 @@ pub fn verify_replicas(
         (key, verify_directory(&kind.dir_of(key), purged))
     };
     Ok(stored.into_iter().map(verify).collect())
+}
+
+/// Opens a store that belongs to no node, with the state machine that installs a snapshot in it.
+pub fn open_detached(dir: &Path) -> io::Result<(Arc<Store>, impl StateMachine + use<>)> {
+    let store = Store::open(dir, Options::default()).map_err(failed)?;
+    Ok((store.clone(), Machine::new(store)))
 }
 
 fn failed(error: StoreError) -> io::Error {

@@ -12,11 +12,12 @@ mod metrics;
 mod node;
 mod placement;
 mod read;
+mod restore;
 mod service;
 mod span_metrics;
 mod write;
 
-pub use kind::{group_kind, verify_replicas};
+pub use kind::{group_kind, open_detached, verify_replicas};
 pub use node::Parts;
 pub use quorate_records::{Verified, describe_entry};
 pub use service::Traces;

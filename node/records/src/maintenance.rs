@@ -100,7 +100,7 @@ async fn compact(node: &Node, placement: Placement) {
 }
 
 /// The disk space of one group: its share on the node that holds the most groups.
-fn max_group_bytes(node: &Node, placement: Placement) -> u64 {
+pub(crate) fn max_group_bytes(node: &Node, placement: Placement) -> u64 {
     let config = &node.parts.config;
     let of_disk = || {
         let disk = rustix::fs::statvfs(&config.data_dir);

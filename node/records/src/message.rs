@@ -16,6 +16,16 @@ pub(crate) enum Request {
     Change(GroupChange),
     /// For any replica.
     Read(Read),
+    /// For the leader, from format level 7 on.
+    Restore(Restore),
+}
+
+/// Spans of which the leader stores those that the group doesn't have.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Restore {
+    pub(crate) tenant: String,
+    pub(crate) spans: Blob,
+    pub(crate) is_dry_run: bool,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -57,6 +67,8 @@ pub(crate) enum Response {
     Operations(Listed<(Text, Kind)>),
     /// The spans of each.
     SmallTraces(Vec<(TraceId, Blob)>),
+    /// How many spans the group didn't have.
+    Restored(u64),
 }
 
 /// The error for a response that belongs to another kind of request.

@@ -17,7 +17,7 @@ use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_records::decode_spans;
-use quorate_records_api::{Deletion, Listed, MAX_TRACES, Reply, Selection, Trace, TraceApi};
+use quorate_records_api::{Deletion, Listed, MAX_TRACES, Reply, Restored, Selection, Trace, TraceApi};
 use quorate_runtime::{LARGE_BODY_BYTES, off_worker};
 use quorate_search::{Search, SearchResult};
 use quorate_span::{Field, Kind, Scope, Text, TraceId, Value, Window};
@@ -27,6 +27,7 @@ use crate::message::{Question, Request, Response, mismatch};
 use crate::metrics::TraceMetrics;
 use crate::node::{Node, Parts};
 use crate::read::{Reads, merge_lists, order_values};
+use crate::restore::Restorer;
 use crate::write::Writer;
 use crate::{maintenance, span_metrics};
 
@@ -37,6 +38,7 @@ const SMALL_TRACES_BYTES: usize = 16 << 20;
 pub struct Traces {
     node: Arc<Node>,
     writer: Writer,
+    restorer: Restorer,
     reads: Reads,
 }
 
@@ -63,6 +65,7 @@ impl Traces {
         });
         Traces {
             writer: Writer::new(node.clone()),
+            restorer: Restorer::default(),
             reads: Reads::new(node.clone(), metrics),
             node,
         }
@@ -90,6 +93,10 @@ impl Traces {
                 let replica = self.node.parts.leaders.require_leader(group)?;
                 self.writer.commit(&replica, change).await?;
                 Response::Changed
+            }
+            Request::Restore(restore) => {
+                let replica = self.node.parts.leaders.require_leader(group)?;
+                self.restorer.commit(&self.writer, replica, restore).await?
             }
             Request::Read(read) => self.reads.here(group, read).await?,
         };
@@ -144,6 +151,18 @@ impl TraceApi for Traces {
             metrics.truncated.get_or_create(&labels).inc_by(request.truncated);
             Ok(())
         })
+    }
+
+    fn restore<'a>(
+        &'a self,
+        caller: &'a Caller,
+        request: &'a DecodedSpans,
+        is_dry_run: bool,
+    ) -> Reply<'a, Restored> {
+        Box::pin(
+            self.restorer
+                .restore(&self.writer, caller, &request.spans, is_dry_run),
+        )
     }
 
     fn trace<'a>(&'a self, caller: &'a Caller, id: TraceId, read: ReadOptions) -> Reply<'a, Trace> {

@@ -24,7 +24,7 @@ use quorate_write::RateLimits;
 
 use crate::kind::store_of;
 use crate::machine::STORED;
-use crate::message::{GroupChange, Request};
+use crate::message::{GroupChange, Request, Response};
 use crate::node::{Node, propose};
 use crate::placement::Placement;
 
@@ -33,7 +33,7 @@ const PART_BYTES: usize = 1 << 20;
 /// Spans that take more memory are encoded for long enough to delay samples.
 const LONG_REQUEST_BYTES: usize = 192 << 10;
 /// The parts of one request that are on their way at a time.
-const PARTS_IN_FLIGHT: usize = 6;
+pub(crate) const PARTS_IN_FLIGHT: usize = 6;
 /// Writes are refused while a head is so many times as large as that which is flushed, because the disk doesn't keep up.
 const MAX_HEADS: u64 = 4;
 /// The tries at a leader after the local replica has lost its quorum.
@@ -44,7 +44,7 @@ const ENTRIES_IN_FLIGHT: usize = 2;
 const QUEUED_PARTS: usize = 256;
 
 pub(crate) struct Writer {
-    node: Arc<Node>,
+    pub(crate) node: Arc<Node>,
     batchers: Batchers<WriteEntries>,
     rates: RateLimits,
 }
@@ -85,7 +85,7 @@ impl Writer {
         sent.try_collect().await
     }
 
-    fn admit(&self, tenant: &str, spans: usize) -> Result<(), ApiError> {
+    pub(crate) fn admit(&self, tenant: &str, spans: usize) -> Result<(), ApiError> {
         let per_second = self.node.parts.view.known()?.limit(&MAX_SPANS_PER_SECOND, tenant);
         let taken = self.rates.take(tenant, spans as u64, per_second, Instant::now());
         taken.map_err(|wait| {
@@ -99,7 +99,7 @@ impl Writer {
     }
 
     /// The placement of spans. The first write of the cluster stores it.
-    async fn placement(&self, deadline: Instant) -> Result<Placement, ApiError> {
+    pub(crate) async fn placement(&self, deadline: Instant) -> Result<Placement, ApiError> {
         let parts = &self.node.parts;
         let view = parts.view.known()?;
         if view.level < level::SPANS {
@@ -141,16 +141,31 @@ impl Writer {
 
     /// Has the leader of a group commit a change. It may be committed more than once.
     async fn change(&self, group: GroupId, change: GroupChange, deadline: Instant) -> Result<(), ApiError> {
-        let leaders = &self.node.parts.leaders;
-        let try_at = |leader| {
+        let request = Request::Change(change.clone());
+        let here = |replica| {
             let change = change.clone();
-            async move {
-                match leader {
-                    Leader::Here(replica) => Ok(self.commit(&replica, change).await?),
-                    Leader::Remote(node) => {
-                        let (client, request) = (self.node.client(group), Request::Change(change));
-                        client.call_node(node, &request, deadline.into()).await.map(drop)
-                    }
+            async move { self.commit(&replica, change).await.map(|()| Response::Changed) }
+        };
+        self.at_leader(group, &request, deadline, here).await.map(drop)
+    }
+
+    /// Sends a request to the leader of a group, or calls `here` if this node leads it.
+    pub(crate) async fn at_leader<F: Future<Output = Result<Response, ApiError>>>(
+        &self,
+        group: GroupId,
+        request: &Request,
+        deadline: Instant,
+        here: impl Fn(Arc<Replica>) -> F,
+    ) -> Result<Response, ApiError> {
+        let (leaders, here) = (&self.node.parts.leaders, &here);
+        let try_at = |leader| async move {
+            match leader {
+                Leader::Here(replica) => Ok(here(replica).await?),
+                Leader::Remote(node) => {
+                    self.node
+                        .client(group)
+                        .call_node(node, request, deadline.into())
+                        .await
                 }
             }
         };
@@ -235,7 +250,11 @@ fn condition(deletion: &Deletion) -> Result<(Filter, Window), ApiError> {
 }
 
 /// Divides a request into parts. They depend on the request alone, so that a resend has the same fingerprints (TRC-2).
-fn split<'a>(placement: Placement, tenant: &str, spans: &'a [Span]) -> Vec<(GroupId, Vec<&'a Span>)> {
+pub(crate) fn split<'a>(
+    placement: Placement,
+    tenant: &str,
+    spans: &'a [Span],
+) -> Vec<(GroupId, Vec<&'a Span>)> {
     let mut open: BTreeMap<GroupId, (Vec<&Span>, usize)> = BTreeMap::new();
     let mut parts = Vec::new();
     for span in spans {

@@ -13,10 +13,11 @@ use quorate_alerting::rules::RuleGroup;
 use quorate_api::ApiError;
 use quorate_cluster::groups::{CallError, GroupHandler, GroupRequest};
 use quorate_cluster::level;
+use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_query::ast::functions::FunctionSpec;
 use quorate_raft_log::GroupId;
-use quorate_ruler_api::{AlertCounts, RulerApi, RulerRequest, RulerResponse};
+use quorate_ruler_api::{AlertCounts, RuleChange, RuleEdit, RulerApi, RulerRequest, RulerResponse};
 use quorate_runtime::off_worker;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -35,6 +36,8 @@ pub(crate) const FRESH_WITHIN: Duration = Duration::from_millis(500);
 const REPORT_WITHIN: Duration = Duration::from_secs(120);
 /// The pause before a node that is still sending is asked again.
 const RETRY: Duration = Duration::from_millis(100);
+/// Every release begins its error with these words if it doesn't know a request.
+const UNREADABLE_CALL: &str = "an unreadable call";
 
 impl RulerApi for Ruler {
     fn ask(&self, tenant: Arc<str>, request: RulerRequest) -> BoxFuture<'_, Result<RulerResponse, ApiError>> {
@@ -51,6 +54,9 @@ impl RulerApi for Ruler {
                 let what = "acknowledgements need the newest formats; run `quorate cluster finalize` first";
                 return Err(ApiError::new(ErrorCode::Disabled, what));
             }
+            if view.level < level::REVISIONS {
+                refuse_preconditions(&request)?;
+            }
             // Senders post their alerts all the time, and don't look at the counts.
             let changes_counts = !is_read(&request) && !matches!(request, RulerRequest::PutAlerts(_));
             let (name, tenant) = (tenant.clone(), tenant.to_string());
@@ -63,6 +69,13 @@ impl RulerApi for Ruler {
                         .map(RulerResponse::Counts);
                 }
                 RulerRequest::Stoppage => return self.stoppage(&name).await.map(RulerResponse::Stoppage),
+                RulerRequest::ConfigWithRevision if view.level < level::REVISIONS => {
+                    match self.ask(name.clone(), RulerRequest::Config).await? {
+                        RulerResponse::Config(source) => Ok(RulerResponse::ConfigWithRevision(source, None)),
+                        _ => Err(unexpected()),
+                    }
+                }
+                RulerRequest::ChangeRules(changes) => self.change_rules(tenant, changes).await,
                 request if view.level >= level::STAGED_CHANGES && is_read(&request) => {
                     self.call(Message::Packed { tenant, request }).await
                 }
@@ -89,12 +102,29 @@ fn unexpected() -> ApiError {
     ApiError::new(ErrorCode::Internal, "an unexpected answer about alerts")
 }
 
+/// During an upgrade the leader may be of a release that knows no revisions.
+pub(crate) fn refuse_preconditions(request: &RulerRequest) -> Result<(), ApiError> {
+    use RulerRequest::{ChangeRules, PutConfigIf, PutSilenceIf, RestoreSilences};
+    match request {
+        ChangeRules(changes) if changes.iter().all(|change| change.precondition.is_empty()) => Ok(()),
+        ChangeRules(_) | PutConfigIf(..) | PutSilenceIf(..) | RestoreSilences(_) => Err(needs_revisions()),
+        _ => Ok(()),
+    }
+}
+
+fn needs_revisions() -> ApiError {
+    let what = "this change needs revisions, which the cluster has after an upgrade of all nodes; run \
+                `quorate cluster finalize` first";
+    ApiError::new(ErrorCode::Disabled, what)
+}
+
 /// During an upgrade the leader may be of a release that can't evaluate Quorate's own functions.
 pub(crate) fn refuse_own_functions(request: &RulerRequest) -> Result<(), ApiError> {
     let groups: Vec<&RuleGroup> = match request {
         RulerRequest::PutRules { group, .. } => vec![group],
         RulerRequest::ReplaceRules { groups, .. } => groups.iter().collect(),
         RulerRequest::ApplyRules { namespaces, .. } => namespaces.values().flatten().collect(),
+        RulerRequest::ChangeRules(changes) => changes.iter().flat_map(RuleChange::groups).collect(),
         _ => Vec::new(),
     };
     let calls =
@@ -138,6 +168,44 @@ impl Ruler {
             RulerResponse::Rules(groups) => Ok(stoppage::of_rules(&groups)),
             _ => Err(unexpected()),
         }
+    }
+
+    /// Has the leader make the changes. A leader of an earlier release can't delete a single group, so it gets the rest of
+    /// the namespace, as it does from the nodes of its own release.
+    pub(crate) async fn change_rules(
+        &self,
+        tenant: String,
+        changes: Vec<RuleChange>,
+    ) -> Result<RulerResponse, ApiError> {
+        let deletion = match changes.as_slice() {
+            [
+                RuleChange {
+                    namespace,
+                    edit: RuleEdit::Delete(name),
+                    precondition,
+                },
+            ] if precondition.is_empty() => Some((namespace.clone(), name.clone())),
+            _ => None,
+        };
+        let call = |request| {
+            let tenant = tenant.clone();
+            self.call(Message::Request { tenant, request })
+        };
+        if deletion.is_none() || !mutant!("group_deleted_outside_leader") {
+            match call(RulerRequest::ChangeRules(changes)).await {
+                Err(error) if error.message.starts_with(UNREADABLE_CALL) => {}
+                answer => return answer,
+            }
+        }
+        let (namespace, name) = deletion.ok_or_else(needs_revisions)?;
+        let RulerResponse::Rules(loaded) = call(RulerRequest::Rules).await? else {
+            return Err(unexpected());
+        };
+        let kept = loaded
+            .into_iter()
+            .filter(|other| other.namespace == namespace && other.group.name != name);
+        let groups = kept.map(|other| other.group).collect();
+        call(RulerRequest::ReplaceRules { namespace, groups }).await
     }
 
     /// During an upgrade the leader may be of a release that takes only one namespace at a time.
@@ -250,8 +318,7 @@ impl GroupHandler for Ruler {
             if let Some(response) = self.handle_dashboards(&request).await {
                 return response;
             }
-            let unreadable =
-                |error| ApiError::new(ErrorCode::BadData, format!("an unreadable call: {error}"));
+            let unreadable = |error| ApiError::new(ErrorCode::BadData, format!("{UNREADABLE_CALL}: {error}"));
             let message: Message = postcard::from_bytes(&request).map_err(unreadable)?;
             let answer = self.answer(&message).await?;
             Ok(off_worker(message.as_read().is_some(), || message.encode_answer(&answer)).into())

@@ -96,11 +96,11 @@ impl Log for RaftLog {
     }
 
     fn formats(&self) -> Formats {
-        let is_new = self
-            .view
-            .get()
-            .is_some_and(|view| view.level >= level::STAGED_CHANGES);
-        if is_new { Formats::Level6 } else { Formats::Level3 }
+        match self.view.get().map_or(0, |view| view.level) {
+            level::REVISIONS.. => Formats::Level7,
+            level::STAGED_CHANGES..level::REVISIONS => Formats::Level6,
+            _ => Formats::Level3,
+        }
     }
 
     fn max_entry_bytes(&self) -> usize {

@@ -6,6 +6,7 @@ mod backend;
 mod budget;
 mod counts;
 mod dashboards;
+mod definitions;
 mod diagnoses;
 mod evaluate;
 mod group;
@@ -26,6 +27,7 @@ mod tenant;
 #[cfg(test)]
 mod tests;
 
+pub use definitions::{definition_prefixes, read_definitions};
 pub use group::{RULES_TABLE, group_kind};
 pub use metrics::RulerMetrics;
 pub use ruler::{Ruler, RulerOptions};

@@ -85,10 +85,10 @@ impl Message {
 
 /// Whether a request changes nothing.
 pub(crate) fn is_read(request: &RulerRequest) -> bool {
-    use RulerRequest::{Alerts, Config, Events, RuleGroups, Rules, Silences, Test};
+    use RulerRequest::{Alerts, Config, ConfigWithRevision, Events, RuleGroups, Rules, Silences, Test};
     matches!(
         request,
-        Rules | RuleGroups | Alerts | Silences | Config | Events | Test { .. }
+        Rules | RuleGroups | Alerts | Silences | Config | ConfigWithRevision | Events | Test { .. }
     )
 }
 

@@ -41,6 +41,7 @@ pub(crate) async fn look(
         ],
         RulerRequest::Silences => &[Kind::Silence],
         RulerRequest::Events => &[Kind::Event],
+        RulerRequest::ConfigWithRevision => &[Kind::Source, Kind::SourceNonce],
         _ => &[Kind::Source],
     };
     let mut rows = rows::of_kinds(table, tenant_name, kinds);
@@ -101,6 +102,10 @@ fn answer(
             )
         }
         RulerRequest::Config => RulerResponse::Config(tenant.source.get(&()).cloned()),
+        RulerRequest::ConfigWithRevision => RulerResponse::ConfigWithRevision(
+            tenant.source.get(&()).cloned(),
+            Some(tenant.config_revision().unwrap_or(0)),
+        ),
         RulerRequest::Events => RulerResponse::Events(
             notifications
                 .events

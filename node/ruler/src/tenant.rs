@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use quorate_alerting::Rows;
 use quorate_alerting::notify::{Notifications, NotifyConfig};
 use quorate_alerting::rules::{ActiveAlert, RuleGroup};
-use quorate_ruler_api::NotifySource;
+use quorate_ruler_api::{NotifySource, config_revision};
 use serde::{Deserialize, Serialize};
 
 /// Without a configuration nobody is notified. Alerts can be seen all the same.
@@ -40,6 +40,8 @@ pub(crate) struct Tenant {
     /// For each group, how many evaluations in a row were started and never finished.
     pub(crate) unfinished: Rows<GroupName, u32>,
     pub(crate) source: Rows<(), NotifySource>,
+    /// A random number for the revision of `source`. There is none until `source` changes at format level 7.
+    pub(crate) source_nonce: Rows<(), u64>,
     pub(crate) notifications: Notifications,
     /// The parsed form of `source`.
     pub(crate) config: Arc<NotifyConfig>,
@@ -53,9 +55,18 @@ impl Default for Tenant {
             active: Rows::default(),
             unfinished: Rows::default(),
             source: Rows::default(),
+            source_nonce: Rows::default(),
             notifications: Notifications::default(),
             config: read_config(None),
         }
+    }
+}
+
+impl Tenant {
+    /// The revision of the notification configuration, if there is one.
+    pub(crate) fn config_revision(&self) -> Option<u64> {
+        let (source, nonce) = (self.source.get(&())?, self.source_nonce.get(&()).copied());
+        Some(config_revision(&source.text, &source.templates, nonce))
     }
 }
 

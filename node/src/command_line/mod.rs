@@ -114,7 +114,9 @@ pub fn run() -> ExitCode {
                         .with_writer(std::io::stderr)
                         .init();
                 }
-                command.run(check_data, offline::backup::read_shard).await
+                command
+                    .run(check_data, offline::backup::read_shard, offline::tenant::READER)
+                    .await
             }
             Command::StatefulSet(command) => stateful_set::run(command).await,
             Command::Completions { shell } => {

@@ -5,6 +5,7 @@ mod faults;
 mod restore;
 mod runbooks;
 mod spans;
+mod tenant;
 
 use std::path::{Path, PathBuf};
 

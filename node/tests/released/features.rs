@@ -162,4 +162,40 @@ pub(crate) fn check(release: &Path) {
         "{}",
         release.display()
     );
+    drop(restored);
+    restore_tenant(store.path(), time, &expected["backup"]);
+}
+
+/// Restores the tenant of a released backup into a cluster that runs.
+fn restore_tenant(store: &Path, time: &str, expected: &Value) {
+    let (nodes, store) = (Nodes::found(1), store.display());
+    let restore = format!(
+        "backup restore {store}/{STORE} --store-key-file {store}/key --kind receivers,dashboards,spans"
+    );
+    // The spans are older than this, unless the release was recorded within the last minute.
+    nodes.run("cluster limits set span_retention=1m --for default");
+    nodes.assert_refused(
+        &restore,
+        "`quorate cluster limits set span_retention=DURATION --for default`",
+    );
+    nodes.run("cluster limits set span_retention=36500d --for default");
+    nodes.run(&restore);
+    let address = nodes.http(1);
+    assert!(nodes.run("alerts config show").contains("escalations"));
+    assert_eq!(
+        read(address, "/api/v1/dashboards/hosts", &[], "/data/json"),
+        expected["dashboard"]["json"]
+    );
+    assert_eq!(
+        read(address, "/jaeger/api/traces/a", &[], "/data"),
+        expected["a trace"]
+    );
+    let all = [("q", "{}"), ("start", "1"), ("end", time), ("limit", "100")];
+    let traces = read(address, "/tempo/api/search", &all, "/traces");
+    let ids = traces
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|trace| trace["traceID"].clone());
+    assert_eq!(Value::from_iter(ids), expected["all traces"]);
 }

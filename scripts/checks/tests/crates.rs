@@ -148,6 +148,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
         "cli",
         &[
             "backoff",
+            "fault",
             "dashboard-format",
             "dashboards-api",
             "analysis-api",
@@ -398,6 +399,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "backup-store",
             "backoff",
             "dashboards",
             "dashboards-api",

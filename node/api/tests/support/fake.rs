@@ -490,7 +490,7 @@ impl DashboardApi for EmptyDashboard {
         })
     }
 
-    fn delete<'a>(&'a self, _: &'a Grant, _: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
+    fn delete<'a>(&'a self, _: &'a Grant, _: &'a str, _: Option<u64>) -> BoxFuture<'a, Result<(), ApiError>> {
         Box::pin(async { Ok(()) })
     }
 }
@@ -503,7 +503,7 @@ impl RulerApi for Fake {
             Alerts => RulerResponse::Alerts(Vec::new()),
             Silences => RulerResponse::Silences(BTreeMap::new()),
             Events => RulerResponse::Events(Vec::new()),
-            Config => RulerResponse::Config(None),
+            Config | RulerRequest::ConfigWithRevision => RulerResponse::Config(None),
             RulerRequest::Counts => RulerResponse::Counts(Default::default()),
             RulerRequest::Acknowledge(_) => RulerResponse::Acknowledged {
                 matched: 1,
@@ -514,7 +514,12 @@ impl RulerApi for Fake {
         let given = self.watch_answers.lock();
         let same_kind =
             |given: &&RulerResponse| std::mem::discriminant(*given) == std::mem::discriminant(&answer);
-        let answer = given.iter().find(same_kind).cloned().unwrap_or(answer);
+        let answer = match given.iter().find(same_kind).cloned().unwrap_or(answer) {
+            RulerResponse::Config(source) if request != Config => {
+                RulerResponse::ConfigWithRevision(source, None)
+            }
+            answer => answer,
+        };
         self.asked.lock().push(format!("{tenant}: {request:?}"));
         Box::pin(std::future::ready(Ok(answer)))
     }

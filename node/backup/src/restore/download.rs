@@ -76,7 +76,7 @@ impl Download<'_> {
     }
 
     /// Passes on the chunks of the snapshot of a group that is no shard.
-    pub(super) fn read_chunks(
+    pub fn read_chunks(
         &self,
         mut take: impl FnMut(Bytes) -> Result<(), RestoreError>,
     ) -> Result<(), RestoreError> {

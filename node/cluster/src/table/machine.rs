@@ -224,7 +224,7 @@ struct Install {
 
 impl SnapshotWriter for Install {
     fn write(&mut self, chunk: Bytes) -> io::Result<()> {
-        self.received.add(&chunk).map_err(|what| {
+        self.received.add(&chunk, |_| true).map_err(|what| {
             let what = format!("snapshot of {}: {what}", self.core.name);
             io::Error::new(io::ErrorKind::InvalidData, what)
         })

@@ -18,4 +18,5 @@ mod tests;
 pub use change::{Blob, Change, Row, Rows, STAGED, stage};
 pub use kind::TableKind;
 pub use machine::{State, Table, decode_reply};
+pub use snapshot::Received;
 pub use spec::TableSpec;

@@ -71,17 +71,18 @@ impl SnapshotReader for Pieces {
 
 /// The pieces of a snapshot that have arrived.
 #[derive(Default)]
-pub(super) struct Received {
+pub struct Received {
     number: Option<u64>,
     rows: BTreeMap<Bytes, Vec<u8>>,
 }
 
 impl Received {
-    pub(super) fn add(&mut self, chunk: &[u8]) -> Result<(), String> {
+    /// Takes the next piece, and keeps the rows whose keys are `wanted`.
+    pub fn add(&mut self, chunk: &[u8], wanted: impl Fn(&[u8]) -> bool) -> Result<(), String> {
         let piece = Change::decode(chunk)?;
         self.number.get_or_insert(piece.from);
         for Row { key, value } in piece.rows {
-            if let Some(value) = value {
+            if let Some(value) = value.filter(|_| wanted(&key.0)) {
                 self.rows.entry(key.0).or_default().extend_from_slice(&value.0);
             }
         }
@@ -89,7 +90,7 @@ impl Received {
     }
 
     /// The number of the state, and its rows.
-    pub(super) fn into_state(self) -> (u64, Rows) {
+    pub fn into_state(self) -> (u64, Rows) {
         let rows = self.rows.into_iter().map(|(key, value)| (key, value.into()));
         (self.number.unwrap_or_default(), rows.collect())
     }

@@ -29,8 +29,14 @@ pub trait DashboardApi: Send + Sync {
         revision: Option<u64>,
     ) -> BoxFuture<'a, Result<Saved, ApiError>>;
 
-    /// Deletes a dashboard, with a record in the audit log. Fails with [`ErrorCode::NotFound`].
-    fn delete<'a>(&'a self, by: &'a Grant, uid: &'a str) -> BoxFuture<'a, Result<(), ApiError>>;
+    /// Deletes a dashboard, with a record in the audit log. Fails with [`ErrorCode::NotFound`], or with
+    /// [`ErrorCode::Conflict`] if `revision` is given and isn't the stored one.
+    fn delete<'a>(
+        &'a self,
+        by: &'a Grant,
+        uid: &'a str,
+        revision: Option<u64>,
+    ) -> BoxFuture<'a, Result<(), ApiError>>;
 }
 
 /// What a list says about a dashboard. Nodes send it to each other, serialised by position.

@@ -2,6 +2,7 @@
 
 mod acknowledge;
 mod diagnose;
+mod restore;
 mod rules;
 mod search;
 
@@ -23,7 +24,9 @@ use quorate_proto::v1::{
     ListRulesResponse, ListSilencesRequest, ListSilencesResponse, PutSilenceRequest, PutSilenceResponse,
     TestReceiverRequest, TestReceiverResponse,
 };
-use quorate_ruler_api::{NotifySource, RulerRequest, RulerResponse, ToldAlert, alert_preview};
+use quorate_ruler_api::{
+    NotifySource, Precondition, RulerRequest, RulerResponse, ToldAlert, alert_preview, silence_revision,
+};
 use quorate_runtime::{Clock as _, SystemClock, off_worker};
 use tonic::metadata::AsciiMetadataValue;
 use tonic::{Request, Response, Status};
@@ -75,11 +78,56 @@ impl AlertsService {
         }
     }
 
-    async fn put_config<T>(&self, request: &Request<T>, source: NotifySource) -> Result<(), ApiError> {
+    async fn put_config<T>(
+        &self,
+        request: &Request<T>,
+        source: NotifySource,
+        precondition: Precondition,
+    ) -> Result<(), ApiError> {
         grant(request)?.check_file_key(file_key(&source.text))?;
         let what = "change the notification configuration".to_owned();
-        let answer = self.change(request, what, RulerRequest::PutConfig(source)).await;
+        let answer = self
+            .change(request, what, RulerRequest::put_config(source, precondition))
+            .await;
         answer.map(drop).map_err(shortened)
+    }
+
+    async fn stored_config<T>(
+        &self,
+        request: &Request<T>,
+    ) -> Result<(Option<NotifySource>, Option<u64>), ApiError> {
+        match self.ask(request, RulerRequest::ConfigWithRevision).await? {
+            RulerResponse::ConfigWithRevision(source, revision) => Ok((source, revision)),
+            _ => Err(unexpected()),
+        }
+    }
+
+    async fn store_silence<T>(
+        &self,
+        request: &Request<T>,
+        wanted: v1::Silence,
+        revision: Option<u64>,
+    ) -> Result<PutSilenceResponse, ApiError> {
+        let silence = Silence {
+            matchers: self.matchers(request, &wanted).await?,
+            starts_at_ms: wanted.starts_at_ms,
+            ends_at_ms: wanted.ends_at_ms,
+            updated_at_ms: 0,
+            created_by: wanted.created_by,
+            comment: wanted.comment,
+        };
+        let what = format!("silence {}", wanted.matchers.join(","));
+        let change = match (Some(wanted.id).filter(|id| !id.is_empty()), revision) {
+            (id, None) => RulerRequest::PutSilence { id, silence },
+            (Some(id), Some(revision)) => {
+                RulerRequest::PutSilenceIf(id, silence, Precondition::revision(revision))
+            }
+            (None, Some(_)) => return Err(bad("a silence that is changed at a revision needs its id")),
+        };
+        match self.change(request, what, change).await? {
+            RulerResponse::Silence(id) => Ok(PutSilenceResponse { id }),
+            _ => Err(unexpected()),
+        }
     }
 
     /// The configuration in force.
@@ -140,6 +188,16 @@ fn shortened(mut error: ApiError) -> ApiError {
     error
 }
 
+fn notify_source(
+    v1::ApplyConfigFilesRequest { text, templates }: v1::ApplyConfigFilesRequest,
+) -> NotifySource {
+    let templates = templates
+        .into_iter()
+        .map(|v1::TemplateFile { name, text }| TemplateFile { name, text })
+        .collect();
+    NotifySource { text, templates }
+}
+
 fn show_matchers(silence: &Silence) -> Vec<String> {
     let matchers = silence
         .matchers
@@ -186,9 +244,13 @@ impl Alerts for AlertsService {
         &self,
         request: Request<ListRulesRequest>,
     ) -> Result<Response<ListRulesResponse>, Status> {
-        let groups = self.groups(&request, RulerRequest::Rules).await?.into_iter();
+        let groups = self.groups(&request, RulerRequest::Rules).await?;
+        let all = v1::SearchRulesRequest {
+            with_yaml: true,
+            ..v1::SearchRulesRequest::default()
+        };
         Ok(Response::new(ListRulesResponse {
-            groups: groups.map(|group| rules::group_status(group, true)).collect(),
+            groups: off_worker(true, || rules::search(groups, &all)),
         }))
     }
 
@@ -293,6 +355,7 @@ impl Alerts for AlertsService {
             id,
             state: silence.state(now_ms).as_str().to_owned(),
             matchers: show_matchers(&silence),
+            revision: silence_revision(&silence),
             starts_at_ms: silence.starts_at_ms,
             ends_at_ms: silence.ends_at_ms,
             created_by: silence.created_by,
@@ -308,21 +371,43 @@ impl Alerts for AlertsService {
         request: Request<PutSilenceRequest>,
     ) -> Result<Response<PutSilenceResponse>, Status> {
         let wanted = request.get_ref().silence.clone().unwrap_or_default();
-        let silence = Silence {
-            matchers: self.matchers(&request, &wanted).await?,
-            starts_at_ms: wanted.starts_at_ms,
-            ends_at_ms: wanted.ends_at_ms,
-            updated_at_ms: 0,
-            created_by: wanted.created_by,
-            comment: wanted.comment,
-        };
-        let what = format!("silence {}", wanted.matchers.join(","));
-        let id = Some(wanted.id).filter(|id| !id.is_empty());
-        let change = RulerRequest::PutSilence { id, silence };
-        match self.change(&request, what, change).await? {
-            RulerResponse::Silence(id) => Ok(Response::new(PutSilenceResponse { id })),
-            _ => Err(unexpected().into()),
-        }
+        Ok(Response::new(self.store_silence(&request, wanted, None).await?))
+    }
+
+    async fn put_silence_at_revision(
+        &self,
+        request: Request<v1::PutSilenceAtRevisionRequest>,
+    ) -> Result<Response<PutSilenceResponse>, Status> {
+        let v1::PutSilenceAtRevisionRequest { silence, revision } = request.get_ref().clone();
+        let stored = self.store_silence(&request, silence.unwrap_or_default(), Some(revision));
+        Ok(Response::new(stored.await?))
+    }
+
+    async fn restore_silences(
+        &self,
+        request: Request<v1::RestoreSilencesRequest>,
+    ) -> Result<Response<v1::RestoreSilencesResponse>, Status> {
+        Ok(Response::new(restore::silences(self, &request).await?))
+    }
+
+    async fn compare_config(
+        &self,
+        request: Request<v1::ApplyConfigFilesRequest>,
+    ) -> Result<Response<v1::CompareConfigResponse>, Status> {
+        let (stored, revision) = self.stored_config(&request).await?;
+        let what = "revisions need the newest formats; run `quorate cluster finalize` first";
+        Ok(Response::new(v1::CompareConfigResponse {
+            revision: revision.ok_or_else(|| ApiError::new(ErrorCode::Disabled, what))?,
+            is_equal: stored.unwrap_or_default() == notify_source(request.into_inner()),
+        }))
+    }
+
+    async fn change_rules(
+        &self,
+        request: Request<v1::ChangeRulesRequest>,
+    ) -> Result<Response<v1::ChangeRulesResponse>, Status> {
+        self.apply_changes(&request).await.map_err(shortened)?;
+        Ok(Response::new(v1::ChangeRulesResponse {}))
     }
 
     async fn expire_silence(
@@ -340,14 +425,13 @@ impl Alerts for AlertsService {
         &self,
         request: Request<GetConfigRequest>,
     ) -> Result<Response<GetConfigResponse>, Status> {
-        let RulerResponse::Config(source) = self.ask(&request, RulerRequest::Config).await? else {
-            return Err(unexpected().into());
-        };
+        let (source, revision) = self.stored_config(&request).await?;
         let source = source.unwrap_or_default();
         let templates = source.templates.into_iter();
         Ok(Response::new(GetConfigResponse {
             text: mask_secrets(&source.text),
             templates: templates.map(|file| (file.name, file.text)).collect(),
+            revision,
         }))
     }
 
@@ -362,8 +446,12 @@ impl Alerts for AlertsService {
             .collect();
         // Of two templates with one name, the later file's counts: always the same one.
         templates.sort_by(|a, b| a.name.cmp(&b.name));
-        self.put_config(&request, NotifySource { text, templates })
-            .await?;
+        self.put_config(
+            &request,
+            NotifySource { text, templates },
+            Precondition::default(),
+        )
+        .await?;
         Ok(Response::new(ApplyConfigResponse {}))
     }
 
@@ -371,12 +459,18 @@ impl Alerts for AlertsService {
         &self,
         request: Request<v1::ApplyConfigFilesRequest>,
     ) -> Result<Response<ApplyConfigResponse>, Status> {
-        let v1::ApplyConfigFilesRequest { text, templates } = request.get_ref().clone();
-        let templates = templates.into_iter();
-        let templates = templates
-            .map(|v1::TemplateFile { name, text }| TemplateFile { name, text })
-            .collect();
-        self.put_config(&request, NotifySource { text, templates })
+        let source = notify_source(request.get_ref().clone());
+        self.put_config(&request, source, Precondition::default()).await?;
+        Ok(Response::new(ApplyConfigResponse {}))
+    }
+
+    async fn apply_config_at_revision(
+        &self,
+        request: Request<v1::ApplyConfigAtRevisionRequest>,
+    ) -> Result<Response<ApplyConfigResponse>, Status> {
+        let v1::ApplyConfigAtRevisionRequest { config, revision } = request.get_ref().clone();
+        let source = notify_source(config.unwrap_or_default());
+        self.put_config(&request, source, Precondition::revision(revision))
             .await?;
         Ok(Response::new(ApplyConfigResponse {}))
     }

@@ -4,15 +4,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_alerting::rules::{
-    AlertState, MAX_RULE_BYTES, Reading, RuleGroup, RuleKind, difference, read_rules, write_rule_group,
+    AlertState, MAX_RULE_BYTES, Reading, RuleGroup, RuleKind, difference, read_rule_group, read_rules,
+    write_rule_group,
 };
 use quorate_api::ApiError;
 use quorate_proto::v1::rule_group_change::Kind;
 use quorate_proto::v1::{
-    ApplyRuleFilesRequest, ApplyRuleFilesResponse, RuleGroupChange, RuleGroupStatus, RuleStatus,
+    self, ApplyRuleFilesRequest, ApplyRuleFilesResponse, RuleGroupChange, RuleGroupStatus, RuleStatus,
     SearchRulesRequest,
 };
-use quorate_ruler_api::{LoadedGroup, RulerRequest, RulerResponse};
+use quorate_ruler_api::{
+    LoadedGroup, Precondition, RuleChange, RuleEdit, RulerRequest, RulerResponse, group_revision,
+    namespace_revision,
+};
 use quorate_runtime::off_worker;
 use tonic::Request;
 
@@ -37,15 +41,70 @@ impl AlertsService {
 
     /// Reads a rule file. Each line of the error begins with `prefix`.
     pub(super) fn read(&self, prefix: &str, yaml: &str) -> Result<Vec<RuleGroup>, ApiError> {
-        let reading = Reading {
+        off_worker(true, || read_rules(yaml, self.reading()))
+            .map_err(|diagnostics| invalid(prefix, &diagnostics))
+    }
+
+    fn reading(&self) -> Reading {
+        Reading {
             features: self.0.features,
             ignores_unknown_keys: false,
+        }
+    }
+
+    fn read_change(&self, change: &v1::RuleChange) -> Result<RuleChange, ApiError> {
+        let v1::RuleChange {
+            namespace,
+            group: name,
+            yaml,
+            revision,
+        } = change;
+        let edit = if namespace.is_empty() {
+            return Err(bad("a change of rules needs a namespace"));
+        } else if name.is_empty() {
+            RuleEdit::Replace(self.read(&format!("{namespace}:"), yaml)?)
+        } else if yaml.is_empty() {
+            RuleEdit::Delete(name.clone())
+        } else {
+            let group = read_rule_group(yaml, self.reading())
+                .map_err(|diagnostics| invalid(&format!("{namespace}/{name}:"), &diagnostics))?;
+            if group.name != *name {
+                return Err(bad(format!(
+                    "the YAML of group {name:?} has the name {:?}",
+                    group.name
+                )));
+            }
+            RuleEdit::Put(group)
         };
-        off_worker(true, || read_rules(yaml, reading)).map_err(|diagnostics| {
-            let lines = diagnostics.iter().take(MAX_DIAGNOSTICS);
-            let lines: Vec<String> = lines.map(|diagnostic| format!("{prefix}{diagnostic}")).collect();
-            bad(lines.join("\n"))
+        Ok(RuleChange {
+            namespace: namespace.clone(),
+            edit,
+            precondition: revision.map(Precondition::revision).unwrap_or_default(),
         })
+    }
+
+    pub(super) async fn apply_changes(
+        &self,
+        request: &Request<v1::ChangeRulesRequest>,
+    ) -> Result<(), ApiError> {
+        let wanted = &request.get_ref().changes;
+        check_size(wanted.iter().map(|change| change.yaml.len()).sum())?;
+        let changes: Result<Vec<_>, _> = off_worker(true, || {
+            wanted.iter().map(|change| self.read_change(change)).collect()
+        });
+        let changes = changes?;
+        let what = match changes.as_slice() {
+            [] => return Ok(()),
+            [only] => only.words(),
+            [first, rest @ ..] => format!(
+                "{}, and make {} more changes to the rules",
+                first.words(),
+                rest.len()
+            ),
+        };
+        self.change(request, what, RulerRequest::ChangeRules(changes))
+            .await
+            .map(drop)
     }
 
     pub(super) async fn apply_files(
@@ -57,12 +116,7 @@ impl AlertsService {
             prune,
             dry_run,
         } = request.get_ref();
-        let bytes: usize = files.iter().map(|file| file.yaml.len()).sum();
-        if bytes > MAX_RULE_BYTES {
-            return Err(bad(format!(
-                "the rule files have {bytes} bytes, more than {MAX_RULE_BYTES}"
-            )));
-        }
+        check_size(files.iter().map(|file| file.yaml.len()).sum())?;
         let mut namespaces = Namespaces::new();
         for file in files {
             if file.namespace.is_empty() {
@@ -92,6 +146,22 @@ impl AlertsService {
         }
         Ok(answer)
     }
+}
+
+/// Each line of the error begins with `prefix`.
+fn invalid(prefix: &str, diagnostics: &[impl std::fmt::Display]) -> ApiError {
+    let lines = diagnostics.iter().take(MAX_DIAGNOSTICS);
+    let lines: Vec<String> = lines.map(|diagnostic| format!("{prefix}{diagnostic}")).collect();
+    bad(lines.join("\n"))
+}
+
+fn check_size(bytes: usize) -> Result<(), ApiError> {
+    if bytes > MAX_RULE_BYTES {
+        return Err(bad(format!(
+            "the rule files have {bytes} bytes, more than {MAX_RULE_BYTES}"
+        )));
+    }
+    Ok(())
 }
 
 /// Describes the change for the audit log.
@@ -171,15 +241,22 @@ fn changes(
 /// The groups that a search asks for.
 pub(super) fn search(groups: Vec<LoadedGroup>, wanted: &SearchRulesRequest) -> Vec<RuleGroupStatus> {
     let has_failed = |group: &LoadedGroup| group.rules.iter().any(|rule| !rule.last_error.is_empty());
+    let revisions: BTreeMap<String, u64> = groups
+        .chunk_by(|one, next| one.namespace == next.namespace)
+        .filter_map(|groups| {
+            let revision = namespace_revision(groups.iter().map(|loaded| &loaded.group))?;
+            Some((groups.first()?.namespace.clone(), revision))
+        })
+        .collect();
     groups
         .into_iter()
         .filter(|group| wanted.namespace.is_empty() || group.namespace == wanted.namespace)
         .filter(|group| !wanted.only_failed || has_failed(group))
-        .map(|group| group_status(group, wanted.with_yaml))
+        .map(|group| group_status(revisions[&group.namespace], group, wanted.with_yaml))
         .collect()
 }
 
-pub(super) fn group_status(group: LoadedGroup, with_yaml: bool) -> RuleGroupStatus {
+fn group_status(namespace_revision: u64, group: LoadedGroup, with_yaml: bool) -> RuleGroupStatus {
     let rules = group.group.rules.iter().zip(&group.rules).map(|(rule, state)| {
         let in_state = |wanted| state.alerts.iter().filter(|alert| alert.state == wanted).count();
         RuleStatus {
@@ -198,6 +275,8 @@ pub(super) fn group_status(group: LoadedGroup, with_yaml: bool) -> RuleGroupStat
             String::new()
         },
         rules: rules.collect(),
+        revision: group_revision(&group.group),
+        namespace_revision,
         namespace: group.namespace,
         name: group.group.name,
         interval_ms: group.interval_ms,

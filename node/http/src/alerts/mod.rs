@@ -17,11 +17,11 @@ use axum::response::Response;
 use bytes::Bytes;
 use quorate_api::{ApiError, Grant};
 use quorate_proto::ErrorCode;
-use quorate_ruler_api::{LoadedGroup, NotifySource, RulerRequest, RulerResponse, ToldAlert};
+use quorate_ruler_api::{LoadedGroup, NotifySource, Precondition, RulerRequest, RulerResponse, ToldAlert};
 
 use super::app::{App, grant};
 use super::params::Params;
-use super::{body, long_uri, query};
+use super::{body, long_uri, precondition, query};
 
 /// An admitted request for the ruler, with its body.
 struct RulerCall {
@@ -54,6 +54,10 @@ impl RulerCall {
 
     fn params(&self) -> Result<Params, ApiError> {
         Params::new(&[], long_uri::query(&self.head))
+    }
+
+    fn precondition(&self) -> Result<Precondition, ApiError> {
+        precondition::read(&self.head.headers)
     }
 
     async fn rules(&self, app: &App) -> Result<Vec<LoadedGroup>, ApiError> {

@@ -8,14 +8,17 @@ use quorate_alerting::rules::{Reading, read_rule_group, read_rules, write_rule_g
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_query::parse::quote;
-use quorate_ruler_api::{LoadedGroup, RulerRequest, RulerResponse};
+use quorate_ruler_api::{
+    LoadedGroup, RuleChange, RuleEdit, RulerRequest, RulerResponse, group_revision, namespace_revision,
+};
 
 use super::{HandlerResult, RulerCall, not_found, unexpected};
 use crate::app::App;
+use crate::precondition::{with_412, with_etag};
 use crate::query;
 
 fn answer(result: HandlerResult) -> Response {
-    result.unwrap_or_else(|error| query::failure(&error))
+    result.unwrap_or_else(|error| with_412(query::failure(&error)))
 }
 
 fn yaml(text: String) -> Response {
@@ -61,10 +64,9 @@ pub(crate) async fn namespace(
         let call = RulerCall::read(&app, request).await?;
         let mut groups = groups(&app, &call).await?;
         groups.retain(|group| group.namespace == namespace);
-        match groups.is_empty() {
-            true => Err(not_found("no rule groups found")),
-            false => Ok(yaml(show(&groups))),
-        }
+        let revision = namespace_revision(groups.iter().map(|loaded| &loaded.group));
+        let revision = revision.ok_or_else(|| not_found("no rule groups found"))?;
+        Ok(with_etag(yaml(show(&groups)), Some(revision)))
     };
     answer(shown.await)
 }
@@ -82,7 +84,8 @@ pub(crate) async fn group(
             .find(|group| group.namespace == namespace && group.group.name == name);
         // Grafana knows by these words that rules can be changed here.
         let found = found.ok_or_else(|| not_found("group does not exist"))?;
-        Ok(yaml(write_rule_group(&found.group, 0)))
+        let revision = group_revision(&found.group);
+        Ok(with_etag(yaml(write_rule_group(&found.group, 0)), Some(revision)))
     };
     answer(shown.await)
 }
@@ -103,19 +106,17 @@ pub(crate) async fn put(State(app): State<App>, Path(namespace): Path<String>, r
             let told: Vec<String> = diagnostics.iter().take(20).map(ToString::to_string).collect();
             ApiError::new(ErrorCode::BadData, told.join("\n"))
         };
-        let (what, change) = if is_file {
-            let groups = read_rules(text, reading).map_err(wrong)?;
-            let what = format!(
-                "replace the rules of namespace {namespace:?} by {} groups",
-                groups.len()
-            );
-            (what, RulerRequest::ReplaceRules { namespace, groups })
+        let edit = if is_file {
+            RuleEdit::Replace(read_rules(text, reading).map_err(wrong)?)
         } else {
-            let group = read_rule_group(text, reading).map_err(wrong)?;
-            let what = format!("put rule group {:?} into namespace {namespace:?}", group.name);
-            (what, RulerRequest::PutRules { namespace, group })
+            RuleEdit::Put(read_rule_group(text, reading).map_err(wrong)?)
         };
-        call.change(&app, what, change).await?;
+        let change = RuleChange {
+            namespace,
+            edit,
+            precondition: call.precondition()?,
+        };
+        call.change(&app, change.words(), change.into_request()).await?;
         Ok((StatusCode::ACCEPTED, query::constant("null")).into_response())
     };
     answer(put.await)
@@ -126,7 +127,7 @@ pub(crate) async fn delete_namespace(
     Path(namespace): Path<String>,
     request: Request,
 ) -> Response {
-    answer(keep(&app, namespace, request, |_| false).await)
+    answer(delete(&app, namespace, None, request).await)
 }
 
 pub(crate) async fn delete_group(
@@ -134,27 +135,31 @@ pub(crate) async fn delete_group(
     Path((namespace, name)): Path<(String, String)>,
     request: Request,
 ) -> Response {
-    answer(keep(&app, namespace, request, |group| group != name).await)
+    answer(delete(&app, namespace, Some(name), request).await)
 }
 
-/// Deletes the groups of a namespace for which `stays` is false.
-async fn keep(app: &App, namespace: String, request: Request, stays: impl Fn(&str) -> bool) -> HandlerResult {
+/// Deletes one group, or all groups of a namespace. The groups are read only for the 404 and the audit log.
+async fn delete(app: &App, namespace: String, name: Option<String>, request: Request) -> HandlerResult {
     let call = RulerCall::read(app, request).await?;
     let groups = groups(app, &call).await?;
-    let own = groups.into_iter().filter(|group| group.namespace == namespace);
-    let (kept, gone): (Vec<_>, Vec<_>) = own.map(|own| own.group).partition(|group| stays(&group.name));
+    let gone: Vec<&str> = groups
+        .iter()
+        .filter(|loaded| loaded.namespace == namespace)
+        .map(|loaded| loaded.group.name.as_str())
+        .filter(|group| name.as_deref().is_none_or(|name| name == *group))
+        .collect();
     if gone.is_empty() {
         return Err(not_found("group does not exist"));
     }
-    let gone: Vec<&str> = gone.iter().map(|group| group.name.as_str()).collect();
     let what = format!(
         "delete rule groups {} from namespace {namespace:?}",
         gone.join(", ")
     );
-    let change = RulerRequest::ReplaceRules {
+    let change = RuleChange {
         namespace,
-        groups: kept,
+        edit: name.map_or(RuleEdit::Replace(Vec::new()), RuleEdit::Delete),
+        precondition: call.precondition()?,
     };
-    call.change(app, what, change).await?;
+    call.change(app, what, change.into_request()).await?;
     Ok((StatusCode::ACCEPTED, query::constant("null")).into_response())
 }

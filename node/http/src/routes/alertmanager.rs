@@ -198,12 +198,14 @@ pub(super) fn silences() -> Section {
                 200,
                 Json(Object(&[("silenceID", Text)])),
             )
+            .conditional()
             .details("With `id`, the request updates that silence.")
             .request(Json(POSTED_SILENCE))
             .errors(&[404]),
         route(&[Get], "/alertmanager/api/v2/silence/{id}", silences::one)
             .guard(READ, "alertmanager")
             .describe("Get a silence", 200, Json(SILENCE))
+            .with_etag()
             .parameters(&[ID])
             .errors(&[404]),
         route(&[Delete], "/alertmanager/api/v2/silence/{id}", silences::expire)
@@ -235,16 +237,19 @@ pub(super) fn configuration() -> Section {
         route(&[Get], PATH, config::show)
             .guard(RULES, "alertmanager_config")
             .describe("Get the notification configuration", 200, CONFIG)
+            .with_etag()
             .details("Secrets read `<secret>`.")
             .errors(&[404]),
         route(&[Post], PATH, config::put)
             .guard(RULES, "alertmanager_config")
             .describe("Set the notification configuration", 201, Data(Null))
+            .conditional()
             .details("`warnings` names the keys that have no effect. A key that names a file of the nodes needs `admin@*`.")
             .request(CONFIG),
         route(&[Delete], PATH, config::delete)
             .guard(RULES, "alertmanager_config")
-            .describe("Delete the notification configuration", 200, Data(Null)),
+            .describe("Delete the notification configuration", 200, Data(Null))
+            .conditional(),
         route(&[Post], "/api/v1/alert_receivers/{receiver}/test", config::test)
             .guard(RULES, "alert_test")
             .describe("Send a test notification", 200, Data(TESTED))

@@ -50,12 +50,14 @@ pub(super) fn section() -> Section {
         route(&[Get], "/api/v1/dashboards/{uid}", dashboards::get)
             .guard(READ, "dashboards")
             .describe("Get a dashboard", 200, Data(DASHBOARD))
+            .with_etag()
             .details("`json` is the text that was saved, byte for byte. It may begin with a byte order mark.")
             .parameters(&[UID])
             .errors(&[404]),
         route(&[Post], "/api/v1/dashboards", dashboards::save)
             .guard(RULES, "dashboards")
             .describe("Save a dashboard", 200, Data(DASHBOARD))
+            .conditional()
             .details("Its uid is the file's `uid`, or is derived from its title. Saving the stored text again changes nothing. The response has no `json`.")
             .parameters(&[optional("revision", Integer, "The revision that the stored dashboard must have, or 0 if it must not exist. Default: replace any.")])
             .request(FILE)
@@ -63,6 +65,7 @@ pub(super) fn section() -> Section {
         route(&[Delete], "/api/v1/dashboards/{uid}", dashboards::delete)
             .guard(RULES, "dashboards")
             .describe("Delete a dashboard", 200, Data(Null))
+            .conditional()
             .parameters(&[UID])
             .errors(&[404]),
         route(&[Post], "/api/v1/dashboard_check", dashboards::check)

@@ -20,6 +20,10 @@ pub(crate) struct Description {
     pub(crate) errors: &'static [u16],
     /// The format of errors, if it is not that of the section.
     pub(crate) error_format: Option<ErrorFormat>,
+    /// Whether the response has an `ETag`.
+    pub(crate) has_etag: bool,
+    /// Whether the request may have `If-Match` and `If-None-Match`.
+    pub(crate) is_conditional: bool,
 }
 
 /// The body of a request or a response.

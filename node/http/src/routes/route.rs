@@ -135,6 +135,8 @@ impl Undescribed {
                 response,
                 errors: &[],
                 error_format: None,
+                has_etag: false,
+                is_conditional: false,
             },
         }
     }
@@ -175,6 +177,16 @@ impl Route {
 
     pub(super) fn error_format(mut self, format: ErrorFormat) -> Route {
         self.description.error_format = Some(format);
+        self
+    }
+
+    pub(super) fn with_etag(mut self) -> Route {
+        self.description.has_etag = true;
+        self
+    }
+
+    pub(super) fn conditional(mut self) -> Route {
+        self.description.is_conditional = true;
         self
     }
 

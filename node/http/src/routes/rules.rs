@@ -349,11 +349,13 @@ pub(super) fn rule_groups() -> Section {
         route(&[Get], "/config/v1/rules/{namespace}", ruler::namespace)
             .guard(READ, "ruler")
             .describe("Get the rule groups of a namespace", 200, NAMESPACES)
+            .with_etag()
             .parameters(&[NAMESPACE])
             .errors(&[404]),
         route(&[Post], "/config/v1/rules/{namespace}", ruler::put)
             .guard(RULES, "ruler_change")
             .describe("Set a rule group, or replace a namespace", 202, Data(Null))
+            .conditional()
             .parameters(&[NAMESPACE])
             .request(Media(
                 YAML,
@@ -362,11 +364,13 @@ pub(super) fn rule_groups() -> Section {
         route(&[Delete], "/config/v1/rules/{namespace}", ruler::delete_namespace)
             .guard(RULES, "ruler_change")
             .describe("Delete a namespace", 202, Data(Null))
+            .conditional()
             .parameters(&[NAMESPACE])
             .errors(&[404]),
         route(&[Get], "/config/v1/rules/{namespace}/{group}", ruler::group)
             .guard(READ, "ruler")
             .describe("Get a rule group", 200, Media(YAML, "the rule group"))
+            .with_etag()
             .parameters(&[NAMESPACE, NAME])
             .errors(&[404]),
         route(
@@ -376,6 +380,7 @@ pub(super) fn rule_groups() -> Section {
         )
         .guard(RULES, "ruler_change")
         .describe("Delete a rule group", 202, Data(Null))
+        .conditional()
         .parameters(&[NAMESPACE, NAME])
         .errors(&[404]),
     ];

@@ -51,6 +51,15 @@ pub enum Deletion {
     Matching(String, Window),
 }
 
+/// The outcome of [`TraceApi::restore`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Restored {
+    /// How many of the spans the tenant didn't have.
+    pub added: u64,
+    /// The tenant's `span_retention`.
+    pub retention_ms: u64,
+}
+
 /// The result of a call.
 pub type Reply<'a, T> = BoxFuture<'a, Result<T, ApiError>>;
 
@@ -67,6 +76,11 @@ pub trait TraceApi: Send + Sync {
         caller: &'a Caller,
         request: &'a DecodedSpans,
     ) -> Reply<'a, ()>;
+
+    /// Like [`TraceApi::store`], but only for the spans that the tenant doesn't have. Metrics don't count them.
+    fn restore<'a>(&'a self, _: &'a Caller, _: &'a DecodedSpans, _is_dry_run: bool) -> Reply<'a, Restored> {
+        refused()
+    }
 
     /// The trace with this id.
     fn trace<'a>(&'a self, caller: &'a Caller, id: TraceId, read: ReadOptions) -> Reply<'a, Trace>;

@@ -9,6 +9,7 @@ mod diagnoser;
 mod external_alerting;
 mod kubernetes;
 mod requests;
+mod revision;
 
 pub use acknowledge::{AcknowledgeChange, AlertSelection, parse_fingerprint};
 pub use counts::{AlertCounts, FailingReceiver, Severity, SeverityCount};
@@ -16,5 +17,9 @@ pub use diagnoser::AlertDiagnoser;
 pub use external_alerting::{AlertLabeling, ExternalAlerting, NoExternalAlerting, RuleAlerts};
 pub use kubernetes::{KUBERNETES_PREFIX, is_prunable};
 pub use requests::{
-    LoadedGroup, LoadedRule, NotifySource, RulerApi, RulerRequest, RulerResponse, Tested, ToldAlert,
+    Definitions, LoadedGroup, LoadedRule, NotifySource, RestoredSilence, RuleChange, RuleEdit, RulerApi,
+    RulerRequest, RulerResponse, Tested, ToldAlert,
+};
+pub use revision::{
+    Precondition, Revisions, config_revision, group_revision, namespace_revision, silence_revision,
 };

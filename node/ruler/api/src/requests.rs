@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::acknowledge::AcknowledgeChange;
 use crate::counts::AlertCounts;
+use crate::revision::Precondition;
 
 /// A question or a change, of one tenant.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -74,6 +75,110 @@ pub enum RulerRequest {
     Counts,
     /// Whether alerting has stopped, as in [`AlertCounts::stoppage`]. It is never sent to another node.
     Stoppage,
+    /// As `Config`, with its revision.
+    ConfigWithRevision,
+    /// Makes all of these changes, or none if a precondition fails.
+    ChangeRules(Vec<RuleChange>),
+    /// As `PutConfig`, if the precondition holds.
+    PutConfigIf(NotifySource, Precondition),
+    /// As `PutSilence` with this id, if the precondition holds.
+    PutSilenceIf(String, Silence, Precondition),
+    /// Stores silences with their ids and times, if all preconditions hold.
+    RestoreSilences(Vec<RestoredSilence>),
+}
+
+impl RulerRequest {
+    /// `PutConfigIf`, or without a precondition `PutConfig`, which leaders of earlier releases know too.
+    pub fn put_config(source: NotifySource, precondition: Precondition) -> RulerRequest {
+        if precondition.is_empty() {
+            return RulerRequest::PutConfig(source);
+        }
+        RulerRequest::PutConfigIf(source, precondition)
+    }
+}
+
+/// A change within one namespace.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct RuleChange {
+    /// The namespace.
+    pub namespace: String,
+    /// What is changed.
+    pub edit: RuleEdit,
+    /// It applies to the group, or for [`RuleEdit::Replace`] to the namespace.
+    pub precondition: Precondition,
+}
+
+/// What a [`RuleChange`] does.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum RuleEdit {
+    /// Adds or replaces one group.
+    Put(RuleGroup),
+    /// Deletes the group with this name, if it exists.
+    Delete(String),
+    /// Gives the namespace these groups and no others.
+    Replace(Vec<RuleGroup>),
+}
+
+impl RuleChange {
+    /// The request for this change alone. If possible, it is one that leaders of earlier releases know too.
+    pub fn into_request(self) -> RulerRequest {
+        let namespace = self.namespace.clone();
+        match self.edit {
+            RuleEdit::Put(group) if self.precondition.is_empty() => {
+                RulerRequest::PutRules { namespace, group }
+            }
+            RuleEdit::Replace(groups) if self.precondition.is_empty() => {
+                RulerRequest::ReplaceRules { namespace, groups }
+            }
+            _ => RulerRequest::ChangeRules(vec![self]),
+        }
+    }
+
+    /// The groups that it stores.
+    pub fn groups(&self) -> &[RuleGroup] {
+        match &self.edit {
+            RuleEdit::Put(group) => std::slice::from_ref(group),
+            RuleEdit::Delete(_) => &[],
+            RuleEdit::Replace(groups) => groups,
+        }
+    }
+
+    /// Describes it for the audit log.
+    pub fn words(&self) -> String {
+        let namespace = &self.namespace;
+        match &self.edit {
+            RuleEdit::Put(group) => format!("put rule group {:?} into namespace {namespace:?}", group.name),
+            RuleEdit::Delete(name) => format!("delete rule groups {name} from namespace {namespace:?}"),
+            RuleEdit::Replace(groups) => {
+                format!(
+                    "replace the rules of namespace {namespace:?} by {} groups",
+                    groups.len()
+                )
+            }
+        }
+    }
+}
+
+/// What the users of a tenant have defined.
+#[derive(Debug, Default)]
+pub struct Definitions {
+    /// The rule groups, each with its namespace.
+    pub groups: Vec<(String, RuleGroup)>,
+    /// The silences with their ids, in the order of these.
+    pub silences: Vec<(String, Silence)>,
+    /// The notification configuration, with its secrets.
+    pub config: Option<NotifySource>,
+}
+
+/// A silence from a backup.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct RestoredSilence {
+    /// Its id.
+    pub id: String,
+    /// Its content.
+    pub silence: Silence,
+    /// It applies to the silence that has this id now.
+    pub precondition: Precondition,
 }
 
 /// Alertmanager's configuration with its templates.
@@ -115,6 +220,8 @@ pub enum RulerResponse {
     Counts(AlertCounts),
     /// To `Stoppage`.
     Stoppage(Option<String>),
+    /// To `ConfigWithRevision`. The revision is 0 without a configuration, and `None` below format level 7.
+    ConfigWithRevision(Option<NotifySource>, Option<u64>),
 }
 
 /// A rule group and how it is.

@@ -6,8 +6,12 @@ use std::sync::Arc;
 use quorate_alerting::notify::{Alert, DeliveryDetails, NotifyConfig, newer_feature};
 use quorate_alerting::rules::RuleGroup;
 use quorate_api::ApiError;
+use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
-use quorate_ruler_api::{NotifySource, RulerRequest, RulerResponse};
+use quorate_ruler_api::{
+    NotifySource, Precondition, RuleChange, RuleEdit, RulerRequest, RulerResponse, group_revision,
+    namespace_revision,
+};
 use quorate_runtime::off_worker;
 
 use super::worker::Worker;
@@ -26,6 +30,18 @@ pub(super) fn refuse<T: Into<String>>(what: T) -> ApiError {
 
 pub(super) fn too_large<T: Into<String>>(what: T) -> ApiError {
     ApiError::new(ErrorCode::TooLarge, what)
+}
+
+/// Only the leader's check counts, because no other change can come between it and the change itself.
+pub(super) fn check(
+    precondition: &Precondition,
+    object: impl std::fmt::Display,
+    stored: Option<u64>,
+) -> Result<(), ApiError> {
+    if mutant!("precondition_ignored") {
+        return Ok(());
+    }
+    precondition.check(object, stored)
 }
 
 fn stored_bytes(value: &impl serde::Serialize) -> usize {
@@ -70,8 +86,65 @@ impl Worker {
             RulerRequest::ExpireSilence(id) => self.expire_silence(id),
             RulerRequest::Acknowledge(change) => off_worker(true, || self.acknowledge(&change)),
             RulerRequest::PutConfig(source) => off_worker(true, || self.put_config(source)),
+            RulerRequest::ChangeRules(changes) => off_worker(true, || self.change_rules(changes)),
+            RulerRequest::PutConfigIf(source, precondition) => off_worker(true, || {
+                let stored = self.tenant.config_revision();
+                check(&precondition, "the notification configuration", stored)?;
+                self.put_config(source)
+            }),
+            RulerRequest::PutSilenceIf(id, silence, precondition) => {
+                self.check_silence(&id, &precondition)?;
+                self.put_silence(Some(id), silence)
+            }
+            RulerRequest::RestoreSilences(silences) => off_worker(true, || self.restore_silences(silences)),
             _ => Err(not_a_change()),
         }
+    }
+
+    /// The stored groups of a namespace, by name.
+    fn groups_of(&self, namespace: &str) -> impl Iterator<Item = (&GroupName, &RuleGroup)> + use<'_> {
+        let first_of = |namespace| GroupName {
+            namespace,
+            group: String::new(),
+        };
+        let names = first_of(namespace.to_owned())..first_of(format!("{namespace}\0"));
+        self.tenant.rules.range(names)
+    }
+
+    fn change_rules(&mut self, changes: Vec<RuleChange>) -> Result<RulerResponse, ApiError> {
+        let mut groups = BTreeMap::new();
+        for RuleChange {
+            namespace,
+            edit,
+            precondition,
+        } in changes
+        {
+            let name_of = |group: &str| GroupName {
+                namespace: namespace.clone(),
+                group: group.to_owned(),
+            };
+            let (name, group) = match edit {
+                RuleEdit::Put(group) => (name_of(&group.name), Some(group)),
+                RuleEdit::Delete(name) => (name_of(&name), None),
+                RuleEdit::Replace(new) => {
+                    let stored = namespace_revision(self.groups_of(&namespace).map(|(_, group)| group));
+                    // An earlier attempt of the same request may have deleted it already.
+                    if stored.is_some() || !new.is_empty() {
+                        check(&precondition, format_args!("the namespace {namespace:?}"), stored)?;
+                    }
+                    groups.extend(self.groups_of(&namespace).map(|(name, _)| (name.clone(), None)));
+                    groups.extend(new.into_iter().map(|group| (name_of(&group.name), Some(group))));
+                    continue;
+                }
+            };
+            let stored = self.tenant.rules.get(&name).map(group_revision);
+            if stored.is_some() || group.is_some() {
+                let object = format_args!("the rule group {:?} of namespace {namespace:?}", name.group);
+                check(&precondition, object, stored)?;
+            }
+            groups.insert(name, group);
+        }
+        self.put_rules(groups)
     }
 
     /// Fails for a value that is too large to be stored before the upgrade is finalised.
@@ -268,6 +341,13 @@ impl Worker {
             return Err(refuse(format!(
                 "{feature} needs the newest formats; run `quorate cluster finalize` first"
             )));
+        }
+        self.tenant.source_nonce.remove(&());
+        if source.is_some()
+            && self.leadership.log.formats() >= Formats::Level7
+            && !mutant!("secret_keeps_revision")
+        {
+            self.tenant.source_nonce.put((), rand::random());
         }
         match source {
             Some(source) => self.tenant.source.put((), source),

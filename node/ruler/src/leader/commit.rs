@@ -61,7 +61,7 @@ impl Committer {
     pub(super) fn max_row_bytes(&self) -> usize {
         match self.log.formats() {
             Formats::Level3 => self.log.max_entry_bytes() - FRAME_BYTES,
-            Formats::Level6 => usize::MAX,
+            Formats::Level6 | Formats::Level7 => usize::MAX,
         }
     }
 

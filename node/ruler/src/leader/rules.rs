@@ -431,7 +431,7 @@ impl Drop for Worker {
     fn drop(&mut self) {
         let groups: Vec<GroupName> = self.evaluations.schedule.busy().cloned().collect();
         if !groups.is_empty()
-            && self.leadership.log.formats() == Formats::Level6
+            && self.leadership.log.formats() >= Formats::Level6
             && let Ok(runtime) = tokio::runtime::Handle::try_current()
         {
             let (ruler, tenant) = (self.leadership.ruler.clone(), self.name.to_string());

@@ -3,9 +3,9 @@
 use quorate_alerting::notify::{MAX_SILENCE_BYTES, Silence, SilenceState, Silences};
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
-use quorate_ruler_api::RulerResponse;
+use quorate_ruler_api::{Precondition, RestoredSilence, RulerResponse, silence_revision};
 
-use super::changes::{refuse, too_large};
+use super::changes::{check, refuse, too_large};
 use super::worker::Worker;
 
 /// How long silences are kept after their end, unless their room is needed.
@@ -14,18 +14,16 @@ const KEEP_MS: i64 = 5 * 24 * 3_600_000;
 const MAX_BYTES: usize = 256 << 20;
 /// Old silences are looked for when a silence is made, but not more often than this.
 const SWEEP_EVERY_MS: i64 = 60_000;
+/// The longest id of a restored silence.
+const MAX_ID_BYTES: usize = 100;
 
 fn not_found(id: &str) -> ApiError {
     ApiError::new(ErrorCode::NotFound, format!("silence {id} not found"))
 }
 
 impl Worker {
-    pub(super) fn put_silence(
-        &mut self,
-        id: Option<String>,
-        mut silence: Silence,
-    ) -> Result<RulerResponse, ApiError> {
-        let now_ms = self.now_ms();
+    /// Sets the time of the update, and validates the silence.
+    fn prepare_silence(&self, silence: &mut Silence, now_ms: i64) -> Result<(), ApiError> {
         silence.updated_at_ms = now_ms;
         silence.clamp_times();
         let wrong = if silence.bytes() > MAX_SILENCE_BYTES {
@@ -34,7 +32,52 @@ impl Worker {
             refuse::<String>
         };
         silence.check().map_err(|error| wrong(error.to_string()))?;
-        self.check_storable("a silence", &silence)?;
+        self.check_storable("a silence", silence)
+    }
+
+    pub(super) fn check_silence(&self, id: &String, precondition: &Precondition) -> Result<(), ApiError> {
+        let stored = self.tenant.notifications.silences.rows().get(id);
+        check(
+            precondition,
+            format_args!("the silence {id:.100}"),
+            stored.map(silence_revision),
+        )
+    }
+
+    /// The silences keep their ids, so that a second restore finds them.
+    pub(super) fn restore_silences(
+        &mut self,
+        mut silences: Vec<RestoredSilence>,
+    ) -> Result<RulerResponse, ApiError> {
+        let now_ms = self.now_ms();
+        for restored in &mut silences {
+            if !(1..=MAX_ID_BYTES).contains(&restored.id.len()) {
+                return Err(refuse(format!(
+                    "the id of a silence must have 1 to {MAX_ID_BYTES} bytes"
+                )));
+            }
+            self.check_silence(&restored.id, &restored.precondition)?;
+            self.prepare_silence(&mut restored.silence, now_ms)?;
+        }
+        self.uncommitted.is_large = true;
+        for RestoredSilence { id, silence, .. } in silences {
+            let stored = self.tenant.notifications.silences.rows().get(&id);
+            // `make_room` may remove an expired silence, so its room doesn't count.
+            let stored_bytes = stored.filter(|old| old.ends_at_ms > now_ms).map(Silence::bytes);
+            let more_bytes = silence.bytes().saturating_sub(stored_bytes.unwrap_or(0));
+            self.make_room(usize::from(stored_bytes.is_none()), more_bytes)?;
+            self.tenant.notifications.silences.put(id, silence, now_ms);
+        }
+        Ok(RulerResponse::Done)
+    }
+
+    pub(super) fn put_silence(
+        &mut self,
+        id: Option<String>,
+        mut silence: Silence,
+    ) -> Result<RulerResponse, ApiError> {
+        let now_ms = self.now_ms();
+        self.prepare_silence(&mut silence, now_ms)?;
         if silence.ends_at_ms <= now_ms {
             return Err(refuse("end time can't be in the past"));
         }

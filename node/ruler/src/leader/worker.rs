@@ -330,7 +330,7 @@ fn labeling(leadership: &Leadership, tenant: &str) -> Option<Arc<dyn AlertLabeli
         .evaluator
         .external
         .labeling(tenant)
-        .filter(|_| leadership.log.formats() == rows::Formats::Level6)
+        .filter(|_| leadership.log.formats() >= rows::Formats::Level6)
 }
 
 /// Refuses every call of a tenant whose rows can't be decoded. The rows stay, and other tenants are not affected.

@@ -41,12 +41,14 @@ pub(crate) enum LoadError {
 pub(crate) type Stored = Vec<(Bytes, Bytes)>;
 
 /// Which formats may be written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Formats {
     /// Those of format level 3: a node of an earlier release may be the next leader.
     Level3,
     /// Those of format level 6.
     Level6,
+    /// Those of format level 7.
+    Level7,
 }
 
 /// The key of a row within its tenant. Variants are serialised by position, so they are only appended.
@@ -65,6 +67,8 @@ enum RowKey {
     Unfinished(GroupName),
     /// From format level 6 on. The key has the labels of the alert.
     Episode(Blob),
+    /// From format level 7 on.
+    SourceNonce,
 }
 
 /// The number of each kind of [`RowKey`], which follows the tenant in a key.
@@ -80,6 +84,7 @@ pub(crate) enum Kind {
     Intent = 7,
     Event = 8,
     Episode = 10,
+    SourceNonce = 11,
 }
 
 /// An intent as format level 3 has it. An earlier release would send its texts, which this one doesn't store. So an open
@@ -174,10 +179,13 @@ pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Stored>, Vec<Byt
 
 /// Some kinds of a tenant's rows, all of one state.
 pub(crate) fn of_kinds(table: &Table, tenant: &str, kinds: &[Kind]) -> Stored {
-    let prefixes = kinds
-        .iter()
-        .map(|kind| [prefix(tenant), vec![*kind as u8]].concat());
-    table.rows_with(&prefixes.collect::<Vec<_>>())
+    table.rows_with(&prefixes(tenant, kinds))
+}
+
+/// What the keys of these kinds of a tenant's rows begin with.
+pub(crate) fn prefixes(tenant: &str, kinds: &[Kind]) -> Vec<Vec<u8>> {
+    let of_kind = |kind: &Kind| [prefix(tenant), vec![*kind as u8]].concat();
+    kinds.iter().map(of_kind).collect()
 }
 
 /// A rule, its alert and that alert's group store the same texts. Their rows come in this order, and share them in memory
@@ -225,7 +233,7 @@ pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
     let (mut rules, mut progress, mut active, mut source) = (vec![], vec![], vec![], vec![]);
     let (mut alerts, mut groups, mut silences) = (vec![], vec![], vec![]);
     let (mut intents, mut events, mut unfinished) = (vec![], vec![], vec![]);
-    let (mut shared, mut episodes) = (Shared::default(), vec![]);
+    let (mut shared, mut episodes, mut source_nonce) = (Shared::default(), vec![], vec![]);
     for (key, value) in &rows {
         let (_, about): (&str, RowKey) = postcard::from_bytes(key).map_err(LoadError::Key)?;
         match about {
@@ -234,6 +242,7 @@ pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
             RowKey::Active(..) | RowKey::Alert(_) if mutant!("ends_forgotten_at_restart") => {}
             RowKey::Active(name, rule) => active.push(((name, rule), shared.active(decode(FIRST, value)?))),
             RowKey::Source => source.push(((), decode(FIRST, value)?)),
+            RowKey::SourceNonce => source_nonce.push(((), decode(FIRST, value)?)),
             RowKey::Alert(_) => {
                 let alert = shared.alert(decode(FIRST, value)?);
                 alerts.push((alert.labels.clone(), Arc::new(alert)));
@@ -272,6 +281,7 @@ pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
         active: Rows::stored(active),
         unfinished: Rows::stored(unfinished),
         source,
+        source_nonce: Rows::stored(source_nonce),
         notifications: Notifications::stored(alerts, episodes, groups, silences, intents, events),
     })
 }
@@ -282,7 +292,7 @@ pub(crate) fn take_changes(tenant: &mut Tenant, name: &str, formats: Formats) ->
         tenant: name,
         rows: Vec::new(),
     };
-    let is_level_6 = formats == Formats::Level6;
+    let is_level_6 = formats >= Formats::Level6;
     out.add(tenant.rules.take_changes(), RowKey::Rules, first);
     out.add(tenant.progress.take_changes(), RowKey::Progress, first);
     out.add(
@@ -291,6 +301,11 @@ pub(crate) fn take_changes(tenant: &mut Tenant, name: &str, formats: Formats) ->
         first,
     );
     out.add(tenant.source.take_changes(), |()| RowKey::Source, first);
+    out.add(
+        tenant.source_nonce.take_changes(),
+        |()| RowKey::SourceNonce,
+        first,
+    );
     let unfinished = tenant.unfinished.take_changes();
     if is_level_6 {
         out.add(unfinished, RowKey::Unfinished, first);

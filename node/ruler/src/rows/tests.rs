@@ -52,12 +52,22 @@ fn tenants_are_loaded_as_they_were_saved() {
 }
 
 #[test]
+fn the_nonce_of_a_configuration_keeps_its_bytes() {
+    let mut tenant = Tenant::default();
+    tenant.source_nonce.put((), 300);
+    let rows = saved(&mut tenant, Formats::Level7);
+    assert_eq!(rows, [row(b"\x0b", b"\x01\xac\x02")]);
+    assert_eq!(load(rows, 0).unwrap().source_nonce.get(&()), Some(&300));
+}
+
+#[test]
 fn kinds_are_the_numbers_in_keys() {
     for (kind, about) in [
         (Kind::Rules, RowKey::Rules(name())),
         (Kind::Progress, RowKey::Progress(name())),
         (Kind::Active, RowKey::Active(name(), 0)),
         (Kind::Source, RowKey::Source),
+        (Kind::SourceNonce, RowKey::SourceNonce),
         (Kind::Alert, RowKey::Alert(Blob(Bytes::new()))),
         (Kind::Group, RowKey::Group(group_id())),
         (Kind::Silence, RowKey::Silence(String::new())),

@@ -6,6 +6,7 @@ mod dashboards;
 mod escalation;
 mod limits;
 mod moves;
+mod revisions;
 mod schedule;
 mod world;
 

@@ -34,6 +34,9 @@ impl RulerApi for ReadOnlyCopies {
             RulerRequest::ApplyRules { namespaces, .. } => namespaces
                 .keys()
                 .find_map(|name| name.strip_prefix(KUBERNETES_PREFIX)),
+            RulerRequest::ChangeRules(changes) => changes
+                .iter()
+                .find_map(|change| change.namespace.strip_prefix(KUBERNETES_PREFIX)),
             _ => None,
         };
         if let Some(object) = object

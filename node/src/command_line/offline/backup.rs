@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::database;
 
-const REPLICA: u64 = 1;
+pub(super) const REPLICA: u64 = 1;
 /// There is no other query to protect.
 const UNLIMITED: SelectLimits = SelectLimits {
     max_series: u64::MAX,
@@ -48,14 +48,17 @@ fn private_dir(path: &Path) -> io::Result<TempDir> {
         .tempdir_in(path.parent().unwrap_or(path))
 }
 
-fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> anyhow::Result<()> {
-    let scratch = &selection.scratch_dir;
-    let dir = private_dir(scratch).with_context(|| {
+pub(super) fn scratch_dir(path: &Path) -> anyhow::Result<TempDir> {
+    private_dir(path).with_context(|| {
         format!(
             "can't write to {}; choose another directory with --scratch-dir",
-            scratch.display()
+            path.display()
         )
-    })?;
+    })
+}
+
+fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> anyhow::Result<()> {
+    let dir = scratch_dir(&selection.scratch_dir)?;
     let mut options = rocksdb::Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);

@@ -6,3 +6,4 @@ pub(crate) mod promqltest;
 pub(crate) mod raft_log;
 pub(crate) mod rollback;
 pub(crate) mod storage;
+pub(crate) mod tenant;

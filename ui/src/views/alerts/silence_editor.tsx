@@ -75,6 +75,8 @@ function Form({ old, ...given }: FormProps) {
     start: old ? shown(old.startsAt) : 'now',
     end: old ? shown(old.endsAt) : '2h',
   });
+  // A refresh replaces `old`, but the fields keep what was loaded first.
+  const [etag] = useState(old?.etag);
   const field = (name: keyof typeof fields) => ({
     value: fields[name],
     required: true,
@@ -95,7 +97,8 @@ function Form({ old, ...given }: FormProps) {
     const startsAt = keepsStart ? old.startsAt : new Date(span.fromMs).toISOString();
     const endsAt = new Date(span.toMs).toISOString();
     runAction(async () => {
-      await api.saveSilence({ id: old?.id, matchers, startsAt, endsAt, comment: fields.comment.trim() });
+      const comment = fields.comment.trim();
+      await api.saveSilence({ id: old?.id, etag, matchers, startsAt, endsAt, comment });
       close();
       return { text: `The silence lasts until ${shown(endsAt)}.` };
     });

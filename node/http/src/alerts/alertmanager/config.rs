@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use super::bad;
 use crate::alerts::{HandlerResult, RulerCall, not_found, unexpected};
 use crate::app::App;
+use crate::precondition::{with_412, with_etag};
 use crate::query;
 
 /// Grafana takes a 404 for an empty configuration only if it has the words in brackets, which are Mimir's.
@@ -27,19 +28,23 @@ const MAX_WARNINGS: usize = 100;
 pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
     let shown = async {
         let call = RulerCall::read(&app, request).await?;
-        let source = call.config(&app).await?;
+        let (source, revision) = match call.ask(&app, RulerRequest::ConfigWithRevision).await? {
+            RulerResponse::ConfigWithRevision(source, revision) => (source, revision),
+            other => return Err(unexpected(&other)),
+        };
         let source = source.ok_or_else(|| not_found(NO_CONFIG))?;
         let files = source.templates.iter().map(|file| (&file.name, &file.text));
         let files: BTreeMap<_, _> = files.collect();
         // JSON is YAML too.
         let text = json!({"template_files": files, "alertmanager_config": mask_secrets(&source.text)});
-        Ok(([(CONTENT_TYPE, "application/yaml")], format!("{text}\n")).into_response())
+        let response = ([(CONTENT_TYPE, "application/yaml")], format!("{text}\n")).into_response();
+        Ok(with_etag(response, revision))
     };
     answer_yaml(shown.await)
 }
 
 fn answer_yaml(result: HandlerResult) -> Response {
-    result.unwrap_or_else(|error| query::failure(&error))
+    result.unwrap_or_else(|error| with_412(query::failure(&error)))
 }
 
 pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
@@ -73,8 +78,8 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
         }
         call.grant.check_file_key(file_key(&source.text))?;
         let what = "change the notification configuration".to_owned();
-        call.change(&app, what, RulerRequest::PutConfig(source.clone()))
-            .await?;
+        let change = RulerRequest::put_config(source.clone(), call.precondition()?);
+        call.change(&app, what, change).await?;
         let warnings = off_worker(true, || warnings(&source));
         Ok((
             StatusCode::CREATED,
@@ -103,7 +108,7 @@ pub(crate) async fn delete(State(app): State<App>, request: Request) -> Response
     let deleted = async {
         let call = RulerCall::read(&app, request).await?;
         let what = "delete the notification configuration".to_owned();
-        let change = RulerRequest::PutConfig(NotifySource::default());
+        let change = RulerRequest::put_config(NotifySource::default(), call.precondition()?);
         call.change(&app, what, change).await?;
         Ok(query::constant("null"))
     };

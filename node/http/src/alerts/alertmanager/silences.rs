@@ -7,7 +7,7 @@ use axum::response::Response;
 use quorate_alerting::notify::posted::{PostedSilence, read_silence};
 use quorate_alerting::notify::{Silence, SilenceMatcher, SilenceState, show_time};
 use quorate_api::{ApiError, Grant};
-use quorate_ruler_api::{RulerRequest, RulerResponse};
+use quorate_ruler_api::{RulerRequest, RulerResponse, silence_revision};
 use quorate_runtime::off_worker;
 use serde::Serialize;
 use serde_json::json;
@@ -19,6 +19,7 @@ use crate::alerts::json::{self, List, Time};
 use crate::alerts::{RulerCall, not_found, unexpected};
 use crate::app::App;
 use crate::params::Params;
+use crate::precondition::{with_412, with_etag};
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -102,15 +103,18 @@ fn show_all(params: &Params, silences: &BTreeMap<String, Silence>, now_ms: i64) 
 }
 
 pub(crate) async fn one(State(app): State<App>, Path(id): Path<String>, request: Request) -> Response {
+    let mut revision = None;
     let one = async {
         let call = RulerCall::read(&app, request).await?;
         let all = stored(&app, &call).await?;
         let silence = all
             .get(&id)
             .ok_or_else(|| not_found(format!("silence {id} not found")))?;
+        revision = Some(silence_revision(silence));
         json::text(&show_silence(&id, silence, app.clock.now_ms()))
     };
-    answer(one.await)
+    let response = answer(one.await);
+    with_etag(response, revision)
 }
 
 pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
@@ -126,15 +130,17 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
             Some(id) => format!("change silence {id}"),
             None => format!("silence {}", words(&silence)),
         };
-        match call
-            .change(&app, what, RulerRequest::PutSilence { id, silence })
-            .await?
-        {
+        let change = match (id, call.precondition()?) {
+            (id, precondition) if precondition.is_empty() => RulerRequest::PutSilence { id, silence },
+            (Some(id), precondition) => RulerRequest::PutSilenceIf(id, silence, precondition),
+            (None, _) => return Err(bad("If-Match and If-None-Match need a silence with an id")),
+        };
+        match call.change(&app, what, change).await? {
             RulerResponse::Silence(id) => json::text(&json!({"silenceID": id})),
             other => Err(unexpected(&other)),
         }
     };
-    answer(put.await)
+    with_412(answer(put.await))
 }
 
 /// Describes a silence for the audit log.
@@ -155,6 +161,9 @@ fn words(silence: &Silence) -> String {
 pub(crate) async fn expire(State(app): State<App>, Path(id): Path<String>, request: Request) -> Response {
     let expired = async {
         let call = RulerCall::read(&app, request).await?;
+        if !call.precondition()?.is_empty() {
+            return Err(bad("expiring a silence takes neither If-Match nor If-None-Match"));
+        }
         let what = format!("end silence {id}");
         call.change(&app, what, RulerRequest::ExpireSilence(id))
             .await

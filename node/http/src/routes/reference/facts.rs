@@ -22,6 +22,7 @@ pub(super) const STATUSES: &[(u16, &str)] = &[
     (403, "The credential lacks the role."),
     (404, "The object does not exist."),
     (409, "The object is not at the revision that the request expects."),
+    (412, "`If-Match` or `If-None-Match` does not hold."),
     (413, "The body exceeds a limit."),
     (414, "The path is too long."),
     (415, "The content type or the content encoding is not supported."),
@@ -82,6 +83,7 @@ pub(crate) fn error_statuses(route: &Route) -> BTreeSet<u16> {
         (400, matches!(route.need, Need::Tenant(_))),
         (401, route.need != Need::Nothing),
         (403, matches!(route.need, Need::Tenant(_) | Need::Cluster(_))),
+        (412, description.is_conditional),
         (413, description.request.is_some()),
         (503, route.need != Need::Nothing),
     ];

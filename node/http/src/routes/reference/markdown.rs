@@ -153,6 +153,14 @@ fn route(route: &Route) -> Vec<String> {
     if !read_options.is_empty() {
         facts.push("- Takes the [read options](#read-options)".to_owned());
     }
+    if description.has_etag {
+        facts.push("- Returns an [`ETag`](../guides/rules.md#change-at-a-revision)".to_owned());
+    }
+    if description.is_conditional {
+        facts.push(
+            "- Takes [`If-Match` and `If-None-Match`](../guides/rules.md#change-at-a-revision)".to_owned(),
+        );
+    }
     blocks.push(facts.join("\n"));
     if !own.is_empty() {
         blocks.push(parameter_table(own.into_iter(), |one| is_in_path(route, one)));

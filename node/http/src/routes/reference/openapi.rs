@@ -26,6 +26,18 @@ struct Document {
     components: Value,
 }
 
+/// The headers of a conditional request.
+const PRECONDITIONS: [(&str, &str); 2] = [
+    (
+        "If-Match",
+        "The `ETag` that the stored object must have, or `*` if it only has to exist.",
+    ),
+    (
+        "If-None-Match",
+        "`*` if the object must not exist, or an `ETag` that it must not have.",
+    ),
+];
+
 /// The text of `openapi.yaml`.
 pub(crate) fn openapi(sections: &[Section]) -> String {
     let mut paths: BTreeMap<String, Map<String, Value>> = BTreeMap::new();
@@ -75,6 +87,10 @@ fn components(sections: &[Section], responses: Map<String, Value>) -> Value {
         "description": "The tenant. Default: the only tenant of the credential, or else `default`.",
         "schema": {"type": "string"},
     });
+    for (name, meaning) in PRECONDITIONS {
+        parameters[name] =
+            json!({"name": name, "in": "header", "description": meaning, "schema": {"type": "string"}});
+    }
     json!({
         "schemas": schemas,
         "parameters": parameters,
@@ -101,6 +117,10 @@ fn operation(section: &Section, route: &Route, method: Method, shared: &mut Map<
     let description = &route.description;
     let mut responses =
         json!({description.status.to_string(): body(description.response, description.summary)});
+    if description.has_etag {
+        responses[description.status.to_string()]["headers"] =
+            json!({"ETag": {"description": "The revision, for `If-Match`.", "schema": {"type": "string"}}});
+    }
     for status in error_statuses(route) {
         let (name, response) = error(error_format(section, route, status), status);
         responses[status.to_string()] = reference("responses", &name);
@@ -127,7 +147,9 @@ fn operation(section: &Section, route: &Route, method: Method, shared: &mut Map<
         }
     });
     let tenant = matches!(route.need, Need::Tenant(_)).then(|| reference("parameters", "tenant"));
-    let parameters: Vec<_> = listed.chain(tenant).collect();
+    let preconditions = PRECONDITIONS.iter().filter(|_| description.is_conditional);
+    let preconditions = preconditions.map(|(name, _)| reference("parameters", name));
+    let parameters: Vec<_> = listed.chain(tenant).chain(preconditions).collect();
     if !parameters.is_empty() {
         operation["parameters"] = parameters.into();
     }

@@ -115,7 +115,7 @@ impl Setting {
     pub(super) const USUAL: Setting = Setting {
         trouble: Trouble::Kills,
         storage: Storage::Well,
-        formats: Formats::Level6,
+        formats: Formats::Level7,
         has_storm: false,
         has_long_elections: false,
         answer_after_ms: 0,

@@ -1,0 +1,161 @@
+//! Decides what becomes of each object of a backup, and reports it.
+
+use std::collections::BTreeSet;
+
+use quorate_fault::mutant;
+
+use crate::print::{self, one_line};
+use crate::table::counted;
+
+/// What the tenant has in the place of an object of the backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Current {
+    Missing,
+    Equal,
+    /// Another object, with this revision.
+    Different(u64),
+}
+
+impl Current {
+    /// For objects whose revision is a hash of their content.
+    pub(super) fn by_revision(stored: Option<u64>, restored: u64) -> Current {
+        match stored {
+            None => Current::Missing,
+            Some(stored) if stored == restored => Current::Equal,
+            Some(stored) => Current::Different(stored),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Counts {
+    added: u64,
+    replaced: u64,
+    equal: u64,
+    kept: u64,
+    skipped: u64,
+}
+
+/// The options of a restore, and what it has done so far.
+#[derive(Debug, Default)]
+pub(super) struct Report {
+    pub(super) is_dry_run: bool,
+    replaces: bool,
+    only: Vec<String>,
+    /// Those of `only` that have selected something.
+    used: BTreeSet<String>,
+    /// Lines about changes that the cluster has not confirmed yet.
+    pending: Vec<String>,
+    /// Of the current kind.
+    counts: Counts,
+    /// How many objects and spans of the tenant the backup has, of the kinds so far.
+    pub(super) found: u64,
+    /// How many objects differ and were not replaced, of the kinds so far.
+    pub(super) kept: u64,
+}
+
+impl Report {
+    pub(super) fn new(is_dry_run: bool, replaces: bool, only: Vec<String>) -> Report {
+        Report {
+            is_dry_run,
+            replaces,
+            only,
+            ..Report::default()
+        }
+    }
+
+    /// Whether the object that has these names is to be restored.
+    pub(super) fn selects(&mut self, names: &[&str]) -> bool {
+        let matching = self.only.iter().filter(|name| names.contains(&name.as_str()));
+        let matching: Vec<String> = matching.cloned().collect();
+        let is_selected = self.only.is_empty() || !matching.is_empty();
+        self.used.extend(matching);
+        self.found += u64::from(is_selected);
+        is_selected
+    }
+
+    /// The first name of `--only` that no object has.
+    pub(super) fn unused_name(&self) -> Option<&String> {
+        self.only.iter().find(|name| !self.used.contains(*name))
+    }
+
+    /// The revision at which the object has to be stored, or `None` if nothing is to be stored.
+    pub(super) fn decide(&mut self, object: &str, current: Current) -> anyhow::Result<Option<u64>> {
+        let object = one_line(object);
+        let (revision, verb, past) = match current {
+            Current::Equal => {
+                self.counts.equal += 1;
+                return Ok(None);
+            }
+            Current::Missing => {
+                self.counts.added += 1;
+                (0, "add", "added")
+            }
+            Current::Different(revision) if self.replaces || mutant!("restore_overwrites") => {
+                self.counts.replaced += 1;
+                (revision, "replace", "replaced")
+            }
+            Current::Different(_) => {
+                (self.counts.kept, self.kept) = (self.counts.kept + 1, self.kept + 1);
+                let verb = if self.is_dry_run { "would keep" } else { "kept" };
+                print::line(format_args!("{verb} {object}, which differs from the backup"))?;
+                return Ok(None);
+            }
+        };
+        if self.is_dry_run {
+            print::line(format_args!("would {verb} {object}"))?;
+            return Ok(None);
+        }
+        self.pending.push(format!("{past} {object}"));
+        Ok(Some(revision))
+    }
+
+    pub(super) fn skip(&mut self, object: &str, reason: &str) -> anyhow::Result<()> {
+        self.counts.skipped += 1;
+        let verb = if self.is_dry_run { "would skip" } else { "skipped" };
+        print::line(one_line(&format!("{verb} {object}: {reason}")))
+    }
+
+    /// The cluster has stored all that was decided so far.
+    pub(super) fn confirm(&mut self) -> anyhow::Result<()> {
+        self.pending.drain(..).try_for_each(print::line)
+    }
+
+    /// Prints the summary of a kind.
+    pub(super) fn end_kind(&mut self, noun: &str) -> anyhow::Result<()> {
+        let Counts {
+            added,
+            replaced,
+            equal,
+            kept,
+            skipped,
+        } = std::mem::take(&mut self.counts);
+        let (add, replace) = self.verbs();
+        let counts = [
+            (added, add),
+            (replaced, replace),
+            (equal, "unchanged"),
+            (kept, "different"),
+            (skipped, "skipped"),
+        ];
+        print::line(summary(noun, &counts))
+    }
+
+    /// How a summary describes added and replaced objects.
+    pub(super) fn verbs(&self) -> (&'static str, &'static str) {
+        if self.is_dry_run {
+            ("to add", "to replace")
+        } else {
+            ("added", "replaced")
+        }
+    }
+}
+
+/// Such as `3 silences in the backup: 2 added, 1 unchanged`.
+pub(super) fn summary(noun: &str, counts: &[(u64, &str)]) -> String {
+    let total = counted(counts.iter().map(|(count, _)| count).sum(), noun);
+    let parts = counts.iter().filter(|(count, _)| *count > 0);
+    let parts: Vec<String> = parts.map(|(count, what)| format!("{count} {what}")).collect();
+    let colon = if parts.is_empty() { "" } else { ": " };
+    format!("{total} in the backup{colon}{}", parts.join(", "))
+}

@@ -1,0 +1,59 @@
+//! What a restore reads from a backup. The program does the reading, because this crate doesn't know how groups are stored.
+
+use std::path::PathBuf;
+
+use quorate_api::ApiError;
+use quorate_backup_store::{BackupStore, Manifest};
+use quorate_ruler_api::Definitions;
+use quorate_span::Span;
+
+/// One tenant of a backup.
+#[derive(Clone)]
+pub struct TenantSelection {
+    /// Where the backup is.
+    pub store: BackupStore,
+    /// The backup.
+    pub manifest: Manifest,
+    /// The tenant.
+    pub tenant: String,
+    /// The directory to create for an unpacked span group. An interrupted run may have left it behind.
+    pub scratch_dir: PathBuf,
+}
+
+/// What a tenant has in the rules group.
+#[derive(Default)]
+pub struct TenantRows {
+    /// Its rules, silences and notification configuration.
+    pub definitions: Definitions,
+    /// Its dashboards.
+    pub dashboards: Vec<StoredDashboard>,
+}
+
+/// A dashboard in a backup.
+pub struct StoredDashboard {
+    /// Its uid.
+    pub uid: String,
+    /// Decompresses its text. All texts together could take gigabytes.
+    pub text: Box<dyn Fn() -> Result<String, ApiError> + Send>,
+}
+
+/// The spans of a tenant that were not read.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct OmittedSpans {
+    /// These had been deleted or had expired when the backup was made.
+    pub deleted: u64,
+    /// These arrived before the requested time.
+    pub too_old: u64,
+}
+
+/// Takes a span, and returns whether to go on.
+type VisitSpan<'a> = dyn FnMut(Span) -> bool + 'a;
+
+/// The functions that read a tenant from a backup. They block.
+#[derive(Clone, Copy)]
+pub struct TenantReader {
+    /// Reads the rules group.
+    pub rows: fn(&TenantSelection) -> anyhow::Result<TenantRows>,
+    /// Visits the spans that arrived from a time on, in Unix milliseconds.
+    pub spans: fn(&TenantSelection, i64, &mut VisitSpan<'_>) -> anyhow::Result<OmittedSpans>,
+}

@@ -1,0 +1,97 @@
+//! Revisions, and the preconditions that changes put on them (RFC 9110, section 13).
+//!
+//! The revision of a rule group, a namespace or a silence is a hash of its content. So nothing is stored for it, and it
+//! also covers what a leader of an earlier release has changed.
+
+use quorate_alerting::notify::{Silence, TemplateFile, mask_secrets};
+use quorate_alerting::rules::RuleGroup;
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The value of `If-Match` or `If-None-Match`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Revisions {
+    /// Every revision of an object that exists.
+    Any,
+    /// These revisions.
+    OneOf(Vec<u64>),
+}
+
+impl Revisions {
+    fn contains(&self, revision: u64) -> bool {
+        match self {
+            Revisions::Any => true,
+            Revisions::OneOf(revisions) => revisions.contains(&revision),
+        }
+    }
+}
+
+/// What a change requires of the stored object. The default requires nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Precondition {
+    /// The object must exist, with one of these revisions.
+    pub if_match: Option<Revisions>,
+    /// The object must not exist with one of these revisions.
+    pub if_none_match: Option<Revisions>,
+}
+
+impl Precondition {
+    /// The object must have this revision, or must not exist for 0.
+    pub fn revision(revision: u64) -> Precondition {
+        Precondition {
+            if_match: (revision > 0).then(|| Revisions::OneOf(vec![revision])),
+            if_none_match: (revision == 0).then_some(Revisions::Any),
+        }
+    }
+
+    /// Whether it requires nothing.
+    pub fn is_empty(&self) -> bool {
+        *self == Precondition::default()
+    }
+
+    /// Fails with [`ErrorCode::Conflict`] unless it holds for `object`, which has the revision `stored` if it exists.
+    pub fn check(&self, object: impl std::fmt::Display, stored: Option<u64>) -> Result<(), ApiError> {
+        let what = match (stored, &self.if_match, &self.if_none_match) {
+            (None, Some(_), _) => "doesn't exist; it may have been deleted since it was read",
+            (Some(stored), Some(wanted), _) if !wanted.contains(stored) => {
+                "has changed since it was read; read it again, and repeat the change"
+            }
+            (Some(stored), _, Some(unwanted)) if unwanted.contains(stored) => {
+                "exists already; read it, and change it at its revision"
+            }
+            _ => return Ok(()),
+        };
+        Err(ApiError::new(ErrorCode::Conflict, format!("{object} {what}")))
+    }
+}
+
+/// Never 0, which stands for an object that doesn't exist.
+fn hash(content: &impl Serialize) -> u64 {
+    // It can't fail: these types are stored with postcard.
+    xxh3_64(&postcard::to_allocvec(content).unwrap_or_default()).max(1)
+}
+
+/// The revision of a rule group.
+pub fn group_revision(group: &RuleGroup) -> u64 {
+    hash(group)
+}
+
+/// The revision of a namespace with these groups, in the order of their names. Without groups, it doesn't exist.
+pub fn namespace_revision<'a>(groups: impl IntoIterator<Item = &'a RuleGroup>) -> Option<u64> {
+    let revisions: Vec<u64> = groups.into_iter().map(group_revision).collect();
+    (!revisions.is_empty()).then(|| hash(&revisions))
+}
+
+/// The revision of a silence. The time of its last update is left out, so that a restored silence has its old revision.
+pub fn silence_revision(silence: &Silence) -> u64 {
+    let times_ms = (silence.starts_at_ms, silence.ends_at_ms);
+    hash(&(&silence.matchers, times_ms, &silence.created_by, &silence.comment))
+}
+
+/// The revision of a notification configuration. A hash of its secrets would let readers guess them, so `nonce` stands for
+/// them: a random number that every change replaces.
+pub fn config_revision(text: &str, templates: &[TemplateFile], nonce: Option<u64>) -> u64 {
+    hash(&(mask_secrets(text), templates, nonce))
+}

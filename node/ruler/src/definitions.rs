@@ -1,0 +1,32 @@
+//! Reads what the users of one tenant have defined from rows of the rules group, such as those of a backup.
+
+use bytes::Bytes;
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use quorate_ruler_api::Definitions;
+
+use crate::rows::{self, Kind};
+
+/// What the keys of the rows that [`read_definitions`] takes begin with.
+pub fn definition_prefixes(tenant: &str) -> Vec<Vec<u8>> {
+    rows::prefixes(tenant, &[Kind::Rules, Kind::Source, Kind::Silence])
+}
+
+/// Decodes the rows of one tenant.
+pub fn read_definitions(rows: Vec<(Bytes, Bytes)>) -> Result<Definitions, ApiError> {
+    // At the end of time, no silence has to be compiled.
+    let tenant = rows::load(rows, i64::MAX).map_err(|error| {
+        let what = format!("the stored rules and silences can't be read by this version ({error})");
+        ApiError::new(ErrorCode::Internal, what)
+    })?;
+    let (groups, silences) = (tenant.rules.iter(), tenant.notifications.silences.rows().iter());
+    Ok(Definitions {
+        groups: groups
+            .map(|(name, group)| (name.namespace.clone(), group.clone()))
+            .collect(),
+        silences: silences
+            .map(|(id, silence)| (id.clone(), silence.clone()))
+            .collect(),
+        config: tenant.source.get(&()).cloned(),
+    })
+}

@@ -1,0 +1,96 @@
+//! Reads one tenant's rules, silences, notification configuration, dashboards and spans from a backup.
+
+use std::io;
+
+use anyhow::Context as _;
+use quorate_backup::restore::Download;
+use quorate_backup_store::GroupEntry;
+use quorate_cli::{OmittedSpans, StoredDashboard, TenantReader, TenantRows, TenantSelection};
+use quorate_cluster::meta::{RULES_GROUP, SPAN_GROUPS};
+use quorate_cluster::table::Received;
+use quorate_span::Span;
+use tokio_util::sync::CancellationToken;
+
+use super::backup::{REPLICA, scratch_dir};
+
+/// For `quorate backup restore`.
+pub(crate) const READER: TenantReader = TenantReader { rows, spans };
+
+fn download<'a>(
+    selection: &'a TenantSelection,
+    entry: &'a GroupEntry,
+    stop: &'a CancellationToken,
+) -> Download<'a> {
+    Download {
+        store: &selection.store,
+        entry,
+        voters: &[REPLICA],
+        held_until_ms: 0,
+        window_ms: (i64::MIN, i64::MAX),
+        stop,
+        progress: &|_| {},
+    }
+}
+
+/// Only the rows of the tenant are kept, and only in memory, so no secret reaches a disk.
+fn rows(selection: &TenantSelection) -> anyhow::Result<TenantRows> {
+    let Some(entry) = selection
+        .manifest
+        .groups
+        .iter()
+        .find(|entry| entry.group == RULES_GROUP)
+    else {
+        return Ok(TenantRows::default());
+    };
+    let of_dashboards = quorate_dashboards::tenant_prefix(&selection.tenant);
+    let mut prefixes = quorate_ruler::definition_prefixes(&selection.tenant);
+    prefixes.push(of_dashboards.clone());
+    let is_wanted = |key: &[u8]| prefixes.iter().any(|prefix| key.starts_with(prefix));
+    let mut received = Received::default();
+    download(selection, entry, &CancellationToken::new())
+        .read_chunks(|chunk| Ok(received.add(&chunk, is_wanted).map_err(io::Error::other)?))?;
+    let (_, rows) = received.into_state();
+    let (dashboards, definitions): (Vec<_>, Vec<_>) = rows
+        .into_iter()
+        .partition(|(key, _)| key.starts_with(&of_dashboards));
+    let dashboards = dashboards.iter().map(|(_, value)| {
+        let (summary, packed) = quorate_dashboards::read_row(value)?;
+        let bytes = summary.bytes;
+        anyhow::Ok(StoredDashboard {
+            uid: summary.uid,
+            text: Box::new(move || packed.text(bytes)),
+        })
+    });
+    Ok(TenantRows {
+        definitions: quorate_ruler::read_definitions(definitions)?,
+        dashboards: dashboards.collect::<Result<_, _>>()?,
+    })
+}
+
+/// One span group at a time is unpacked on the disk.
+fn spans(
+    selection: &TenantSelection,
+    from_ms: i64,
+    visit: &mut (dyn FnMut(Span) -> bool + '_),
+) -> anyhow::Result<OmittedSpans> {
+    let (mut omitted, groups) = (OmittedSpans::default(), selection.manifest.groups.iter());
+    for entry in groups.filter(|entry| SPAN_GROUPS.contains(&entry.group)) {
+        let dir = scratch_dir(&selection.scratch_dir)?;
+        let (store, machine) = quorate_record_groups::open_detached(&dir.path().join("spans"))?;
+        let failed = || {
+            format!(
+                "can't read group {} of backup {}",
+                entry.group, selection.manifest.id
+            )
+        };
+        download(selection, entry, &CancellationToken::new())
+            .install(&machine)
+            .with_context(failed)?;
+        let left_out = store
+            .visit_tenant(&selection.tenant, from_ms, visit)
+            .with_context(failed)?;
+        omitted.deleted += left_out.hidden;
+        omitted.too_old += left_out.too_old;
+    }
+    Ok(omitted)
+}
