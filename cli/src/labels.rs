@@ -46,7 +46,12 @@ pub async fn run(args: LabelsArgs) -> anyhow::Result<()> {
             .collect::<String>(),
     )?;
     // The summary goes to stderr, so that the list can be piped.
-    let what = if args.name.is_some() { "values" } else { "names" };
+    let what = match &args.name {
+        // The name may have been meant as a command, as in `quorate labels list`.
+        Some(name) if found.strings.is_empty() => format!("values of the label {name:?}"),
+        Some(_) => "values".to_owned(),
+        None => "names".to_owned(),
+    };
     print::note(format_args!(
         "{} {what}; {}",
         found.strings.len(),

@@ -45,4 +45,5 @@ mod rule_commands;
 mod scraping;
 mod support;
 mod traces;
+mod unknown_verbs;
 mod write_answers;

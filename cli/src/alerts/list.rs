@@ -4,6 +4,7 @@ use clap::Args;
 use quorate_client::{AlertCounts, AlertStatus, Client, Delivery, SearchAlertsRequest, ToldAlert};
 use serde_json::{Value, json};
 
+use super::implied::Word;
 use super::matchers;
 use crate::connect::{ConnectArgs, needs_newer_node};
 use crate::print::{self, one_line};
@@ -35,7 +36,12 @@ pub(super) struct ListArgs {
     connect: ConnectArgs,
 }
 
-pub(super) async fn run(args: ListArgs) -> anyhow::Result<()> {
+/// `implied_by` is the parent command, if the user has left out `list`.
+pub(super) async fn run(args: ListArgs, implied_by: Option<&clap::Command>) -> anyhow::Result<()> {
+    let word = implied_by.and_then(|parent| Word::first_of(&args.matchers, parent));
+    if let Some(word) = &word {
+        word.check_arguments(&args.matchers)?;
+    }
     matchers::parse(&args.matchers)?;
     let wanted = SearchAlertsRequest {
         matchers: matchers::expand(&args.matchers),
@@ -46,6 +52,9 @@ pub(super) async fn run(args: ListArgs) -> anyhow::Result<()> {
     let client = args.connect.client().await?;
     let (alerts, counts) = search(&client, &wanted).await?;
     crate::stoppage::warn(&client).await;
+    if let Some(word) = word.filter(|_| counts.total == 0) {
+        word.report_no_match()?;
+    }
     if args.json {
         // Serialise each alert immediately, because a JSON tree takes many times the memory.
         let alerts: Vec<String> = alerts

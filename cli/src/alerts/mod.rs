@@ -3,6 +3,7 @@
 mod acknowledge;
 mod config;
 mod history;
+mod implied;
 mod list;
 mod matchers;
 mod preview;
@@ -59,8 +60,12 @@ enum AlertsCommand {
 
 /// Runs `quorate alerts`.
 pub async fn run(args: AlertsArgs) -> anyhow::Result<()> {
-    match args.command.unwrap_or(AlertsCommand::List(args.list)) {
-        AlertsCommand::List(args) => list::run(args).await,
+    let Some(command) = args.command else {
+        let parent = AlertsCommand::augment_subcommands(clap::Command::new("alerts"));
+        return list::run(args.list, Some(&parent)).await;
+    };
+    match command {
+        AlertsCommand::List(args) => list::run(args, None).await,
         AlertsCommand::Ack(args) => acknowledge::ack(args).await,
         AlertsCommand::Unack(args) => acknowledge::unack(args).await,
         AlertsCommand::Config(command) => config::run(command).await,

@@ -355,6 +355,11 @@ pub const TESTED: &[Tested] = &[
         "restored_spans_displace_no_stored_ones",
     ),
     (
+        "verb_taken_for_alert_name",
+        "node/tests/unknown_verbs.rs",
+        "a_word_that_is_no_command_never_hides_firing_alerts",
+    ),
+    (
         "broken_link_taken_for_dead_node",
         "node/admin/src/health/tests.rs",
         "a_node_behind_a_broken_link_is_up_and_still_leads",

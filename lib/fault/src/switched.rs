@@ -137,6 +137,7 @@ pub const MUTANTS: &[&str] = &[
     "unreachable_kafka_not_reported",
     "unreachable_leader_stays",
     "unread_discovery_weighs_nothing",
+    "verb_taken_for_alert_name",
     "vote_not_fsynced",
     "wal_checksum_skipped",
     "window_closed_before_stored",

@@ -1,0 +1,83 @@
+//! `quorate alerts NAME` without a command. The name may be a command that doesn't exist.
+
+use anyhow::bail;
+use quorate_fault::mutant;
+
+use super::matchers;
+use crate::print::{self, one_line};
+
+/// Words that people take for commands, and the command that does what they mean.
+const MEANT: &[(&[&str], &str)] = &[
+    (
+        &[
+            "show", "get", "ls", "query", "status", "all", "active", "firing", "pending", "search", "find",
+            "view", "describe", "watch",
+        ],
+        "quorate alerts list",
+    ),
+    (&["silence", "mute", "snooze"], "quorate silence add NAME"),
+    (&["silences"], "quorate silence list"),
+    (&["unsilence", "unmute", "expire"], "quorate silence delete ID"),
+    (&["rule", "rules"], "quorate rules list"),
+    (&["add", "create", "apply", "load"], "quorate rules apply FILE"),
+    (&["receiver", "receivers", "routes"], "quorate alerts config show"),
+    (&["log", "logs", "events"], "quorate alerts history"),
+];
+
+/// The first argument of `quorate alerts`, if it is a word and no matcher.
+pub(super) struct Word<'a> {
+    word: &'a str,
+    /// The commands of `quorate alerts`, with their aliases.
+    commands: Vec<String>,
+}
+
+impl<'a> Word<'a> {
+    pub(super) fn first_of(arguments: &'a [String], parent: &clap::Command) -> Option<Word<'a>> {
+        let word = arguments
+            .first()
+            .filter(|first| !first.contains(['=', '~', '{']))?;
+        let names = parent
+            .get_subcommands()
+            .flat_map(|command| std::iter::once(command.get_name()).chain(command.get_all_aliases()));
+        let commands = names.chain(["help"]).map(str::to_owned).collect();
+        (!mutant!("verb_taken_for_alert_name")).then_some(Word { word, commands })
+    }
+
+    /// Says what to run instead, if the word looks like a command.
+    fn advice(&self) -> Option<String> {
+        let word = self.word;
+        if self.commands.iter().any(|command| command == word) {
+            return Some(format!(
+                "the command must come before the flags: `quorate alerts {word} ...`"
+            ));
+        }
+        let (_, meant) = MEANT.iter().find(|(words, _)| words.contains(&word))?;
+        Some(format!("`quorate alerts` has no command `{word}`; use `{meant}`"))
+    }
+
+    /// Fails if the arguments are no matchers. The error is about the word, which is the more likely mistake.
+    pub(super) fn check_arguments(&self, arguments: &[String]) -> anyhow::Result<()> {
+        match (matchers::parse(arguments), self.advice()) {
+            (Ok(_), _) => Ok(()),
+            (Err(_), Some(advice)) => bail!(advice),
+            (Err(error), None) => bail!("{}: {error}", self.taken_for_name()),
+        }
+    }
+
+    /// No alert has this name. That fails if the word looks like a command, and gets a note otherwise.
+    pub(super) fn report_no_match(&self) -> anyhow::Result<()> {
+        if let Some(advice) = self.advice() {
+            bail!(advice);
+        }
+        print::note(format_args!(
+            "{}; `quorate alerts list` shows all alerts",
+            self.taken_for_name()
+        ));
+        Ok(())
+    }
+
+    fn taken_for_name(&self) -> String {
+        let word = one_line(self.word);
+        format!("`{word}` is no command of `quorate alerts`, so it was taken for the name of an alert")
+    }
+}
