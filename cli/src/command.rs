@@ -52,7 +52,7 @@ pub enum Command {
     /// samples that are written meanwhile may be missing. An interrupted export to a file or by remote write resumes
     /// when you run the same command again.
     Export(crate::export::ExportArgs),
-    /// Make, list, verify and copy backups, and read series from them.
+    /// Make, list, hold, delete, verify and copy backups, and read series from them.
     ///
     /// To restore a whole backup, start empty nodes with `quorate server --restore-from STORE`.
     #[command(subcommand)]

@@ -30,14 +30,19 @@ pub(super) async fn run(args: InviteArgs) -> anyhow::Result<()> {
         host: args.host.unwrap_or_default(),
         node_id: args.node,
     };
-    let invited = args.connect.client().await?.invite(&request).await;
+    let client = args.connect.client().await?;
+    let invited = client.invite(&request).await;
     let invitation = invited.map_err(|error| needs_newer_node(error, "invite nodes"))?;
     let command = command(&invitation, &request.host);
+    // The invitation is made already, so it is printed even if this fails.
+    let store = client.backup_status(0).await.ok().map(|status| status.store);
+    let store = store.filter(|store| !store.is_empty());
     if args.json {
         return print::line(json!({
             "command": command,
             "token": invitation.token,
             "join": invitation.join,
+            "store": store,
             "expires_ms": invitation.expires_ms,
         }));
     }
@@ -47,6 +52,12 @@ pub(super) async fn run(args: InviteArgs) -> anyhow::Result<()> {
         }
         false => "Run this on the new machine within an hour. It admits one node.",
     });
+    if let Some(store) = store {
+        print::note(format_args!(
+            "Backups go to {store}. Give the new node the same sections store and backup, the file store.key_file, and \
+             access to that store."
+        ));
+    }
     print::line(command)
 }
 

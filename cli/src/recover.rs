@@ -110,6 +110,9 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
         await_groups(&plan, &survivors, &origins).await?;
     }
     await_leaders(&client, &args.lost).await?;
+    print::line(
+        "If the cluster has backups, the last one before this recovery is held until `quorate backup release BACKUP`.",
+    )?;
     if args.lost.is_empty() {
         return print::line(
             "The groups work again. `quorate cluster status` shows how their other replicas are rebuilt. Make a backup.",

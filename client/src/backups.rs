@@ -27,6 +27,19 @@ impl Client {
         .await
     }
 
+    /// Confirms that backups have stopped on purpose. Returns whether their end was being reported.
+    pub async fn disable_backups(&self) -> Result<bool, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let request = self.request(v1::DisableBackupsRequest {}, Some(attempt.timeout));
+            let reply = attempt.backups().disable_backups(request).await;
+            Ok(reply
+                .map_err(|status| attempt.error(&status))?
+                .get_ref()
+                .was_stopped)
+        })
+        .await
+    }
+
     /// Lets a restored cluster scrape, consume, evaluate rules, notify and make backups. Returns whether it was quiet.
     pub async fn resume(&self) -> Result<bool, ClientError> {
         self.call(AttemptLimit::Attempt, async |attempt| {

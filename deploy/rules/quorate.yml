@@ -76,6 +76,17 @@ groups:
           description: A restore would lose all that came after the newest one. `quorate backup status` gives the reason.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupTooOld.md
 
+      - alert: QuorateBackupsStopped
+        # An hour is enough to restart all nodes with a new store.
+        expr: max(quorate_backup_stopped) > 0
+        for: 1h
+        labels:
+          severity: critical
+        annotations:
+          summary: The cluster's backups have stopped
+          description: A node lacks the store or the schedule that the cluster has used. `quorate backup status` gives the reason.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupsStopped.md
+
       - alert: QuorateReplicaDamaged
         # A repair that can proceed needs no operator, unless it doesn't end.
         expr: quorate_damaged_replicas_blocked > 0 or (quorate_damaged_replicas > 0 and quorate_damaged_replicas offset 6h > 0)

@@ -184,6 +184,25 @@ tests:
       - {eval_time: 243m, alertname: QuorateBackupTooOld}
       - {eval_time: 590m, alertname: QuorateBackupTooOld}
 
+  - name: a node has no store for two hours, until backups are disabled
+    interval: 1m
+    input_series:
+      - series: quorate_backup_stopped{instance="a:7400"}
+        values: 1x120 0x20
+      - series: quorate_backup_stopped{instance="b:7400"}
+        values: 0x140
+    alert_rule_test:
+      - {eval_time: 59m, alertname: QuorateBackupsStopped}
+      - eval_time: 62m
+        alertname: QuorateBackupsStopped
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: The cluster's backups have stopped
+              description: A node lacks the store or the schedule that the cluster has used. `quorate backup status` gives the reason.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateBackupsStopped.md
+      - {eval_time: 130m, alertname: QuorateBackupsStopped}
+
   - name: one repair is blocked for a while, and another doesn't end
     interval: 1m
     input_series:

@@ -6589,10 +6589,11 @@ paths:
         The route works without a majority. For a node that does not respond, `silent`
         gives the reason. A node that is starting returns only `node`, `version` and
         `waitsFor`. `isChanging` is true while a replica moves, or a node is in maintenance
-        or not active. In `backups`, `error` says why the last attempt has failed, and
-        `quietSince` names the backup of a restored cluster that is not resumed yet.
-        `health` has the verdict of `quorate cluster status --check`, and each link that is down
-        or slow. `reachable` and `leaderNode` are this node's own view, while `up` and
+        or not active. In `backups`, `error` says why the last attempt has failed,
+        `stopped` says why this node does not continue the cluster's backups, and `quietSince`
+        names the backup of a restored cluster that is not resumed yet. `health` has the
+        verdict of `quorate cluster status --check`, and each link that is down or slow.
+        `reachable` and `leaderNode` are this node's own view, while `up` and
         `workingLeaderNode` also count what other nodes report.
       operationId: get_api_v1_status_cluster
       responses:
@@ -12587,6 +12588,10 @@ components:
           anyOf:
           - type: string
           - type: "null"
+        stopped:
+          anyOf:
+          - type: string
+          - type: "null"
         store:
           anyOf:
           - type: string
@@ -12600,6 +12605,7 @@ components:
       - intervalMs
       - newestStartedMs
       - error
+      - stopped
       - warnings
       - quietSince
       type: object

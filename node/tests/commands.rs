@@ -84,6 +84,10 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     // These two name addresses that aren't this test's. deploy.rs checks them.
     ("apply deploy/prometheus.yml", "apply prometheus.yml"),
     ("apply deploy/alertmanager.yml", "apply alertmanager.yml"),
+    (" BACKUPS", " 20261228T084500.123Z"),
+    (" BACKUP", " 20261228T084500.123Z"),
+    ("{backup}", "20261228T084500.123Z"),
+    ("backup release {0}", "backup release 20261228T084500.123Z"),
     ("FILE...", "script.test"),
     ("FILE", "quorate.yaml"),
     ("{name}=N", "max_series=7"),

@@ -29,7 +29,7 @@ pub struct CopyArgs {
     /// A file with the credentials of the target.
     #[arg(long, value_name = "FILE")]
     to_credentials_file: Option<PathBuf>,
-    /// Only the backup with this name, or the last one that was finished by this time. Default: all.
+    /// Only the backup with this name, or the last one that was finished by this time. Default: all that aren't thinned.
     #[arg(long, value_parser = parse_choice, allow_hyphen_values = true, value_name = "TIME")]
     at: Option<Choice>,
     /// Also read the objects that the target has, and send damaged ones again.

@@ -1,4 +1,4 @@
-//! The commands that ask the cluster: `backup create`, `backup status` and `cluster resume`.
+//! The commands that ask the cluster: `backup create`, `backup status`, `backup disable` and `cluster resume`.
 
 use std::time::{Duration, Instant};
 
@@ -7,6 +7,7 @@ use clap::Args;
 use quorate_client::{BackupOutcome, BackupStatus, Client, StartBackupRequest};
 use quorate_config::duration::format_ms;
 
+use super::list::end_of_history;
 use crate::connect::{NodesArgs, needs_newer_node};
 use crate::import::progress::Progress;
 use crate::membership::show_bytes;
@@ -25,7 +26,7 @@ pub struct CreateArgs {
     #[arg(long, value_name = "STORE")]
     to: Option<String>,
     /// Write to the store even if it belongs to another cluster, or has lost this one's backups. The other cluster can't
-    /// write to it any more, and this one thins its backups out.
+    /// write to it any more, and its last backup is held until `quorate backup release BACKUP`.
     #[arg(long)]
     take_over: bool,
     /// Read all objects that the backup reuses, and upload damaged ones again.
@@ -52,22 +53,31 @@ pub(super) async fn run(args: CreateArgs) -> anyhow::Result<()> {
     let mut progress = Progress::new();
     let outcome = follow(&client, asked.request, &mut progress).await;
     progress.end();
-    let outcome = outcome.context("can't follow the backup; `quorate backup status` shows how it goes on")?;
+    let (outcome, held) =
+        outcome.context("can't follow the backup; `quorate backup status` shows how it goes on")?;
     ensure!(
         outcome.error.is_empty(),
         "the backup has failed: {}",
         outcome.error
     );
     print::warnings(&outcome.warnings);
-    print::line(format_args!("Made backup {}", describe(&outcome)))
+    print::line(format_args!("Made backup {}", describe(&outcome)))?;
+    // The list is that of the cluster's own store.
+    let mut held = held.iter().filter(|_| asked.store.is_empty());
+    held.try_for_each(|backup| print::line(end_of_history(backup)))
 }
 
-async fn follow(client: &Client, request: u64, progress: &mut Progress) -> anyhow::Result<BackupOutcome> {
+/// The outcome of a request, and the held backups of former histories.
+async fn follow(
+    client: &Client,
+    request: u64,
+    progress: &mut Progress,
+) -> anyhow::Result<(BackupOutcome, Vec<String>)> {
     let mut known = Instant::now();
     loop {
         let status = client.backup_status(request).await?;
         if let Some(outcome) = status.requested {
-            return Ok(outcome);
+            return Ok((outcome, status.held));
         }
         if status.is_requested {
             known = Instant::now();
@@ -122,6 +132,11 @@ pub(crate) fn summary(status: &BackupStatus) -> Vec<String> {
         }));
     }
     lines.push(match (status.store.as_str(), status.interval_ms) {
+        _ if !status.stopped.is_empty() => format!(
+            "Backups have stopped: {}. Give all nodes the same sections store and backup, or confirm the end with \
+             `quorate backup disable`.",
+            status.stopped
+        ),
         ("", _) => "No backups are scheduled, because store.url is not set.".to_owned(),
         (store, 0) => format!("Backups go to {store}, only on request."),
         (store, interval_ms) => format!("Backups go to {store}, every {}.", format_ms(interval_ms)),
@@ -143,6 +158,7 @@ pub(crate) fn summary(status: &BackupStatus) -> Vec<String> {
         None if status.store.is_empty() => {}
         None => lines.push("This cluster has made none there yet.".into()),
     }
+    lines.extend(status.held.iter().map(end_of_history));
     let failed = status.failed.iter();
     lines.extend(failed.map(|last| {
         format!(
@@ -170,7 +186,16 @@ pub(super) async fn status(client: &Client) -> anyhow::Result<()> {
     let status = status.map_err(|error| needs_newer_node(error, "make backups"))?;
     print::line(summary(&status).join("\n"))?;
     ensure!(status.failed.is_none(), "the last backup has failed");
+    ensure!(status.stopped.is_empty(), "backups have stopped");
     Ok(())
+}
+
+pub(super) async fn disable(client: &Client) -> anyhow::Result<()> {
+    let disabled = client.disable_backups().await;
+    if !disabled.map_err(|error| needs_newer_node(error, "disable backups"))? {
+        return print::line("The cluster expects no scheduled backups, so nothing has changed.");
+    }
+    print::line("Backups are disabled, and their end is no longer reported. Those in the store stay.")
 }
 
 /// Runs `quorate cluster resume`.
@@ -186,6 +211,7 @@ pub(crate) async fn resume(client: &Client) -> anyhow::Result<()> {
         "The cluster scrapes, consumes, evaluates rules and notifies again.\n\
          Tokens and users that were revoked after the backup are valid again; `quorate access token list` and \
          `quorate access user list` show them.\n\
-         To go on with the store of the former cluster, run `quorate backup create --take-over`.",
+         To go on with the store of the former cluster, run `quorate backup create --take-over`. That \
+         cluster's last backup is then held until `quorate backup release BACKUP`.",
     )
 }

@@ -1,8 +1,10 @@
-//! `quorate backup`. Only `create` and `status` need a cluster; the other commands read the store themselves.
+//! `quorate backup`. `create`, `status` and `disable` ask the cluster; the other commands open the store themselves.
 
 mod copy;
 mod create;
 mod list;
+mod manage;
+mod preview;
 pub(crate) mod restore;
 pub(crate) mod store;
 mod verify;
@@ -20,10 +22,25 @@ pub enum BackupCommand {
     /// It has all that was acknowledged before the command. If you interrupt the command, the cluster continues. What a
     /// failed attempt has uploaded isn't uploaded again.
     Create(create::CreateArgs),
-    /// Show the cluster's newest backup, and why the last attempt has failed. Fails if it has.
+    /// Show the cluster's newest backup, and why the last attempt has failed. Fails if it has, or if backups have stopped.
     Status(StatusArgs),
+    /// Confirm that backups have stopped on purpose.
+    ///
+    /// A cluster that has made backups reports their end until you run this. First remove store.url on all nodes, or set
+    /// backup.interval to 0. The store isn't touched.
+    Disable(StatusArgs),
     /// List the backups in a store.
     List(list::ListArgs),
+    /// Keep backups until they are released. This also brings back a backup that was thinned within the last day.
+    Hold(manage::BackupsArgs),
+    /// Let held backups be thinned and deleted.
+    Release(manage::BackupsArgs),
+    /// Give a backup a label, which `quorate backup list` shows.
+    Label(manage::LabelArgs),
+    /// Delete backups for good. A held backup and the newest one are refused.
+    Delete(manage::DeleteArgs),
+    /// Show which backups a thinning would keep now, and why. It changes nothing.
+    Preview(preview::PreviewArgs),
     /// Check that all objects of backups exist, or with --read that every byte of them is intact.
     ///
     /// An interrupted --read resumes when you run the same command again.
@@ -43,7 +60,7 @@ pub enum BackupCommand {
     Restore(Box<restore::RestoreArgs>),
 }
 
-/// Flags of `quorate backup status`.
+/// Flags of `quorate backup status` and `quorate backup disable`.
 #[derive(Debug, clap::Args)]
 pub struct StatusArgs {
     #[command(flatten)]
@@ -60,6 +77,12 @@ pub(crate) async fn run(
         BackupCommand::Create(args) => create::run(args).await,
         BackupCommand::Status(args) => create::status(&args.nodes.client().await?).await,
         BackupCommand::List(args) => list::run(args).await,
+        BackupCommand::Disable(args) => create::disable(&args.nodes.client().await?).await,
+        BackupCommand::Hold(args) => manage::hold(args).await,
+        BackupCommand::Release(args) => manage::release(args).await,
+        BackupCommand::Label(args) => manage::label(args).await,
+        BackupCommand::Delete(args) => manage::delete(args).await,
+        BackupCommand::Preview(args) => preview::run(args).await,
         BackupCommand::Verify(args) => verify::run(args).await,
         BackupCommand::Copy(args) => copy::run(args).await,
         BackupCommand::Export(args) => from_backup::run(*args, read_shard).await,

@@ -39,14 +39,18 @@ pub(crate) struct StoreArgs {
 }
 
 impl StoreArgs {
-    /// Opens the store, and returns it with its settings.
-    pub(crate) async fn open(&self) -> anyhow::Result<(BackupStore, StoreConfig)> {
-        let server = ServerArgs {
+    /// What loads the sections of the node's configuration.
+    pub(super) fn server(&self) -> ServerArgs {
+        ServerArgs {
             config: self.config.clone(),
             ..ServerArgs::default()
-        };
+        }
+    }
+
+    /// Opens the store, and returns it with its settings.
+    pub(crate) async fn open(&self) -> anyhow::Result<(BackupStore, StoreConfig)> {
         let file = match self.config {
-            Some(_) => server.load_store()?,
+            Some(_) => self.server().load_store()?,
             None => StoreConfig::default(),
         };
         let url = self.store.as_deref().map(local_url).transpose()?.or(file.url);
@@ -83,11 +87,18 @@ pub(crate) fn parse_choice(text: &str) -> Result<Choice, String> {
     }
 }
 
-/// The chosen backup, or else all. Fails if there is none.
+/// The chosen backup, or else all but the intact ones that are thinned. Fails if there is none.
 pub(super) async fn chosen(store: &BackupStore, choice: Option<Choice>) -> anyhow::Result<Vec<BackupId>> {
     let backups = match choice {
         Some(choice) => vec![store.find(choice).await?.id],
-        None => store.backups().await?,
+        None => {
+            let kept = store
+                .list()
+                .await?
+                .into_iter()
+                .filter(|backup| backup.state.is_kept() || backup.manifest.is_err());
+            kept.map(|backup| backup.id).collect()
+        }
     };
     anyhow::ensure!(!backups.is_empty(), "{} has no finished backup", store.url());
     Ok(backups)

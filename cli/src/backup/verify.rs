@@ -29,7 +29,7 @@ pub struct VerifyArgs {
     /// Also download, decrypt and decompress every object.
     #[arg(long)]
     read: bool,
-    /// Only the backup with this name, or the last one that was finished by this time. Default: all.
+    /// Only the backup with this name, or the last one that was finished by this time. Default: all that aren't thinned.
     #[arg(long, value_parser = parse_choice, allow_hyphen_values = true, value_name = "TIME")]
     at: Option<Choice>,
     #[command(flatten)]

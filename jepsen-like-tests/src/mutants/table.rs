@@ -410,6 +410,56 @@ pub const TESTED: &[Tested] = &[
         "the_collector_deletes_only_what_no_backup_has_named_for_a_day",
     ),
     (
+        "objects_collected_without_grace",
+        "node/backup/store/src/tests.rs",
+        "the_collector_deletes_only_what_no_backup_has_named_for_a_day",
+    ),
+    (
+        "hold_ignored",
+        "node/backup/store/src/retention.rs",
+        "a_held_backup_stays",
+    ),
+    (
+        "histories_thinned_as_one",
+        "node/backup/store/src/retention.rs",
+        "the_last_backup_of_a_former_history_stays_until_it_is_released",
+    ),
+    (
+        "misdated_backups_compete",
+        "node/backup/store/src/retention.rs",
+        "a_clock_that_is_wrong_for_less_than_a_day_costs_no_backup",
+    ),
+    (
+        "thinned_removed_at_once",
+        "node/backup/store/src/tests.rs",
+        "a_thinned_backup_can_be_read_and_brought_back_for_a_day",
+    ),
+    (
+        "immutability_unrecognized",
+        "node/backup/store/src/tests.rs",
+        "an_immutable_store_works_and_is_cleaned_up_when_it_allows_that",
+    ),
+    (
+        "google_credential_type_ignored",
+        "node/backup/store/src/bucket.rs",
+        "a_google_credentials_file_is_used_or_refused_by_its_type",
+    ),
+    (
+        "store_retries_end_early",
+        "node/tests/backup/bucket_faults.rs",
+        "a_bucket_that_throttles_and_allows_one_write_a_second_works",
+    ),
+    (
+        "outage_blamed_on_replica",
+        "node/backup/src/outage.rs",
+        "a_replica_is_replaced_only_if_the_store_works_for_others",
+    ),
+    (
+        "backups_end_silently",
+        "node/backup/src/stopped.rs",
+        "the_end_of_backups_is_reported",
+    ),
+    (
         "tombstones_left_out",
         "storage/tests/backup.rs",
         "samples_that_are_deleted_and_not_yet_compacted_stay_deleted",

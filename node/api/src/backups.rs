@@ -20,6 +20,9 @@ pub trait BackupApi: Send + Sync {
     /// error, the change must not be made.
     fn before(&self, change: String) -> BoxFuture<'_, Result<(), ApiError>>;
 
+    /// Stops reporting the end of backups. Returns whether it was being reported.
+    fn disable(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>>;
+
     /// Ends the quiet state of a restored cluster. Returns whether it was quiet.
     fn resume(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>>;
 }
@@ -59,6 +62,10 @@ impl BackupApi for NoBackups {
 
     fn before(&self, _: String) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(async { Ok(()) })
+    }
+
+    fn disable(&self, _: Change) -> BoxFuture<'_, Result<bool, ApiError>> {
+        Box::pin(async { Ok(false) })
     }
 
     fn resume(&self, _: Change) -> BoxFuture<'_, Result<bool, ApiError>> {

@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep};
 use crate::background;
 use crate::documents::{Document as _, Progress};
 use crate::node::Node;
+use crate::outage::{self, Fault, MAX_OUTAGE};
 use crate::pinned::UploadError;
 use crate::uploads::{UploadRequest, UploadStatus, Uploaded, Uploads};
 
@@ -59,8 +60,26 @@ pub(crate) struct Order {
     pub(crate) recheck: Recheck,
 }
 
+impl Order {
+    /// Whether a client's change waits for the backup.
+    fn is_urgent(&self) -> bool {
+        matches!(self.reason, Reason::Before(_))
+    }
+
+    /// For how long the backup waits for a store that is unavailable.
+    fn max_outage(&self) -> Duration {
+        if self.is_urgent() {
+            Duration::ZERO
+        } else {
+            MAX_OUTAGE
+        }
+    }
+}
+
 pub(crate) struct Finished {
     pub(crate) manifest: Manifest,
+    /// The held backups of former histories, if a client waits that names them.
+    pub(crate) held: Option<Vec<BackupId>>,
     pub(crate) warnings: BTreeSet<String>,
 }
 
@@ -77,10 +96,10 @@ struct Coordinator<'a> {
     local: &'a Uploads,
     client: GroupClient,
     order: &'a Order,
-    store_id: u128,
+    store: &'a BackupStore,
     previous: Option<&'a Manifest>,
-    /// Each node uploads one group at a time.
-    turns: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<()>>>>,
+    /// Each node uploads one group at a time. The value says why the node can't use the store, once that is known.
+    turns: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<Option<UploadError>>>>>,
     progress: Mutex<BTreeMap<GroupId, GroupProgress>>,
     warnings: Mutex<BTreeSet<String>>,
 }
@@ -99,7 +118,7 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
         local,
         client: GroupClient::new(META_GROUP, &node.parts.replicas, peers, current),
         order,
-        store_id: store.id(),
+        store: &store,
         previous: previous.as_ref(),
         turns: Mutex::default(),
         progress: Mutex::new(
@@ -132,11 +151,24 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
         groups: uploaded.into_iter().map(|group| group.entry).collect(),
     };
     manifest.groups.sort_by_key(|entry| entry.group);
+    let max_outage = order.max_outage();
     background::run(async move {
-        // Another cluster may have taken the store over meanwhile.
-        store.claim(&manifest.cluster, |_| false).await?;
-        store.commit(&manifest).await?;
-        Ok(Finished { manifest, warnings })
+        let commit = || async {
+            // Another cluster may have taken the store over meanwhile.
+            store.claim(&manifest.cluster, |_| false).await?;
+            store.commit(&manifest).await
+        };
+        outage::retry(max_outage, outage::is_unavailable, commit).await?;
+        // The backup is made, and the thinning after it reports an error of this listing.
+        let held = match manifest.reason {
+            Reason::Request => store.ends_of_histories().await.ok(),
+            _ => None,
+        };
+        Ok(Finished {
+            manifest,
+            held,
+            warnings,
+        })
     })
     .await
 }
@@ -153,26 +185,24 @@ async fn open(
     );
     background::run(async move {
         let url: StoreUrl = order.store.parse().map_err(StoreError::Config)?;
-        let store = match BackupStore::open_for_writing(
-            &config.store,
-            &url,
-            order.take_over || !order.was_used,
-        )
-        .await
-        {
-            Err(StoreError::Empty(url)) => return Err(BackupError::Emptied(url)),
-            opened => opened?,
+        let open = || async {
+            let may_create = order.take_over || !order.was_used;
+            let store = BackupStore::open_for_writing(&config.store, &url, may_create).await?;
+            store
+                .claim(&own, |owner| order.take_over || is_recovered_from(&own, owner))
+                .await?;
+            let newest = store.backups().await?.pop();
+            let previous = match store.find(Choice::Newest).await {
+                Err(StoreError::NoBackup { .. }) => None,
+                Err(error) if error.is_damage() => None,
+                previous => Some(previous?),
+            };
+            Ok((store, previous, newest))
         };
-        store
-            .claim(&own, |owner| order.take_over || is_recovered_from(&own, owner))
-            .await?;
-        let newest = store.backups().await?.pop();
-        let previous = match store.find(Choice::Newest).await {
-            Err(StoreError::NoBackup { .. }) => None,
-            Err(error) if error.is_damage() => None,
-            previous => Some(previous?),
-        };
-        Ok((store, previous, newest))
+        match outage::retry(order.max_outage(), outage::is_busy, open).await {
+            Err(StoreError::Empty(url)) => Err(BackupError::Emptied(url)),
+            opened => Ok(opened?),
+        }
     })
     .await
 }
@@ -228,14 +258,15 @@ impl Coordinator<'_> {
             let mut nodes = self.candidates(group)?;
             nodes.retain(|node| !failures.get(node).is_some_and(UploadError::is_lasting));
             if nodes.is_empty() || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                return Err(BackupError::Group {
-                    group: self.node.parts.replicas.describe(group),
-                    reasons: reasons(&failures),
-                });
+                return Err(self.failure_of(group, &failures));
             }
             for node in nodes {
                 match self.upload_patiently(node, group).await {
-                    Err(why) => drop(failures.insert(node, why)),
+                    Err(Fault::Node(why)) => drop(failures.insert(node, why)),
+                    Err(Fault::Store(why)) => {
+                        failures.insert(node, why);
+                        return Err(self.failure_of(group, &failures));
+                    }
                     Ok(uploaded) => {
                         let lasting = failures.iter().filter(|(_, why)| why.is_lasting());
                         let warnings = lasting
@@ -253,6 +284,13 @@ impl Coordinator<'_> {
         }
     }
 
+    fn failure_of(&self, group: GroupId, failures: &BTreeMap<u64, UploadError>) -> BackupError {
+        BackupError::Group {
+            group: self.node.parts.replicas.describe(group),
+            reasons: reasons(failures),
+        }
+    }
+
     /// Says so if damage has left a group no quorum. Waiting doesn't help then.
     fn lost_quorum(&self, group: GroupId) -> Option<String> {
         let parts = &self.node.parts;
@@ -260,11 +298,11 @@ impl Coordinator<'_> {
     }
 
     /// Another replica would upload the whole shard again, so a node that answers gets time to overcome a failure.
-    async fn upload_patiently(&self, node: u64, group: GroupId) -> Result<Uploaded, UploadError> {
+    async fn upload_patiently(&self, node: u64, group: GroupId) -> Result<Uploaded, Fault> {
         let mut deadline = None;
         loop {
-            match self.upload_at(node, group).await {
-                Err(UploadError::Unavailable(_) | UploadError::Request(_))
+            match self.upload_in_turn(node, group).await {
+                Err(Fault::Node(UploadError::Unavailable(_)))
                     if self.node.context.peers.reachable(node)
                         && self.lost_quorum(group).is_none()
                         && Instant::now() < *deadline.get_or_insert(Instant::now() + NODE_PATIENCE) => {}
@@ -274,9 +312,27 @@ impl Coordinator<'_> {
         }
     }
 
-    async fn upload_at(&self, node: u64, group: GroupId) -> Result<Uploaded, UploadError> {
+    async fn upload_in_turn(&self, node: u64, group: GroupId) -> Result<Uploaded, Fault> {
         let turn = self.turns.lock().entry(node).or_default().clone();
-        let _turn = turn.lock().await;
+        let mut cut_off = turn.lock().await;
+        // Otherwise each of the node's groups would take a minute to find it out again.
+        if let Some(why) = cut_off.clone() {
+            return Err(Fault::Node(why));
+        }
+        let probe = || {
+            let (store, max_outage) = (self.store.clone(), self.order.max_outage());
+            background::run(async move {
+                outage::retry(max_outage, outage::is_unavailable, || store.probe(group)).await
+            })
+        };
+        let ended = outage::upload_or_blame(NODE_PATIENCE, || self.upload_at(node, group), probe).await;
+        if let Err(Fault::Node(why @ UploadError::Request(_))) = &ended {
+            *cut_off = Some(why.clone());
+        }
+        ended
+    }
+
+    async fn upload_at(&self, node: u64, group: GroupId) -> Result<Uploaded, UploadError> {
         let peers = &self.node.context.peers;
         // Otherwise each group that waits for a silent node would wait for the whole timeout.
         if !peers.reachable(node) {
@@ -286,13 +342,13 @@ impl Coordinator<'_> {
             upload: rand::random(),
             group,
             store: self.order.store.clone(),
-            store_id: self.store_id,
+            store_id: self.store.id(),
             previous: self
                 .previous
                 .and_then(|manifest| manifest.group(group))
                 .map(|entry| entry.index),
             recheck: self.order.recheck,
-            is_urgent: matches!(self.order.reason, Reason::Before(_)),
+            is_urgent: self.order.is_urgent(),
         };
         loop {
             let status = match node == peers.own() {

@@ -20,6 +20,8 @@ const MAX_OUTCOMES: usize = 16;
 /// These keep the queue within the size of a document.
 const MAX_WARNINGS: usize = 5;
 const MAX_TEXT_CHARS: usize = 1_000;
+/// `quorate backup list` shows the others.
+const MAX_HELD: usize = 100;
 
 /// A document of the kind [`DocumentKind::Backups`].
 pub(crate) trait Document: Serialize + DeserializeOwned {
@@ -197,6 +199,33 @@ impl Document for Progress {
     const NAME: &'static str = "progress";
 }
 
+/// The cluster has made backups on this schedule, and nobody has disabled them since.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Schedule {
+    pub(crate) interval_ms: i64,
+}
+
+impl Document for Schedule {
+    const NAME: &'static str = "schedule";
+}
+
+/// The last backups of former histories that are held in the cluster's own store, the oldest first.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Held {
+    pub(crate) backups: Vec<BackupId>,
+}
+
+impl Document for Held {
+    const NAME: &'static str = "held";
+}
+
+impl Held {
+    pub(crate) fn newest_of(mut backups: Vec<BackupId>) -> Held {
+        backups.drain(..backups.len().saturating_sub(MAX_HELD));
+        Held { backups }
+    }
+}
+
 /// The cluster was restored and hasn't been resumed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Quiet {
@@ -249,7 +278,7 @@ pub(crate) mod tests {
         }
     }
 
-    fn outcome(result: Result<BackupId, String>) -> Outcome {
+    pub(crate) fn outcome(result: Result<BackupId, String>) -> Outcome {
         Outcome {
             store: "/backups".into(),
             started_ms: 1,
@@ -286,6 +315,8 @@ pub(crate) mod tests {
             uploaded_bytes: 4,
             share: 0.5,
         });
+        check(Schedule { interval_ms: 1 });
+        check(Held::newest_of(vec![BackupId(1), BackupId(2)]));
         check(Quiet {
             backup: BackupId(1),
             hidden_until_ms: Some(2),

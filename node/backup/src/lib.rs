@@ -9,11 +9,13 @@ mod coordinator;
 mod documents;
 mod metrics;
 mod node;
+mod outage;
 mod pinned;
 pub mod recovery;
 pub mod restore;
 mod schedule;
 mod service;
+mod stopped;
 mod uploads;
 
 pub use node::Parts;

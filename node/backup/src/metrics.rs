@@ -10,6 +10,7 @@ pub(crate) struct BackupMetrics {
     interval: Gauge,
     last_success: Gauge,
     failing: Gauge,
+    stopped: Gauge,
     size: Gauge,
     quiet: Gauge,
     pub(crate) uploaded: Counter,
@@ -34,6 +35,11 @@ impl BackupMetrics {
                 "quorate_backup_failing",
                 "1 if the last attempt to make a backup has failed",
                 &metrics.failing,
+            ),
+            (
+                "quorate_backup_stopped",
+                "1 if this node doesn't continue the cluster's backups, and they were not disabled",
+                &metrics.stopped,
             ),
             (
                 "quorate_backup_size_bytes",
@@ -77,6 +83,7 @@ impl BackupMetrics {
         self.size
             .set(newest.map_or(0, |newest| newest.bytes.cast_signed()));
         self.failing.set(status.failed.is_some().into());
+        self.stopped.set((!status.stopped.is_empty()).into());
         self.quiet.set(status.quiet.is_some().into());
     }
 }

@@ -2,11 +2,15 @@
 
 use std::sync::Arc;
 
+use quorate_api::{ApiError, Change};
 use quorate_cluster::CurrentView;
 use quorate_cluster::groups::Replicas;
+use quorate_cluster::meta::DocumentOutcome;
 use quorate_context::Context;
+use quorate_proto::ErrorCode;
 use quorate_replica::Shards;
 
+use crate::documents::Document;
 use crate::metrics::BackupMetrics;
 
 /// What backups need besides the [`Context`], because they read the replicas of all groups.
@@ -32,6 +36,22 @@ impl Node {
     /// The URL of the cluster's own store.
     pub(crate) fn own_store(&self) -> Option<String> {
         self.context.config.store.url.as_ref().map(ToString::to_string)
+    }
+
+    /// Replaces or removes a document, and waits until this node sees that.
+    pub(crate) async fn store<T: Document>(
+        &self,
+        value: Option<T>,
+        record: Option<Change>,
+    ) -> Result<(), ApiError> {
+        let (documents, change) = (&self.context.documents, T::change(value.as_ref()));
+        match documents.compare_and_set(change, record).await? {
+            DocumentOutcome::Stored(revision) => documents.catch_up(revision).await,
+            // The change has no condition.
+            DocumentOutcome::Conflict(_) => {}
+            DocumentOutcome::Full(why) => return Err(ApiError::new(ErrorCode::Overloaded, why)),
+        }
+        Ok(())
     }
 
     pub(crate) fn now_ms(&self) -> i64 {

@@ -54,7 +54,9 @@ impl UploadError {
 impl From<StoreError> for UploadError {
     fn from(error: StoreError) -> UploadError {
         match error {
-            StoreError::Request { .. } => UploadError::Request(error.to_string()),
+            StoreError::Request { .. } | StoreError::Unavailable { .. } => {
+                UploadError::Request(error.to_string())
+            }
             error => failed(error),
         }
     }

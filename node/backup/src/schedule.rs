@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use quorate_api::ApiError;
-use quorate_backup_store::{BackupStore, Reason, Recheck, StoreError};
+use quorate_backup_store::{BackupId, BackupStore, Reason, Recheck, StoreError};
 use quorate_cluster::meta::DocumentKind;
 use quorate_cluster::{WorkKey, level};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::background;
 use crate::coordinator::{BackupError, Order, back_up};
-use crate::documents::{Document as _, Outcome, Progress, Queue, shortened};
+use crate::documents::{Document as _, Held, Outcome, Progress, Queue, Schedule, shortened};
 use crate::node::Node;
 use crate::uploads::Uploads;
 
@@ -41,8 +41,10 @@ pub(crate) async fn run(node: &Node, local: &Uploads) {
 
 async fn lead(node: &Node, local: &Uploads) {
     let mut documents = node.context.documents.subscribe(DocumentKind::Backups);
+    // Each leader counts only its own term, so no time is counted twice.
+    let mut counted_until = Instant::now();
     loop {
-        match step(node, local).await {
+        match step(node, local, &mut counted_until).await {
             Ok(idle) => drop(timeout(idle.min(MAX_SLEEP), documents.changed()).await),
             Err(error) => {
                 tracing::warn!(%error, "the state of backups can't be read or stored; it is tried again");
@@ -52,8 +54,9 @@ async fn lead(node: &Node, local: &Uploads) {
     }
 }
 
-/// Makes a backup if one is requested or due. Returns how long there is nothing to do.
-async fn step(node: &Node, local: &Uploads) -> Result<Duration, ApiError> {
+/// Makes a backup if one is requested or due. Returns how long there is nothing to do. The store knows of the time that has
+/// elapsed before `counted_until`.
+async fn step(node: &Node, local: &Uploads, counted_until: &mut Instant) -> Result<Duration, ApiError> {
     let documents = &node.context.documents;
     if Progress::read(&documents.local())?.is_some() {
         documents.compare_and_set(Progress::change(None), None).await?;
@@ -62,8 +65,12 @@ async fn step(node: &Node, local: &Uploads) -> Result<Duration, ApiError> {
     if !documents.supports(level::BACKUPS) {
         return Ok(MAX_SLEEP);
     }
-    let (mut order, requests) = match next_order(&queue, node.own_store(), node.interval_ms(), node.now_ms())
-    {
+    let (has_holds, interval_ms) = (documents.supports(level::BACKUP_HOLDS), node.interval_ms());
+    let is_scheduled = interval_ms > 0 && queue.newest.is_some();
+    if has_holds && is_scheduled && Schedule::read(&documents.local())? != Some(Schedule { interval_ms }) {
+        node.store(Some(Schedule { interval_ms }), None).await?;
+    }
+    let (mut order, requests) = match next_order(&queue, node.own_store(), interval_ms, node.now_ms()) {
         Ok(next) => next,
         Err(idle) => return Ok(idle),
     };
@@ -72,9 +79,18 @@ async fn step(node: &Node, local: &Uploads) -> Result<Duration, ApiError> {
     let rechecks =
         is_own_store && order.recheck == Recheck::NONE && !matches!(order.reason, Reason::Before(_));
     if rechecks {
-        order.recheck = due_recheck(&queue, node.interval_ms(), node.now_ms());
+        order.recheck = due_recheck(&queue, interval_ms, node.now_ms());
     }
-    let (mut outcome, is_store_open) = attempt(node, local, &order).await;
+    let Attempt {
+        outcome,
+        is_store_open,
+        held,
+    } = attempt(node, local, &order).await;
+    // Before that level, a node that ignores holds may lead at any time, so the catalog isn't used and nothing is thinned.
+    let may_thin = is_own_store && has_holds;
+    if let Some(held) = held.filter(|_| may_thin) {
+        note_held(node, held).await?;
+    }
     Queue::update(documents, None, |queue| {
         queue.finish(&requests, &outcome, is_own_store);
         if rechecks && outcome.result.is_ok() {
@@ -84,26 +100,39 @@ async fn step(node: &Node, local: &Uploads) -> Result<Duration, ApiError> {
     })
     .await?;
     // Also after a failure, which may be that the store is full.
-    if is_own_store
-        && is_store_open
-        && let Err(error) = remove_old(node).await
-    {
-        let advice = match error.is_damage() {
-            true => {
-                "; `quorate backup verify` names the backups that are damaged. Delete them from the store's folder `backups`"
-            }
-            false => "",
-        };
-        outcome.warn(&format!(
-            "old backups take space, because they can't be removed: {error}{advice}"
-        ));
-        Queue::update(documents, None, |queue| {
-            queue.finish(&[], &outcome, is_own_store);
-            Ok(())
-        })
-        .await?;
+    if may_thin && is_store_open {
+        let elapsed = std::mem::replace(counted_until, Instant::now()).elapsed();
+        match remove_old(node, elapsed).await {
+            Ok(held) => note_held(node, held).await?,
+            Err(error) => note_unremoved(node, outcome, &error).await?,
+        }
     }
     Ok(Duration::ZERO)
+}
+
+async fn note_held(node: &Node, backups: Vec<BackupId>) -> Result<(), ApiError> {
+    let held = Held::newest_of(backups);
+    if Held::read(&node.context.documents.local())?.unwrap_or_default() == held {
+        return Ok(());
+    }
+    node.store(Some(held), None).await
+}
+
+/// Adds a warning to the outcome of the last attempt.
+async fn note_unremoved(node: &Node, mut outcome: Outcome, error: &StoreError) -> Result<(), ApiError> {
+    let advice = if error.is_damage() {
+        "; `quorate backup verify` names the backups that are damaged, and `quorate backup delete BACKUP` deletes them"
+    } else {
+        ""
+    };
+    outcome.warn(&format!(
+        "old backups take space, because they can't be removed: {error}{advice}"
+    ));
+    Queue::update(&node.context.documents, None, |queue| {
+        queue.finish(&[], &outcome, true);
+        Ok(())
+    })
+    .await
 }
 
 /// The objects that have become due since the last recheck. After an outage, backups catch up gradually.
@@ -169,8 +198,15 @@ fn next_order(
     Ok((order, Vec::new()))
 }
 
-/// The outcome, and whether the store could be opened and claimed.
-async fn attempt(node: &Node, local: &Uploads, order: &Order) -> (Outcome, bool) {
+struct Attempt {
+    outcome: Outcome,
+    /// Whether the store could be opened and claimed.
+    is_store_open: bool,
+    /// The held backups of former histories, if they were listed.
+    held: Option<Vec<BackupId>>,
+}
+
+async fn attempt(node: &Node, local: &Uploads, order: &Order) -> Attempt {
     let started_ms = node.now_ms();
     let finished = back_up(node, local, order).await;
     let manifest = finished.as_ref().map(|finished| &finished.manifest);
@@ -191,17 +227,26 @@ async fn attempt(node: &Node, local: &Uploads, order: &Order) -> (Outcome, bool)
                 (finished.manifest.id, outcome.bytes, outcome.uploaded_bytes);
             tracing::info!(%backup, store = order.store, bytes, uploaded_bytes, "made a backup");
             finished.warnings.iter().for_each(|warning| outcome.warn(warning));
-            (outcome, true)
+            Attempt {
+                outcome,
+                is_store_open: true,
+                held: finished.held,
+            }
         }
         Err(error) => {
             tracing::error!(store = order.store, %error, "a backup has failed");
-            (outcome, matches!(error, BackupError::Group { .. }))
+            Attempt {
+                outcome,
+                is_store_open: matches!(error, BackupError::Group { .. }),
+                held: None,
+            }
         }
     }
 }
 
-/// It runs between backups, so no upload relies on an object that it deletes (BAK-3).
-async fn remove_old(node: &Node) -> Result<(), StoreError> {
+/// It runs between backups, so no upload relies on an object that it deletes (BAK-3). Returns the last backups of former
+/// histories that are held.
+async fn remove_old(node: &Node, elapsed: Duration) -> Result<Vec<BackupId>, StoreError> {
     let (config, own, now_ms) = (
         node.context.config.clone(),
         node.parts.founding.clone(),
@@ -209,14 +254,15 @@ async fn remove_old(node: &Node) -> Result<(), StoreError> {
     );
     background::run(async move {
         let Some(url) = &config.store.url else {
-            return Ok(());
+            return Ok(Vec::new());
         };
         let store = BackupStore::open(&config.store, url).await?;
         store.claim(&own, |_| false).await?;
-        for backup in store.thin_out(&config.backup).await? {
+        let thinned = store.thin_out(&config.backup, now_ms, elapsed).await?;
+        for backup in thinned.removed {
             tracing::info!(%backup, "removed an old backup");
         }
-        let collected = store.collect(now_ms).await?;
+        let collected = store.collect().await?;
         if collected.objects > 0 {
             tracing::info!(
                 collected.objects,
@@ -224,15 +270,13 @@ async fn remove_old(node: &Node) -> Result<(), StoreError> {
                 "deleted objects that no backup needs"
             );
         }
-        Ok(())
+        Ok(thinned.ends_of_histories)
     })
     .await
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_backup_store::BackupId;
-
     use super::*;
     use crate::documents::Request;
 

@@ -8,18 +8,18 @@ use quorate_api::{ApiError, BackupApi, Change};
 use quorate_backup_store::Reason;
 use quorate_cluster::groups::GroupHandler;
 use quorate_cluster::level;
-use quorate_cluster::meta::{DocumentKind, DocumentOutcome};
+use quorate_cluster::meta::{DocumentKind, Documents};
 use quorate_config::StoreUrl;
 use quorate_context::Context;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{BackupOutcome, BackupProgress, BackupStatus, QuietCluster, StartBackupRequest};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::documents::{Document as _, Outcome, Progress, Queue, Quiet, Request, shortened};
+use crate::documents::{Document as _, Held, Outcome, Progress, Queue, Quiet, Request, Schedule, shortened};
 use crate::metrics::BackupMetrics;
 use crate::node::{Node, Parts};
-use crate::schedule;
 use crate::uploads::Uploads;
+use crate::{schedule, stopped};
 
 /// How long a deletion waits for its backup.
 const MAX_WAIT: Duration = Duration::from_secs(600);
@@ -105,6 +105,13 @@ impl Backups {
         }
     }
 
+    /// Why this node doesn't continue the cluster's backups, if it doesn't.
+    fn stopped(&self, documents: &Documents) -> Result<Option<String>, ApiError> {
+        let queue = Queue::read(documents)?.unwrap_or_default();
+        let interval_ms = self.node.own_store().map(|_| self.node.interval_ms());
+        Ok(stopped::reason(&queue, Schedule::read(documents)?, interval_ms))
+    }
+
     fn age(&self, outcome: &Outcome) -> Duration {
         Duration::from_millis(self.node.now_ms().abs_diff(outcome.finished_ms))
     }
@@ -165,7 +172,17 @@ impl BackupApi for Backups {
             backup: quiet.backup.to_string(),
             hidden_until_ms: quiet.hidden_until_ms,
         });
+        // A quiet cluster says itself that it makes no backups.
+        let stopped = self.stopped(&documents)?.filter(|_| quiet.is_none());
+        let held = Held::read(&documents)?.filter(|_| in_store(&queue.newest).is_some());
         Ok(BackupStatus {
+            stopped: stopped.unwrap_or_default(),
+            held: held
+                .unwrap_or_default()
+                .backups
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             interval_ms: self.node.interval_ms().unsigned_abs(),
             newest: in_store(&queue.newest),
             failed: in_store(&queue.failed),
@@ -245,18 +262,35 @@ impl BackupApi for Backups {
         })
     }
 
+    fn disable(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>> {
+        Box::pin(async move {
+            if self.node.interval_ms() > 0 {
+                let what = "this node still makes backups; first remove store.url on all nodes, or set backup.interval to 0";
+                return Err(ApiError::new(ErrorCode::Disabled, what));
+            }
+            let documents = &self.node.context.documents;
+            if self.stopped(&*documents.latest().await?)?.is_none() {
+                return Ok(false);
+            }
+            if self.node.own_store().is_none() {
+                Queue::update(documents, None, |queue| {
+                    (queue.newest, queue.failed) = (None, None);
+                    Ok(())
+                })
+                .await?;
+            }
+            self.node.store::<Schedule>(None, Some(record)).await?;
+            Ok(true)
+        })
+    }
+
     fn resume(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>> {
         Box::pin(async move {
             let documents = &self.node.context.documents;
             if Quiet::read(&*documents.latest().await?)?.is_none() {
                 return Ok(false);
             }
-            if let DocumentOutcome::Stored(revision) = documents
-                .compare_and_set(Quiet::change(None), Some(record))
-                .await?
-            {
-                documents.catch_up(revision).await;
-            }
+            self.node.store::<Quiet>(None, Some(record)).await?;
             Ok(true)
         })
     }

@@ -13,7 +13,7 @@
 //! | 4 | parts with deltas; meta commands with their audit record; version 4 of the meta state, which holds what is scraped |
 //! | 5 | version 5 of the meta state, which holds documents; the journal |
 //! | 6 | changes of the rules group that take several entries; its intents without texts; an origin for a cluster that is founded at it; returns of quota, and version 6 of the meta state, which holds them; learners, moves and the states of nodes, also in that version; the documents of backups, and the command that recovers; dashboards; span groups, their document and their limits; the series and the file of usage |
-//! | 7 | the limits `max_concurrent_queries` and `max_query_range`; the nonce of a notification configuration; restored spans |
+//! | 7 | the limits `max_concurrent_queries` and `max_query_range`; the nonce of a notification configuration; restored spans; the catalog of a store, and the documents `schedule` and `held` of backups |
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
@@ -51,6 +51,8 @@ pub const MEMBERS: u32 = 6;
 pub const CHECKED_REPLACEMENT: u32 = 7;
 /// From here on, a cluster can be backed up, and recovered after a lost majority.
 pub const BACKUPS: u32 = 6;
+/// From here on, every node that may thin backups respects their holds.
+pub const BACKUP_HOLDS: u32 = 7;
 /// From here on, every node can hold replicas of span groups.
 pub const SPANS: u32 = 6;
 /// From here on, nodes store which metrics are read.

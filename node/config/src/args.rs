@@ -10,7 +10,7 @@ use super::diagnostic::Diagnostic;
 use super::load::{Loaded, Sources, environment_variable, flag, load_keys};
 use super::slot::{Item, Visit};
 use crate::sections::Config;
-use crate::store::StoreConfig;
+use crate::store::{BackupConfig, StoreConfig};
 use crate::text_input::read_text;
 
 /// What was given on the command line.
@@ -31,6 +31,11 @@ impl ServerArgs {
     /// The section `store`. The other keys may be incomplete, as in a file that several nodes share.
     pub fn load_store(&self) -> anyhow::Result<StoreConfig> {
         Ok(self.load_keys("store")?.config.store)
+    }
+
+    /// The section `backup`, likewise.
+    pub fn load_backup(&self) -> anyhow::Result<BackupConfig> {
+        Ok(self.load_keys("backup")?.config.backup)
     }
 
     fn load_keys(&self, prefix: &str) -> anyhow::Result<Loaded> {

@@ -67,7 +67,7 @@ fn need(path: &str) -> Option<Need> {
             | "StartScrub",
         ) => Need::Cluster(Role::Admin),
         ("quorate.v1.Backups", "GetBackupStatus") => Need::Cluster(Role::Read),
-        ("quorate.v1.Backups", "StartBackup" | "ResumeCluster")
+        ("quorate.v1.Backups", "StartBackup" | "DisableBackups" | "ResumeCluster")
         | ("quorate.v1.Recovery", "Survey" | "PlanRecovery" | "ApplyRecovery") => Need::Cluster(Role::Admin),
         ("quorate.v1.Cleaning", "GetCleaning") => Need::Tenant(Role::Admin),
         // Rules spend the time and memory of nodes, which all tenants share.

@@ -3,9 +3,9 @@
 use quorate_proto::v1::backups_server::Backups;
 use quorate_proto::v1::recovery_server::Recovery;
 use quorate_proto::v1::{
-    ApplyRecoveryRequest, ApplyRecoveryResponse, BackupStatus, GetBackupStatusRequest, PlanRecoveryRequest,
-    RecoveryPlan, ResumeClusterRequest, ResumeClusterResponse, StartBackupRequest, StartBackupResponse,
-    SurveyRequest, SurveyResponse,
+    ApplyRecoveryRequest, ApplyRecoveryResponse, BackupStatus, DisableBackupsRequest, DisableBackupsResponse,
+    GetBackupStatusRequest, PlanRecoveryRequest, RecoveryPlan, ResumeClusterRequest, ResumeClusterResponse,
+    StartBackupRequest, StartBackupResponse, SurveyRequest, SurveyResponse,
 };
 use tonic::{Request, Response, Status};
 
@@ -45,6 +45,15 @@ impl Backups for BackupService {
         Ok(Response::new(
             self.0.apis()?.backups.status(request.get_ref().request)?,
         ))
+    }
+
+    async fn disable_backups(
+        &self,
+        request: Request<DisableBackupsRequest>,
+    ) -> Result<Response<DisableBackupsResponse>, Status> {
+        let record = grant(&request)?.asks("disable backups".into());
+        let was_stopped = self.0.apis()?.backups.disable(record).await?;
+        Ok(Response::new(DisableBackupsResponse { was_stopped }))
     }
 
     async fn resume_cluster(

@@ -43,6 +43,7 @@ fn backups(status: &BackupStatus) -> Value {
         "intervalMs": status.interval_ms,
         "newestStartedMs": status.newest.as_ref().map(|newest| newest.started_ms),
         "error": status.failed.as_ref().map(|failed| &failed.error),
+        "stopped": Some(&status.stopped).filter(|why| !why.is_empty()),
         "warnings": status.newest.as_ref().map_or(&[][..], |newest| &newest.warnings),
         "quietSince": status.quiet.as_ref().map(|quiet| &quiet.backup),
     })

@@ -1,9 +1,12 @@
-//! Backups to real S3 servers.
+//! Backups to real S3 servers, and to Microsoft's emulator of Azure.
 
 use std::fs::{self, File};
 use std::net::TcpStream;
-use std::process::Command;
+use std::path::Path;
+use std::process::{Command, Stdio};
 
+use aws_lc_rs::hmac;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -11,7 +14,7 @@ use super::restore::outlasts_trouble_and_is_restored_into_one_node_and_five;
 use super::{Store, samples, write};
 use crate::support::nodes::Running;
 use crate::support::secured::free_address;
-use crate::support::{agent, wait_for};
+use crate::support::{agent, packages, wait_for};
 
 const USER: &str = "tester";
 const SECRET: &str = "only-for-tests";
@@ -98,4 +101,78 @@ fn conda_a_server_that_ignores_conditional_writes_is_refused() {
     let nodes = store.nodes(&[]).founded(1, 1);
     nodes.assert_refused("backup create", "ignores conditional writes");
     nodes.assert_refused(&format!("backup list {}", store.flag()), "holds no backups");
+}
+
+/// Starts Azurite with the container `backups`. `None` if it can't be installed here.
+fn azurite() -> Option<(Store, Running)> {
+    let installed =
+        packages::javascript(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/backup/azurite"))?;
+    let (dir, address, key) = (
+        tempfile::tempdir().unwrap(),
+        free_address(),
+        BASE64_STANDARD.encode(SECRET),
+    );
+    let (host, port) = address.rsplit_once(':').unwrap();
+    let mut command = Command::new("node");
+    command.arg(installed.join("node_modules/azurite/dist/src/blob/main.js"));
+    command.args(["--disableTelemetry", "--skipApiVersionCheck", "--silent"]);
+    command.args(["--blobHost", host, "--blobPort", port]);
+    command.env("AZURITE_ACCOUNTS", format!("{USER}:{key}"));
+    let server = Running(command.current_dir(&dir).stdout(Stdio::null()).spawn().unwrap());
+    wait_for("Azurite's port", || TcpStream::connect(&address).ok());
+
+    // Quorate creates no containers, so the test signs this request itself.
+    let date = jiff::Timestamp::now()
+        .strftime("%a, %d %b %Y %H:%M:%S GMT")
+        .to_string();
+    let (standard_headers, version) = ("\n".repeat(11), "2023-11-03");
+    let text = format!(
+        "PUT\n{standard_headers}x-ms-date:{date}\nx-ms-version:{version}\n/{USER}/{USER}/backups\nrestype:container"
+    );
+    let signature = hmac::sign(
+        &hmac::Key::new(hmac::HMAC_SHA256, SECRET.as_bytes()),
+        text.as_bytes(),
+    );
+    let endpoint = format!("http://{address}/{USER}");
+    let created = agent()
+        .put(format!("{endpoint}/backups?restype=container"))
+        .header("x-ms-date", &date)
+        .header("x-ms-version", version)
+        .header(
+            "authorization",
+            format!("SharedKey {USER}:{}", BASE64_STANDARD.encode(signature)),
+        )
+        .send_empty();
+    assert_eq!(created.unwrap().status(), 201);
+
+    let credentials = dir.path().join("credentials");
+    let lines = format!("AZURE_STORAGE_ACCOUNT_NAME={USER}\nAZURE_STORAGE_ACCOUNT_KEY={key}\n");
+    fs::write(&credentials, lines).unwrap();
+    let keys = json!({"endpoint": endpoint, "credentials_file": credentials});
+    Some((
+        Store::with(dir, "azure://backups/some/prefix".into(), keys),
+        server,
+    ))
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn backups_in_azurite_are_held_deleted_verified_and_restored() {
+    let Some((store, _server)) = azurite() else { return };
+    let (nodes, flag) = (store.nodes(&[]).founded(1, 1), store.flag());
+    nodes.run("backup create");
+    let first = store.newest(&nodes);
+    write(&nodes, 1, "api", 1_000);
+    nodes.run("backup create");
+    nodes.run(&format!("backup hold {} {flag}", store.newest(&nodes)));
+    nodes.run(&format!("backup delete {first} --yes {flag}"));
+    let left = store.backups(&nodes);
+    assert!(left.len() == 1 && left[0]["state"] == "held", "{left:?}");
+    nodes.run(&format!("backup verify --read {flag}"));
+    assert!(!nodes.run("backup status").contains("Warning"));
+    assert_eq!(
+        samples(&store.restore(&store.newest(&nodes), 1), 1, "api"),
+        1_000.0
+    );
+    nodes.assert_refused("backup create --to azure://absent", "ContainerNotFound");
 }

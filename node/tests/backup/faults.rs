@@ -80,7 +80,8 @@ fn a_damaged_backup_keeps_no_other_from_being_copied() {
     );
     nodes.run("backup create");
     nodes.run("backup create");
-    fs::write(store.path("store/backups").join(store.newest(&nodes)), "").unwrap();
+    let damaged = store.newest(&nodes);
+    fs::write(store.path("store/backups").join(&damaged), "").unwrap();
     refused_restore(&store, "--at chooses one");
     let (copy, flag) = (store.path("copy"), store.flag());
     fs::create_dir(&copy).unwrap();
@@ -97,6 +98,10 @@ fn a_damaged_backup_keeps_no_other_from_being_copied() {
             .run(&format!("backup verify --read {flag} {}", copy.display()))
             .contains("1 backup")
     );
+
+    nodes.run("backup create");
+    nodes.run(&format!("backup delete {damaged} --yes {flag}"));
+    nodes.run(&format!("backup verify {flag}"));
 }
 
 #[test]

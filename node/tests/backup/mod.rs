@@ -1,7 +1,10 @@
 //! Backups, restores and recoveries, with real processes.
 
+mod bucket_faults;
 mod buckets;
 mod faults;
+mod lifecycle;
+mod mock_bucket;
 mod restore;
 mod runbooks;
 mod spans;

@@ -211,6 +211,13 @@ fn a_recovery_warns_of_a_backup_that_is_newer_than_the_survivor() {
         said.contains(&format!("WARNING: backup {} is newer", store.newest(&nodes))),
         "{said}"
     );
+    let better = store.newest(&nodes);
+    nodes.run("cluster recover --lost 2,3 --yes");
+    let said = nodes.run("backup create");
+    assert!(
+        said.contains(&format!("held until `quorate backup release {better}`")),
+        "{said}"
+    );
 }
 
 #[test]

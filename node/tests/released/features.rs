@@ -134,7 +134,7 @@ pub(crate) fn is_recorded(release: &Path) -> bool {
     release.join(ARCHIVE).exists()
 }
 
-/// Opens what a release has stored, and restores its backup.
+/// Opens what a release has stored, restores its backup, and takes its store over.
 pub(crate) fn check(release: &Path) {
     let expected: Value = serde_json::from_slice(&std::fs::read(release.join(ANSWERS)).unwrap()).unwrap();
     let time = expected["time"].as_str().unwrap();
@@ -153,17 +153,28 @@ pub(crate) fn check(release: &Path) {
 
     archive::unpack(&release.join(BACKUP), store.path());
     std::fs::write(store.path().join("key"), KEY).unwrap();
-    let flags = [("restore-from", STORE), ("store-key-file", "key")];
+    let flags = [
+        ("restore-from", STORE),
+        ("store-url", STORE),
+        ("store-key-file", "key"),
+    ];
     let flags = flags.map(|(flag, name)| format!("--{flag}={}", store.path().join(name).display()));
-    let restored = Nodes::new(&flags).founded(1, 1);
+    let [_, url, key] = flags.clone();
+    let restored = Nodes::new(&[&flags[..], &["--backup-interval=0s".into()]].concat()).founded(1, 1);
     assert_eq!(
         answers(restored.http(1), time),
         expected["backup"],
         "{}",
         release.display()
     );
-    drop(restored);
     restore_tenant(store.path(), time, &expected["backup"]);
+
+    restored.run("cluster resume");
+    restored.run("backup create --take-over");
+    let in_store = format!("{} {key}", url.trim_start_matches("--store-url="));
+    let listed = restored.run(&format!("backup list {in_store}"));
+    assert!(listed.contains("It is held until"), "{listed}");
+    restored.run(&format!("backup verify --read {in_store}"));
 }
 
 /// Restores the tenant of a released backup into a cluster that runs.

@@ -312,6 +312,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
         &[
             "runtime",
             "api",
+            "backoff",
             "backup-store",
             "cluster",
             "config",

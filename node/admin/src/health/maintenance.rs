@@ -122,6 +122,14 @@ fn backups(status: &BackupStatus) -> Vec<Problem> {
             ..warning(Kind::ClusterQuiet, &summary, detail, advice)
         }];
     }
+    if !status.stopped.is_empty() {
+        let advice =
+            "Give all nodes the same sections store and backup. If backups have stopped on purpose, run:";
+        return vec![Problem {
+            command: "quorate backup disable".to_owned(),
+            ..warning(Kind::Backup, "Backups have stopped.", &status.stopped, advice)
+        }];
+    }
     let of_backup = |summary: &str, why: &str| Problem {
         command: "quorate backup status".to_owned(),
         ..warning(Kind::Backup, summary, why, "For the details, run:")

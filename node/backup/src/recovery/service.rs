@@ -144,7 +144,8 @@ impl Recovery {
         }));
         match source::newest(&self.config.store, assessment).await {
             Ok(Some(newest)) if !assessment.behind(&newest).is_empty() => warnings.push(format!(
-                "backup {} is newer than what the survivors have of {}. Restoring it into empty nodes may lose less",
+                "backup {} is newer than what the survivors have of {}. Restoring it into empty nodes may lose less. \
+                 After a recovery, it is held until `quorate backup release BACKUP`",
                 newest.id,
                 self.name(&assessment.behind(&newest))
             )),

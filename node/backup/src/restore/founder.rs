@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Download, HOLD_MS, RestoreError};
 use crate::background;
-use crate::documents::{Document as _, Progress, Queue, Quiet, Seeds};
+use crate::documents::{Document as _, Held, Progress, Queue, Quiet, Seeds};
 
 /// The retention has passed this much of any recent backup, which is not worth a warning.
 const UNREMARKABLE_MS: i64 = 2 * 3_600_000;
@@ -160,6 +160,7 @@ impl Restore {
         for change in [
             Queue::change(None),
             Progress::change(None),
+            Held::change(None),
             Quiet::change(Some(&quiet)),
             Seeds::change(Some(&seeds)),
         ] {

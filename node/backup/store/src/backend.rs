@@ -9,11 +9,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use http::StatusCode;
+use object_store::client::{HttpError, HttpErrorKind};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
-use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode};
+use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode, RetryError};
 use quorate_config::{StoreConfig, StoreUrl};
+use quorate_fault::mutant;
 use tokio::task::spawn_blocking;
 
 use crate::bucket;
@@ -24,6 +27,16 @@ use crate::object::MAX_OBJECT_BYTES;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
 /// A server may respond with a whole page.
 const MAX_DETAIL_CHARS: usize = 600;
+/// How GCS, Azure, R2, S3 and MinIO say that an object is immutable, in lower case. Their statuses don't tell it from other refusals.
+const IMMUTABLE: [&str; 7] = [
+    "retentionpolicynotmet",
+    "subject to bucket's retention policy",
+    "objectunderactivehold",
+    "blobimmutabledueto",
+    "objectlockedbybucketpolicy",
+    "protected by object lock",
+    "is worm protected",
+];
 
 #[derive(Clone)]
 pub(crate) struct Backend {
@@ -87,19 +100,43 @@ impl Backend {
     ) -> Result<T, StoreError> {
         #[cfg(test)]
         let request = self.faults.around(request);
-        let detail = match tokio::time::timeout(TIMEOUT, request).await {
-            Ok(Ok(response)) => return Ok(response),
-            // Its own text only names the library's type.
-            Ok(Err(Error::Generic { source, .. })) => without_secrets(&source.to_string()),
-            Ok(Err(error)) => without_secrets(&error.to_string()),
-            Err(_) => format!("there is no response within {} s", TIMEOUT.as_secs()),
-        };
+        match tokio::time::timeout(TIMEOUT, request).await {
+            Ok(response) => response.map_err(|error| self.explain((action, path), &error)),
+            Err(_) => Err(StoreError::Request {
+                action,
+                place: self.place(path),
+                detail: format!("there is no response within {} s", TIMEOUT.as_secs()),
+            }),
+        }
+    }
+
+    fn explain(&self, (action, path): (&'static str, &str), error: &Error) -> StoreError {
         let place = self.place(path);
-        Err(StoreError::Request {
+        let text = match error {
+            // Its own text only names the library's type.
+            Error::Generic { source, .. } => source.to_string(),
+            error => error.to_string(),
+        };
+        let lower_case = text.to_lowercase();
+        if IMMUTABLE.iter().any(|words| lower_case.contains(words)) && !mutant!("immutability_unrecognized") {
+            return StoreError::Immutable { action, place };
+        }
+        let (detail, status) = (without_secrets(&text), status_of(error));
+        let is_unreachable = cause::<HttpError>(error)
+            .is_some_and(|error| matches!(error.kind(), HttpErrorKind::Connect | HttpErrorKind::Request));
+        if is_unreachable || status.is_some_and(is_transient) {
+            return StoreError::Unavailable {
+                action,
+                place,
+                detail,
+                has_responded: status.is_some(),
+            };
+        }
+        StoreError::Request {
             action,
             place,
             detail,
-        })
+        }
     }
 
     /// `None` if the object doesn't exist.
@@ -130,26 +167,41 @@ impl Backend {
                 .put_opts(&path.into(), bytes.into(), PutMode::Create.into())
                 .await
             {
-                Err(Error::AlreadyExists { .. }) => Ok(false),
-                written => written.map(|_| true),
+                Err(Error::AlreadyExists { .. }) => Ok(Some(false)),
+                Err(error) if status_of(&error) == Some(StatusCode::NOT_IMPLEMENTED) => Ok(None),
+                written => written.map(|_| Some(true)),
             }
+        };
+        match self.request(("write", path), put).await {
+            // The bucket has checked its policy before the condition.
+            Err(StoreError::Immutable { .. }) => Ok(false),
+            written => written?.ok_or_else(|| StoreError::Unconditional(self.url().into())),
+        }
+    }
+
+    pub(crate) async fn put(&self, path: &str, bytes: Bytes) -> Result<(), StoreError> {
+        let put = async {
+            #[cfg(test)]
+            self.faults.check_mutable()?;
+            self.objects.put(&path.into(), bytes.into()).await.map(drop)
         };
         self.request(("write", path), put).await
     }
 
-    pub(crate) async fn put(&self, path: &str, bytes: Bytes) -> Result<(), StoreError> {
-        let put = async { self.objects.put(&path.into(), bytes.into()).await.map(drop) };
-        self.request(("write", path), put).await
-    }
-
-    pub(crate) async fn delete(&self, path: &str) -> Result<(), StoreError> {
+    /// Deletes an object unless it is still immutable, and says whether it is gone.
+    pub(crate) async fn delete_if_mutable(&self, path: &str) -> Result<bool, StoreError> {
         let delete = async {
+            #[cfg(test)]
+            self.faults.check_mutable()?;
             match self.objects.delete(&path.into()).await {
                 Err(Error::NotFound { .. }) => Ok(()),
                 deleted => deleted,
             }
         };
-        self.request(("delete", path), delete).await
+        match self.request(("delete", path), delete).await {
+            Err(StoreError::Immutable { .. }) => Ok(false),
+            deleted => deleted.map(|()| true),
+        }
     }
 
     /// The sizes of all objects below a folder, by their paths.
@@ -195,7 +247,22 @@ impl Backend {
     }
 }
 
-/// The entries whose names may be those of groups, objects or backups.
+/// The first error of this type among the causes of `error`.
+fn cause<T: std::error::Error + 'static>(error: &Error) -> Option<&T> {
+    let first: &(dyn std::error::Error + 'static) = error;
+    std::iter::successors(Some(first), |error| error.source()).find_map(|error| error.downcast_ref())
+}
+
+/// The status of the server's last response.
+fn status_of(error: &Error) -> Option<StatusCode> {
+    cause::<RetryError>(error)?.status()
+}
+
+fn is_transient(status: StatusCode) -> bool {
+    matches!(status.as_u16(), 408 | 429 | 500 | 502 | 503 | 504)
+}
+
+/// The entries whose names may be those of groups, objects, backups or versions.
 fn own_entries(folder: &std::path::Path) -> io::Result<Vec<(String, Metadata)>> {
     fn unless_gone<T>(found: io::Result<T>) -> io::Result<Option<T>> {
         match found {

@@ -4,14 +4,17 @@
 //! `store.instance_credentials` allows that.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
-use object_store::{ObjectStore, RetryConfig};
+use object_store::{BackoffConfig, ObjectStore, RetryConfig};
 use quorate_config::{Provider, StoreConfig};
+use quorate_fault::mutant;
+use serde::Deserialize;
 
 use crate::connector::Connector;
 use crate::error::StoreError;
@@ -20,6 +23,7 @@ const S3_KEY: &str = "AWS_ACCESS_KEY_ID";
 const S3_SECRET: &str = "AWS_SECRET_ACCESS_KEY";
 const S3_TOKEN: &str = "AWS_SESSION_TOKEN";
 const S3_ENDPOINTS: [&str; 2] = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
+const S3_REGIONS: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 const GCS_FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
 const AZURE_ACCOUNT: &str = "AZURE_STORAGE_ACCOUNT_NAME";
 const AZURE_KEY: &str = "AZURE_STORAGE_ACCOUNT_KEY";
@@ -55,10 +59,16 @@ pub(crate) fn connect(
         environment,
         bucket,
         connector: Connector::new(config.http_config_file.as_deref())?,
+        // The pauses add up to 10 s at least, and to about 25 s on average.
         retry: RetryConfig {
-            max_retries: 4,
+            max_retries: if mutant!("store_retries_end_early") { 1 } else { 10 },
             retry_timeout: Duration::from_secs(90),
-            ..RetryConfig::default()
+            backoff: BackoffConfig {
+                // GCS and R2 allow one write a second to a name.
+                init_backoff: Duration::from_secs(1),
+                max_backoff: Duration::from_secs(5),
+                base: 2.0,
+            },
         },
     };
     match provider {
@@ -81,6 +91,29 @@ fn lacks(what: &str) -> StoreError {
     StoreError::Config(format!(
         "the store has no credentials; give {what}. To use those of this machine or pod, set store.instance_credentials"
     ))
+}
+
+/// A client with the credentials in one of Google's JSON files.
+fn gcs_client_of(file: &Path) -> Result<GoogleCloudStorageBuilder, StoreError> {
+    #[derive(Deserialize)]
+    struct Credentials {
+        r#type: Option<String>,
+    }
+    let wrong = |what: String| StoreError::Config(format!("the credentials of the store: {what}"));
+    let text = quorate_config::read_file(file).map_err(|error| wrong(format!("{error:#}")))?;
+    let (client, path) = (GoogleCloudStorageBuilder::new(), file.display().to_string());
+    // The parser's message may quote a secret.
+    let credentials: Credentials = serde_json::from_str(&text)
+        .map_err(|_| wrong(format!("{path} is not JSON with the key of a service account")))?;
+    match credentials.r#type.as_deref() {
+        _ if mutant!("google_credential_type_ignored") => Ok(client.with_service_account_path(path)),
+        None | Some("service_account") => Ok(client.with_service_account_path(path)),
+        Some("authorized_user") => Ok(client.with_application_credentials(path)),
+        Some(other) => Err(wrong(format!(
+            "{path} has the type {other:?}, and only \"service_account\" and \"authorized_user\" are supported. Give the key \
+             of a service account, or on Google Cloud, no file and store.instance_credentials"
+        ))),
+    }
 }
 
 impl Settings<'_> {
@@ -143,7 +176,7 @@ impl Settings<'_> {
             client = client.with_token(token);
         }
         let region = Some(self.config.region.clone()).filter(|region| !region.is_empty());
-        if let Some(region) = region.or_else(|| self.variable("AWS_REGION")) {
+        if let Some(region) = region.or_else(|| S3_REGIONS.iter().find_map(|name| self.variable(name))) {
             client = client.with_region(region);
         }
         let endpoint = Some(self.config.endpoint.clone()).filter(|endpoint| !endpoint.is_empty());
@@ -158,12 +191,9 @@ impl Settings<'_> {
     }
 
     fn gcs(self) -> Result<Arc<dyn ObjectStore>, StoreError> {
-        let file = self.config.credentials_file.as_ref();
-        let file = file
-            .map(|file| file.display().to_string())
-            .or_else(|| self.variable(GCS_FILE));
-        let mut client = match file {
-            Some(file) => GoogleCloudStorageBuilder::new().with_service_account_path(file),
+        let file = self.config.credentials_file.clone();
+        let mut client = match file.or_else(|| self.variable(GCS_FILE).map(PathBuf::from)) {
+            Some(file) => gcs_client_of(&file)?,
             None if self.config.instance_credentials => GoogleCloudStorageBuilder::new(),
             None => {
                 return Err(lacks(&format!(
@@ -174,6 +204,8 @@ impl Settings<'_> {
         if !self.config.endpoint.is_empty() {
             client = client.with_base_url(self.config.endpoint.trim_end_matches('/'));
         }
+        // The library doesn't retry a deletion that was throttled inside a batch.
+        let client = client.with_disable_bulk_delete(true);
         let client = client.with_bucket_name(self.bucket).with_retry(self.retry);
         built(client.with_http_connector(self.connector).build())
     }
@@ -221,6 +253,40 @@ mod tests {
             let refusal = refusal(&StoreConfig::default(), provider).unwrap();
             assert!(refusal.contains("store.instance_credentials"), "{refusal}");
         }
+    }
+
+    #[test]
+    fn a_google_credentials_file_is_used_or_refused_by_its_type() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let config = StoreConfig {
+            credentials_file: Some(file.path().into()),
+            ..StoreConfig::default()
+        };
+        let refusal_of = |text: &str| {
+            std::fs::write(file.path(), text).unwrap();
+            refusal(&config, Provider::Gcs)
+        };
+        let user =
+            r#"{"type": "authorized_user", "client_id": "a", "client_secret": "b", "refresh_token": "c"}"#;
+        assert_eq!(refusal_of(user), None);
+        for kind in ["external_account", "impersonated_service_account"] {
+            let refusal = refusal_of(&user.replace("authorized_user", kind)).unwrap();
+            assert!(refusal.contains(kind), "{refusal}");
+        }
+        assert!(!refusal_of("\"hunter2\"").unwrap().contains("hunter2"));
+    }
+
+    #[test]
+    fn the_region_comes_from_either_variable() {
+        let region_with = |variables: &[(&str, &str)]| {
+            let all = [variables, &[(S3_KEY, "key"), (S3_SECRET, "secret")]].concat();
+            let environment = |name: &str| Some(all.iter().find(|(set, _)| *set == name)?.1.to_owned());
+            let client = connect(&StoreConfig::default(), (Provider::S3, "b"), &environment);
+            format!("{:?}", client.unwrap())
+        };
+        let default = ("AWS_DEFAULT_REGION", "eu-north-1");
+        assert!(region_with(&[default]).contains("s3.eu-north-1."));
+        assert!(region_with(&[default, ("AWS_REGION", "eu-west-3")]).contains("s3.eu-west-3."));
     }
 
     #[test]

@@ -9,19 +9,21 @@ use serde::{Deserialize, Serialize};
 use crate::error::StoreError;
 use crate::keys::Name;
 use crate::manifest::{OBJECTS, object_at, path_of};
-use crate::store::{BackupStore, CONCURRENT_REQUESTS, rows_of};
+use crate::retention::GRACE_MS;
+use crate::store::{BackupStore, CONCURRENT_REQUESTS};
 
-pub(crate) const GARBAGE: &str = "garbage";
-/// The time between two passes. So long can a restore go on from a backup that has been thinned out.
-const PASS_INTERVAL_MS: i64 = 24 * 3_600_000;
+pub(crate) const UNUSED: &str = "unused";
+/// The list of 0.6.0, whose time is that of a wall clock.
+const FORMER_LIST: &str = "garbage";
 /// More wait for a later pass, so that the list fits into an object.
 const MAX_MARKED: usize = 1_000_000;
 
 /// The objects that no backup named at the last pass.
 #[derive(Default, Serialize, Deserialize)]
-struct Garbage {
-    marked_ms: i64,
-    objects: BTreeSet<(u32, Name)>,
+pub(crate) struct Unused {
+    /// The catalog's `elapsed_ms` at that pass.
+    pub(crate) marked_ms: u64,
+    pub(crate) objects: BTreeSet<(u32, Name)>,
 }
 
 /// What a pass has deleted.
@@ -34,16 +36,22 @@ pub struct Collected {
 }
 
 impl BackupStore {
-    /// Makes a pass if one is due: deletes the objects that no backup has named at the last pass and at this one. Only the
-    /// owner may call it, and never beside an upload. It deletes nothing unless it can read every manifest and index.
-    pub async fn collect(&self, now_ms: i64) -> Result<Collected, StoreError> {
-        let last: Garbage = match self.read_value(GARBAGE).await {
-            Err(error) if error.is_damage() => Garbage::default(),
-            last => last?,
-        };
-        if now_ms.abs_diff(last.marked_ms) < PASS_INTERVAL_MS.unsigned_abs() {
+    /// Makes a pass if the grace period has elapsed since the last one, as [`thin_out`](Self::thin_out) counts it. A pass
+    /// deletes the objects that no backup has named at the last pass and at this one. Only the owner may call it, and never
+    /// beside an upload. It deletes nothing unless it can read every manifest and index.
+    pub async fn collect(&self) -> Result<Collected, StoreError> {
+        let elapsed_ms = self.catalog().await?.elapsed_ms;
+        let version = self.read_version::<Unused>(UNUSED).await?;
+        // After damage to the catalog, its count begins again.
+        let last = version.value.ok();
+        let last = last.filter(|last| version.number > 0 && last.marked_ms <= elapsed_ms);
+        let is_early = last
+            .as_ref()
+            .is_some_and(|last| elapsed_ms - last.marked_ms < GRACE_MS);
+        if is_early && !mutant!("objects_collected_without_grace") {
             return Ok(Collected::default());
         }
+        let last = last.unwrap_or_default();
         let mut unnamed = self.backend.list(OBJECTS).await?;
         let mut manifests = self.manifests().await?;
         if mutant!("live_object_collected") {
@@ -66,27 +74,32 @@ impl BackupStore {
             .iter()
             .filter_map(|(path, bytes)| Some((object_at(path)?, *bytes)));
         let (expired, new): (Vec<_>, Vec<_>) = unnamed.partition(|(object, _)| last.objects.contains(object));
-        let collected = Collected {
-            objects: expired.len() as u64,
-            bytes: expired.iter().map(|(_, bytes)| bytes).sum(),
+        let mut objects: Vec<(u32, Name)> = new.into_iter().map(|(object, _)| object).collect();
+        let deletions = stream::iter(expired).map(|((group, name), bytes)| async move {
+            let is_gone = self.backend.delete_if_mutable(&path_of(group, name)).await?;
+            Ok::<_, StoreError>(((group, name), bytes, is_gone))
+        });
+        let (mut deletions, mut collected) = (
+            deletions.buffer_unordered(CONCURRENT_REQUESTS),
+            Collected::default(),
+        );
+        while let Some((object, bytes, is_gone)) = deletions.try_next().await? {
+            if is_gone {
+                collected.objects += 1;
+                collected.bytes += bytes;
+            } else {
+                objects.push(object);
+            }
+        }
+        let next = Unused {
+            marked_ms: elapsed_ms,
+            objects: objects.into_iter().take(MAX_MARKED).collect(),
         };
-        let deletions = stream::iter(expired)
-            .map(|((group, name), _)| async move { self.backend.delete(&path_of(group, name)).await });
-        deletions
-            .buffer_unordered(CONCURRENT_REQUESTS)
-            .try_collect::<()>()
-            .await?;
-        let next = Garbage {
-            marked_ms: now_ms,
-            objects: new
-                .into_iter()
-                .map(|(object, _)| object)
-                .take(MAX_MARKED)
-                .collect(),
-        };
-        self.backend
-            .put(GARBAGE, self.seal(GARBAGE, &rows_of(&next))?)
-            .await?;
+        self.write_version(UNUSED, version.number, &next).await?;
+        self.prune_versions(UNUSED).await?;
+        if version.number == 0 {
+            self.backend.delete_if_mutable(FORMER_LIST).await?;
+        }
         Ok(collected)
     }
 }

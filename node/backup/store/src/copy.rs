@@ -4,9 +4,11 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_config::{StoreConfig, StoreUrl};
 
+use crate::catalog::Contents;
 use crate::error::StoreError;
 use crate::manifest::{BackupId, OBJECTS, ObjectRef};
 use crate::recheck::Recheck;
+use crate::retention::Hold;
 use crate::store::{BackupStore, Place};
 
 /// How many objects are in memory at a time.
@@ -41,7 +43,7 @@ impl BackupStore {
             return Err(StoreError::OtherStore(url.to_string()));
         }
         let target = place.open_for_writing(Some(&self.keys)).await?;
-        // The cluster may thin a backup out meanwhile. Its objects stay for a day.
+        // The cluster may remove a backup meanwhile. Its objects stay for a day.
         let mut manifests = Vec::new();
         for id in backups {
             manifests.push((id.path(), self.get_intact(&id.path()).await?));
@@ -70,9 +72,33 @@ impl BackupStore {
             progress(copied);
         }
         for (path, manifest) in manifests {
-            target.backend.put(&path, manifest).await?;
+            // The target may be immutable.
+            if !target.is_intact(&path).await? {
+                target.backend.put(&path, manifest).await?;
+            }
         }
+        self.copy_marks(target, backups).await?;
         Ok(copied)
+    }
+
+    /// A restored cluster may take the copy over, and must find the holds there.
+    async fn copy_marks(&self, target: &BackupStore, backups: &[BackupId]) -> Result<(), StoreError> {
+        let source = self.contents().await?;
+        let change = |contents: &mut Contents| {
+            for &id in backups {
+                let (original, copy) = (source.marks(id), contents.marks_mut(id));
+                copy.ends_history |= original.ends_history;
+                // A hold in the copy is released only there.
+                if copy.hold != Hold::Held {
+                    copy.hold = original.hold;
+                }
+                if !original.label.is_empty() {
+                    copy.label = original.label;
+                }
+            }
+            Ok(())
+        };
+        target.change_catalog(change).await.map(drop)
     }
 
     async fn get_intact(&self, path: &str) -> Result<Bytes, StoreError> {

@@ -18,6 +18,38 @@ pub enum StoreError {
         /// What the store or the system says.
         detail: String,
     },
+    /// The bucket throttles, fails or is unreachable, and has done so through all retries. It may work later.
+    #[error("can't {action} {place}: {detail}; check that the store is reachable and working, and try again")]
+    Unavailable {
+        /// What was tried.
+        action: &'static str,
+        /// The store or its object.
+        place: String,
+        /// What the store or the system says.
+        detail: String,
+        /// Whether the server has responded, so that at least its address is right.
+        has_responded: bool,
+    },
+    /// The bucket doesn't allow changing or deleting an object yet.
+    #[error(
+        "can't {action} {place}, because the bucket's retention policy or a legal hold makes it immutable; wait until \
+         that ends, or use a new store"
+    )]
+    Immutable {
+        /// What was tried.
+        action: &'static str,
+        /// The object.
+        place: String,
+    },
+    /// Other writers were faster each time.
+    #[error("{0} is being changed by others all the time; try again")]
+    Contended(String),
+    /// The backup with this name can't be deleted, because it is held.
+    #[error("backup {0} is held, so nothing was deleted; run `quorate backup release {0}` first")]
+    Held(String),
+    /// The backup with this name can't be deleted, because there is no later one.
+    #[error("backup {0} is the newest one, so nothing was deleted; run `quorate backup create` first")]
+    Newest(String),
     /// An object that a backup needs doesn't exist.
     #[error("{0} is missing")]
     Missing(String),
@@ -57,10 +89,10 @@ pub enum StoreError {
          use an empty store"
     )]
     NotEncrypted(String),
-    /// The store overwrites an object although it was told not to.
+    /// The store overwrites an object in spite of the condition, or refuses the condition.
     #[error(
-        "{0} ignores conditional writes (If-None-Match), which keep two clusters from damaging each other's backups; \
-         use another server or a directory"
+        "{0} ignores conditional writes (If-None-Match) or refuses them. They keep two clusters from damaging each other's \
+         backups, so use another server or a directory"
     )]
     Unconditional(String),
     /// Another cluster writes to the store.

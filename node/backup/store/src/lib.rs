@@ -4,29 +4,35 @@
 
 mod backend;
 mod bucket;
+mod catalog;
 mod collector;
 mod connector;
 mod copy;
 mod error;
 mod keys;
+mod lifecycle;
 mod manifest;
 mod object;
+mod owner;
 mod recheck;
 mod retention;
 mod store;
 #[cfg(test)]
 mod tests;
 mod verify;
+mod versions;
 mod writer;
 
 pub use collector::Collected;
 pub use copy::Copied;
 pub use error::StoreError;
+pub use lifecycle::{Listed, State, Thinned};
 pub use manifest::{
     BackupId, Choice, GroupEntry, GroupIndex, Manifest, ObjectRef, Reason, Samples, SectionEntry,
 };
 pub use object::Rows;
 pub use recheck::Recheck;
+pub use retention::{Candidate, GRACE_MS, Hold, Kept, Verdict, thin};
 pub use store::BackupStore;
 pub use verify::{Inventory, Problem};
 pub use writer::{GroupWriter, Written};

@@ -224,6 +224,15 @@ impl Manifest {
         self.groups.iter().find(|entry| entry.group == group)
     }
 
+    /// Whether it belongs to the history of `earlier`, and so has all that the cluster hasn't deleted since.
+    ///
+    /// A restore, a recovery and a new cluster each have a new origin. Clusters from before origins, and disks that were set
+    /// back to a snapshot, show in the log of the first group, which grows with every backup.
+    pub(crate) fn continues(&self, earlier: &Manifest) -> bool {
+        let position = |manifest: &Manifest| manifest.groups.first().map(|entry| entry.log_index);
+        self.cluster == earlier.cluster && position(self) >= position(earlier)
+    }
+
     /// The size of all its objects.
     pub fn bytes(&self) -> u64 {
         self.groups.iter().map(|entry| entry.bytes).sum()

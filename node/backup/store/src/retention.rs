@@ -1,83 +1,194 @@
-//! Which backups are kept.
+//! Which backups are kept. The decision is a pure function of the backups, the configuration and the time.
 
 use std::collections::BTreeSet;
 
 use quorate_config::BackupConfig;
-
-use crate::error::StoreError;
-use crate::manifest::{BackupId, Reason};
-use crate::store::BackupStore;
+use quorate_fault::mutant;
+use serde::{Deserialize, Serialize};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
+/// The elapsed time for which a thinned backup stays in the store, and then an object that no backup names.
+pub const GRACE_MS: u64 = DAY_MS.unsigned_abs();
 /// 1970 began on a Thursday, and weeks begin on Monday.
 const WEEK_OFFSET_MS: i64 = 3 * DAY_MS;
-/// Of the recent backups that were asked for, so many are kept besides the first of each hour.
+/// How many of a history's recent unscheduled backups are kept besides the first of each hour.
 const MAX_UNSCHEDULED: usize = 100;
+/// Clocks that differ by more than this can't both be right.
+const MAX_SKEW_MS: i64 = 10 * 60_000;
 
-struct Dated {
-    id: BackupId,
-    /// Its name may be later: names ascend even after a clock was ahead.
-    time_ms: i64,
-    is_scheduled: bool,
+/// What an administrator has decided about a backup.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Hold {
+    /// Nothing. The backup is held if it is the last one of a former history.
+    #[default]
+    Unset,
+    /// It must be kept.
+    Held,
+    /// It isn't held, even if it is the last one of a former history.
+    Released,
 }
 
-impl BackupStore {
-    /// Deletes the manifests of the backups that aren't kept, and returns their names. The
-    /// [collector](Self::collect) deletes their objects later. A damaged manifest counts as a scheduled backup.
-    pub async fn thin_out(&self, config: &BackupConfig) -> Result<Vec<BackupId>, StoreError> {
-        let mut backups = Vec::new();
-        for (id, manifest) in self.manifests().await? {
-            let (time_ms, is_scheduled) = match manifest {
-                Err(error) if error.is_damage() => (id.0, true),
-                manifest => {
-                    manifest.map(|read| (id.0.min(read.finished_ms), read.reason == Reason::Schedule))?
-                }
-            };
-            backups.push(Dated {
-                id,
-                time_ms,
-                is_scheduled,
-            });
+/// What [`thin`] knows of a backup.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Candidate {
+    /// When it was made, in Unix milliseconds by the clock of that moment.
+    pub time_ms: i64,
+    /// Consecutive backups with the same number form a *history*, in which each continues the one before it.
+    pub history: u64,
+    /// Whether it was due, rather than requested or made before a deletion.
+    pub is_scheduled: bool,
+    /// What an administrator has decided.
+    pub hold: Hold,
+    /// The elapsed time for which every verdict has been [`Verdict::Thin`]; 0 if it was kept.
+    pub thinned_for_ms: u64,
+}
+
+/// Why a backup is kept. If there are several reasons, the first one counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kept {
+    /// An administrator holds it.
+    Held,
+    /// It is the last one of a former history, and hasn't been released.
+    EndOfHistory,
+    /// No backup was made after it.
+    Newest,
+    /// It is its history's last one in an hour.
+    Hourly,
+    /// It is its history's last one in a day.
+    Daily,
+    /// It is its history's last one in a week.
+    Weekly,
+    /// It was recently made on request or before a deletion.
+    Unscheduled,
+    /// Its date contradicts the clock or the order of the backups.
+    Misdated,
+}
+
+/// What becomes of a backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    /// It stays. If it was thinned, it comes back.
+    Keep(Kept),
+    /// It is thinned, but can still be read and held.
+    Thin,
+    /// It has been thinned for [`GRACE_MS`], and is removed for good.
+    Remove,
+}
+
+/// The verdict on each backup. `backups` are all that the store has, thinned ones too, in the order in which they were made.
+///
+/// `now_ms` is the wall clock, which may be wrong. A thinned backup is judged again each time, so what a wrong clock has
+/// thinned comes back if the clock is corrected within [`GRACE_MS`] (BAK-6).
+pub fn thin(backups: &[Candidate], config: &BackupConfig, now_ms: i64) -> Vec<Verdict> {
+    let backups = numbered(backups);
+    let mut kept = Reasons(vec![None; backups.len()]);
+    for (at, backup) in backups.iter().enumerate() {
+        match (backup.hold, backups.get(at + 1)) {
+            (Hold::Held, _) if !mutant!("hold_ignored") => kept.add(at, Kept::Held),
+            (_, None) => kept.add(at, Kept::Newest),
+            // No later backup need have what this one has (BAK-5).
+            (Hold::Unset, Some(next)) if next.history != backup.history => kept.add(at, Kept::EndOfHistory),
+            _ => {}
         }
-        let kept = kept(&backups, config);
-        let names = backups.iter().map(|backup| backup.id);
-        let expired: Vec<BackupId> = names.filter(|id| !kept.contains(id)).collect();
-        for id in &expired {
-            self.backend.delete(&id.path()).await?;
+    }
+    let (dated, misdated) = split_by_date(&backups, now_ms);
+    for (at, why) in by_schedule(&dated, config) {
+        kept.add(at, why);
+    }
+    // Their age is unknown, so they compete only with each other, until the backups after them span `keep_daily` days.
+    for (at, _) in by_schedule(&misdated, config) {
+        let later = dated.iter().filter(|(other, _)| *other > at);
+        let days: BTreeSet<i64> = later.map(|(_, backup)| period_of(backup, DAY_MS)).collect();
+        if days.len() < config.keep_daily.max(2) as usize {
+            kept.add(at, Kept::Misdated);
         }
-        Ok(expired)
+    }
+    let verdict = |(backup, kept): (&Candidate, Option<Kept>)| match kept {
+        Some(why) => Verdict::Keep(why),
+        None if backup.thinned_for_ms >= GRACE_MS || mutant!("thinned_removed_at_once") => Verdict::Remove,
+        None => Verdict::Thin,
+    };
+    backups.iter().zip(kept.0).map(verdict).collect()
+}
+
+/// The first reason to keep each backup.
+struct Reasons(Vec<Option<Kept>>);
+
+impl Reasons {
+    fn add(&mut self, at: usize, why: Kept) {
+        self.0[at].get_or_insert(why);
     }
 }
 
-/// `backups` ascend. Only periods with a backup count, so neither a long outage nor a clock that jumps ahead empties the
-/// store.
-fn kept(backups: &[Dated], config: &BackupConfig) -> BTreeSet<BackupId> {
-    let mut kept = BTreeSet::from_iter(backups.last().map(|newest| newest.id));
-    for (count, period_ms) in [
-        (config.keep_hourly, HOUR_MS),
-        (config.keep_daily, DAY_MS),
-        (config.keep_weekly, 7 * DAY_MS),
+/// A backup with its position among all.
+type Placed = (usize, Candidate);
+
+/// Gives each history a number of its own. A cluster that takes its store back begins a new one.
+fn numbered(backups: &[Candidate]) -> Vec<Candidate> {
+    let runs =
+        backups.chunk_by(|one, next| one.history == next.history || mutant!("histories_thinned_as_one"));
+    let runs = (0..).zip(runs);
+    runs.flat_map(|(history, run)| run.iter().map(move |backup| Candidate { history, ..*backup }))
+        .collect()
+}
+
+/// The backups whose dates are plausible, and those that are dated in the future or before an earlier backup.
+fn split_by_date(backups: &[Candidate], now_ms: i64) -> (Vec<Placed>, Vec<Placed>) {
+    let mut latest_ms = i64::MIN;
+    backups.iter().copied().enumerate().partition(|(_, backup)| {
+        let plausible = latest_ms.saturating_sub(MAX_SKEW_MS)..=now_ms.saturating_add(MAX_SKEW_MS);
+        let is_plausible = plausible.contains(&backup.time_ms) || mutant!("misdated_backups_compete");
+        if is_plausible {
+            latest_ms = latest_ms.max(backup.time_ms);
+        }
+        is_plausible
+    })
+}
+
+fn period_of(backup: &Candidate, period_ms: i64) -> i64 {
+    backup
+        .time_ms
+        .saturating_add(WEEK_OFFSET_MS)
+        .div_euclid(period_ms)
+}
+
+/// The backups that the configuration keeps. Only periods with a backup count, so a long outage doesn't empty the store.
+/// In each period, every history keeps its own last backup.
+fn by_schedule(backups: &[Placed], config: &BackupConfig) -> Vec<(usize, Kept)> {
+    let mut kept = Vec::new();
+    for (count, period_ms, why) in [
+        (config.keep_hourly, HOUR_MS, Kept::Hourly),
+        (config.keep_daily, DAY_MS, Kept::Daily),
+        (config.keep_weekly, 7 * DAY_MS, Kept::Weekly),
     ] {
-        let mut last: Vec<&Dated> = backups.iter().rev().collect();
-        last.dedup_by_key(|backup| (backup.time_ms + WEEK_OFFSET_MS).div_euclid(period_ms));
-        kept.extend(last.into_iter().take(count as usize).map(|backup| backup.id));
+        let (mut periods, mut taken) = (BTreeSet::new(), BTreeSet::new());
+        for (at, backup) in backups.iter().rev() {
+            let period = period_of(backup, period_ms);
+            if periods.len() < count as usize {
+                periods.insert(period);
+            }
+            if periods.contains(&period) && taken.insert((period, backup.history)) {
+                kept.push((*at, why));
+            }
+        }
     }
-    // One backup by a clock that is ahead doesn't age the others.
-    let now_ms = backups.iter().rev().take(2).map(|backup| backup.time_ms).min();
-    let since_ms = now_ms.unwrap_or_default() - i64::from(config.keep_daily.max(1)) * DAY_MS;
+    // The current day has only begun, so it doesn't count.
+    let days: BTreeSet<i64> = backups
+        .iter()
+        .map(|(_, backup)| period_of(backup, DAY_MS))
+        .collect();
+    let first_day = days.into_iter().nth_back(config.keep_daily.max(1) as usize);
     // The next scheduled backup must not replace the one from before a wrong deletion, and neither must further deletions.
-    let recent = backups.iter().filter(|backup| backup.time_ms >= since_ms);
-    let mut unscheduled: Vec<&Dated> = recent.filter(|backup| !backup.is_scheduled).collect();
-    kept.extend(
+    for history in backups.chunk_by(|(_, one), (_, next)| one.history == next.history) {
+        let mut unscheduled = history.to_vec();
         unscheduled
-            .iter()
-            .rev()
-            .take(MAX_UNSCHEDULED)
-            .map(|backup| backup.id),
-    );
-    unscheduled.dedup_by_key(|backup| backup.time_ms.div_euclid(HOUR_MS));
-    kept.extend(unscheduled.iter().map(|backup| backup.id));
+            .retain(|(_, backup)| !backup.is_scheduled && Some(period_of(backup, DAY_MS)) >= first_day);
+        let newest = unscheduled.iter().rev().take(MAX_UNSCHEDULED);
+        kept.extend(newest.map(|(at, _)| (*at, Kept::Unscheduled)));
+        unscheduled.dedup_by_key(|(_, backup)| period_of(backup, HOUR_MS));
+        kept.extend(unscheduled.iter().map(|(at, _)| (*at, Kept::Unscheduled)));
+    }
     kept
 }
 
@@ -85,32 +196,60 @@ fn kept(backups: &[Dated], config: &BackupConfig) -> BTreeSet<BackupId> {
 mod tests {
     use super::*;
 
-    /// Adds backups one by one and thins them out after each, as a cluster does.
-    fn remaining(backups: impl Iterator<Item = (i64, bool)>) -> Vec<i64> {
-        let mut stored: Vec<Dated> = Vec::new();
-        for (time_ms, is_scheduled) in backups {
-            let id = BackupId(
-                stored
-                    .last()
-                    .map_or(time_ms, |newest| time_ms.max(newest.id.0 + 1)),
-            );
-            stored.push(Dated {
-                id,
-                time_ms,
+    const YEARS_MS: i64 = 3_000 * DAY_MS;
+    /// The end of a Sunday.
+    const HOURS: i64 = (19 * 7 + 4) * 24;
+
+    /// A store that is thinned after each backup, as a cluster does it.
+    #[derive(Clone, Default)]
+    struct Model {
+        /// With the true time of each backup, and whether it is kept.
+        backups: Vec<(i64, Candidate, bool)>,
+        history: u64,
+        clock_error_ms: i64,
+    }
+
+    impl Model {
+        fn back_up(&mut self, true_ms: i64, is_scheduled: bool) {
+            let elapsed_ms = self.backups.last().map_or(0, |last| true_ms.abs_diff(last.0));
+            for (_, backup, is_kept) in &mut self.backups {
+                backup.thinned_for_ms = if *is_kept {
+                    0
+                } else {
+                    backup.thinned_for_ms + elapsed_ms
+                };
+            }
+            let new = Candidate {
+                time_ms: true_ms + self.clock_error_ms,
+                history: self.history,
                 is_scheduled,
+                ..Candidate::default()
+            };
+            self.backups.push((true_ms, new, true));
+            let all: Vec<Candidate> = self.backups.iter().map(|(_, backup, _)| *backup).collect();
+            let mut verdicts = thin(&all, &BackupConfig::default(), new.time_ms).into_iter();
+            self.backups.retain_mut(|(_, _, is_kept)| {
+                let verdict = verdicts.next().unwrap();
+                *is_kept = verdict != Verdict::Thin;
+                verdict != Verdict::Remove
             });
-            let kept = kept(&stored, &BackupConfig::default());
-            stored.retain(|backup| kept.contains(&backup.id));
         }
-        stored.into_iter().map(|backup| backup.time_ms).collect()
+
+        fn hourly(&mut self, hours: std::ops::Range<i64>) -> &mut Model {
+            hours.for_each(|hour| self.back_up(hour * HOUR_MS, true));
+            self
+        }
+
+        fn kept(&self) -> Vec<i64> {
+            let kept = self.backups.iter().filter(|(.., is_kept)| *is_kept);
+            kept.map(|(true_ms, ..)| *true_ms).collect()
+        }
     }
 
     #[test]
     fn hourly_backups_become_daily_and_weekly_ones() {
-        // The last hour is that of a Sunday.
-        let hours = (19 * 7 + 4) * 24;
-        let kept = remaining((0..hours).map(|hour| (hour * HOUR_MS, true)));
-        let ages: Vec<i64> = kept.iter().rev().map(|ms| hours - 1 - ms / HOUR_MS).collect();
+        let kept = Model::default().hourly(0..HOURS).kept();
+        let ages: Vec<i64> = kept.iter().rev().map(|ms| HOURS - 1 - ms / HOUR_MS).collect();
         let expected = (0..48)
             .chain((2..14).map(|days| days * 24))
             .chain((2..8).map(|weeks| weeks * 7 * 24));
@@ -118,25 +257,70 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_jumps_ahead_costs_one_period_of_each_kind() {
-        let kept = remaining((0..48).chain([1_000_000]).map(|hour| (hour * HOUR_MS, true)));
-        assert_eq!(kept.len(), 48);
-        let hours = (0..24).chain([1_000_000]).chain(24..40);
-        let requested = [(1, false)].into_iter();
+    fn a_long_outage_costs_one_period_of_each_kind() {
         assert_eq!(
-            remaining(requested.chain(hours.map(|hour| (hour * HOUR_MS + 2, true)))).len(),
-            42
+            Model::default().hourly(0..48).hourly(9_000..9_001).kept().len(),
+            48
         );
     }
 
     #[test]
     fn the_backup_before_the_first_of_many_deletions_stays() {
-        let deletions = (1..=1_000).map(|second| (second * 1_000, false));
-        let kept = remaining(deletions.chain((1..13 * 24).map(|hour| (hour * HOUR_MS, true))));
+        let mut model = Model::default();
+        (1..=300).for_each(|second| model.back_up(second * 1_000, false));
+        let kept = model.hourly(1..13 * 24).kept();
         assert_eq!(kept[0], 1_000);
         assert_eq!(
             kept.iter().filter(|ms| **ms < HOUR_MS).count(),
             1 + MAX_UNSCHEDULED
         );
+    }
+
+    /// Checks BAK-5.
+    #[test]
+    fn the_last_backup_of_a_former_history_stays_until_it_is_released() {
+        let mut model = Model::default();
+        // The first cluster takes its store back in the end.
+        for (time_ms, history) in [(1, 7), (2, 7), (3, 5), (4, 5), (5, 7)] {
+            model.history = history;
+            model.back_up(time_ms, true);
+        }
+        assert_eq!(model.kept(), [2, 4, 5]);
+        assert_eq!(model.hourly(1..70 * 24).kept()[..2], [2, 4]);
+        model.backups[0].1.hold = Hold::Released;
+        assert_eq!(model.hourly(70 * 24..71 * 24).kept()[0], 4);
+    }
+
+    #[test]
+    fn a_held_backup_stays() {
+        let mut model = Model::default();
+        model.hourly(0..2).backups[0].1.hold = Hold::Held;
+        assert_eq!(model.hourly(2..100).kept()[..2], [0, 23 * HOUR_MS]);
+    }
+
+    /// Checks BAK-6.
+    #[test]
+    fn a_clock_that_is_wrong_for_less_than_a_day_costs_no_backup() {
+        let start = 60 * 24 + 7;
+        let mut before = Model::default();
+        before.hourly(0..start).back_up(start * HOUR_MS - 1, false);
+        for error_ms in [YEARS_MS, -YEARS_MS, 3 * DAY_MS, -3 * DAY_MS] {
+            let (mut right, mut wrong) = (before.clone(), before.clone());
+            wrong.clock_error_ms = error_ms;
+            wrong.hourly(start..start + 23).clock_error_ms = 0;
+            assert!(wrong.kept().contains(&(start * HOUR_MS - 1)));
+            right.hourly(start..start + 23);
+            for hour in start + 23..start + 6 * 24 {
+                let kept = wrong.hourly(hour..hour + 1).kept();
+                let mut lost = right.hourly(hour..hour + 1).kept();
+                lost.retain(|ms| !kept.contains(ms));
+                // Once its date has come, a backup passes for one of that day.
+                if error_ms != 3 * DAY_MS || hour < start + 2 * 24 {
+                    assert_eq!(lost, [0; 0], "the clock was off by {error_ms} ms; hour {hour}");
+                }
+            }
+            let [right, wrong] = [right, wrong].map(|mut model| model.hourly(start + 6 * 24..HOURS).kept());
+            assert_eq!(right, wrong, "misdated backups must not stay for ever");
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! An open store: its key, its owner, its manifests, and the reading of objects.
+//! An open store: its key, its manifests, and the reading of objects.
 
 use std::sync::Arc;
 
@@ -13,12 +13,11 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::backend::{Backend, TIMEOUT};
 use crate::error::StoreError;
 use crate::keys::{HeaderError, Keys, Secret};
-use crate::manifest::{BackupId, Choice, GroupIndex, MANIFESTS, Manifest, ObjectRef};
+use crate::manifest::{BackupId, GroupIndex, MANIFESTS, Manifest, ObjectRef, path_of};
 use crate::object::Rows;
 
 /// The header is stored twice, because no backup can be read without it.
 pub(crate) const HEADERS: [&str; 2] = ["store", "store.copy"];
-pub(crate) const OWNER: &str = "owner";
 /// The key of the one row of an object that holds a value. It is the version of that value.
 const VALUE_V1: &[u8] = &[1];
 /// How many objects a reader has in memory besides the one that it works on.
@@ -63,14 +62,17 @@ impl Place {
             .map_err(|_| hangs)??
     }
 
-    /// The store, and whether its headers are intact and under the first key. `None` if there is no header.
-    pub(crate) async fn open(&self) -> Result<Option<(BackupStore, bool)>, StoreError> {
-        let mut found = Vec::new();
+    /// The store, and those of its headers that are missing, damaged or under an earlier key. `None` if there is no header.
+    pub(crate) async fn open(&self) -> Result<Option<(BackupStore, Vec<&'static str>)>, StoreError> {
+        let (mut found, mut stale) = (Vec::new(), Vec::new());
         for path in HEADERS {
             let header = self.backend.find(path).await?;
-            found.extend(header.map(|header| Keys::of_header(&header, &self.secrets)));
+            let keys = header.map(|header| Keys::of_header(&header, &self.secrets));
+            if !matches!(keys, Some(Ok((_, 0)))) {
+                stale.push(path);
+            }
+            found.extend(keys);
         }
-        let is_current = found.iter().filter(|keys| matches!(keys, Ok((_, 0)))).count() == HEADERS.len();
         let telling = found.into_iter().min_by_key(|keys| match keys {
             Ok(_) => 0,
             Err(HeaderError::Damaged) => 2,
@@ -82,7 +84,7 @@ impl Place {
             backend: self.backend.clone(),
             keys: Arc::new(keys),
         };
-        Ok(Some((store, is_current)))
+        Ok(Some((store, stale)))
     }
 
     fn explain(&self, error: HeaderError) -> StoreError {
@@ -103,7 +105,7 @@ impl Place {
     /// `new_keys` are given, it is created.
     pub(crate) async fn open_for_writing(&self, new_keys: Option<&Keys>) -> Result<BackupStore, StoreError> {
         let empty = || StoreError::Empty(self.backend.url().into());
-        let (store, is_current) = match self.open().await? {
+        let (store, stale) = match self.open().await? {
             Some(opened) => opened,
             None => {
                 self.create(new_keys.ok_or_else(empty)?).await?;
@@ -111,9 +113,11 @@ impl Place {
                 self.open().await?.ok_or_else(empty)?
             }
         };
-        for path in HEADERS.into_iter().rev().filter(|_| !is_current) {
-            let header = store.keys.header(self.secrets.first(), rand::random())?;
-            self.backend.put(path, header.into()).await?;
+        for path in stale.into_iter().rev() {
+            let header = Bytes::from(store.keys.header(self.secrets.first(), rand::random())?);
+            if !self.backend.create(path, header.clone()).await? {
+                self.backend.put(path, header).await?;
+            }
         }
         Ok(store)
     }
@@ -135,7 +139,7 @@ impl Place {
             false => error,
         })?;
         let has_overwritten = backend.create(&probe, Bytes::from_static(b"second")).await;
-        backend.delete(&probe).await?;
+        backend.delete_if_mutable(&probe).await?;
         if has_overwritten? {
             return Err(StoreError::Unconditional(url));
         }
@@ -196,38 +200,14 @@ impl BackupStore {
         u128::from_be_bytes(self.keys.name(b"id"))
     }
 
-    /// Makes the cluster `own` the store's owner, if there is none, or one that it `may_replace`. Two clusters must not
-    /// write to one store: each would delete the objects that the other is uploading.
-    pub async fn claim(&self, own: &str, may_replace: impl Fn(&str) -> bool) -> Result<(), StoreError> {
-        let claim = self.seal(OWNER, &rows_of(&own))?;
-        let owner = match self.read_value::<String>(OWNER).await {
-            Err(StoreError::Missing(_)) => {
-                // The directory may have been unmounted since it was opened.
-                if self.backend.find(HEADERS[0]).await?.is_none() {
-                    return Err(StoreError::Empty(self.url().into()));
-                }
-                self.backend.create(OWNER, claim.clone()).await?;
-                self.read_value(OWNER).await?
-            }
-            // The owner has written the newest manifest too.
-            Err(StoreError::Damaged { .. }) => match self.find(Choice::Newest).await {
-                Ok(newest) if newest.cluster != own => newest.cluster,
-                Ok(_) | Err(StoreError::NoBackup { .. }) => return self.backend.put(OWNER, claim).await,
-                Err(error) => return Err(error),
-            },
-            owner => owner?,
-        };
-        match owner {
-            owner if owner == own => Ok(()),
-            owner if may_replace(&owner) => self.backend.put(OWNER, claim).await,
-            owner => Err(StoreError::OtherOwner {
-                store: self.url().into(),
-                owner,
-            }),
-        }
+    /// Writes a small object among those of a group, to find out whether the store takes uploads. The collector deletes it.
+    pub async fn probe(&self, group: u32) -> Result<(), StoreError> {
+        let path = path_of(group, rand::random());
+        let sealed = self.seal(&path, &rows_of(&()))?;
+        self.backend.create(&path, sealed).await.map(drop)
     }
 
-    /// The names of all backups, the oldest first.
+    /// The names of all backups, thinned ones too, the oldest first.
     pub async fn backups(&self) -> Result<Vec<BackupId>, StoreError> {
         let paths = self.backend.list(MANIFESTS).await?.into_keys();
         Ok(paths
@@ -247,27 +227,6 @@ impl BackupStore {
         let mut manifests: Vec<_> = reads.buffered(CONCURRENT_REQUESTS).collect().await;
         manifests.retain(|(_, manifest)| !matches!(manifest, Err(StoreError::Missing(_))));
         Ok(manifests)
-    }
-
-    /// The manifest of the chosen backup. If it is damaged, no older one is taken in its place.
-    pub async fn find(&self, choice: Choice) -> Result<Manifest, StoreError> {
-        for id in self.backups().await?.into_iter().rev() {
-            let until_ms = match choice {
-                Choice::Named(named) if named != id => continue,
-                Choice::Before(until_ms) => until_ms,
-                Choice::Newest | Choice::Named(_) => i64::MAX,
-            };
-            // A name is later than its backup if a clock was ahead, so it decides only when nothing else can.
-            match self.manifest(id).await {
-                Ok(manifest) if manifest.finished_ms > until_ms => {}
-                Err(error) if error.is_damage() && id.0 > until_ms => {}
-                found => return found,
-            }
-        }
-        Err(StoreError::NoBackup {
-            store: self.url().into(),
-            wanted: choice.to_string(),
-        })
     }
 
     /// Finishes a backup whose objects are all written.

@@ -2,12 +2,15 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
 use proptest::prelude::*;
 use quorate_config::{BackupConfig, StoreConfig, StoreUrl};
 use tempfile::TempDir;
 
+use crate::catalog::{Catalog, Marks};
+use crate::collector::Unused;
 use crate::keys::{Keys, Secret};
 use crate::store::{Place, rows_of};
 use crate::*;
@@ -15,9 +18,10 @@ use crate::*;
 const KEY: &str = "0123456789abcdef0123456789abcdef";
 const OTHER_KEY: &str = "fedcba9876543210fedcba9876543210";
 const DAY_MS: i64 = 86_400_000;
+const DAY: Duration = Duration::from_millis(GRACE_MS);
 const START_MS: i64 = 1_800_000_000_000;
 
-/// Makes one request fail.
+/// Makes one request fail, or all that change an object.
 #[derive(Default)]
 pub(crate) struct Faults {
     requests: AtomicU64,
@@ -25,9 +29,20 @@ pub(crate) struct Faults {
     failing: AtomicU64,
     /// Whether it takes effect all the same.
     arrives: AtomicBool,
+    is_immutable: AtomicBool,
 }
 
 impl Faults {
+    pub(crate) fn check_mutable(&self) -> object_store::Result<()> {
+        if !self.is_immutable.load(SeqCst) {
+            return Ok(());
+        }
+        Err(object_store::Error::Generic {
+            store: "test",
+            source: "403 Forbidden: <Code>RetentionPolicyNotMet</Code>".into(),
+        })
+    }
+
     pub(crate) async fn around<T>(
         &self,
         request: impl Future<Output = object_store::Result<T>>,
@@ -168,6 +183,35 @@ async fn problems(store: &BackupStore) -> Vec<String> {
     found
 }
 
+/// Thins and collects as a cluster does that keeps two hours. Returns how many backups and objects were removed.
+async fn maintain(store: &BackupStore, now_ms: i64, elapsed: Duration) -> (usize, u64) {
+    let keep = BackupConfig {
+        keep_hourly: 2,
+        ..BackupConfig::default()
+    };
+    let thinned = store.thin_out(&keep, now_ms, elapsed).await.unwrap();
+    (thinned.removed.len(), store.collect().await.unwrap().objects)
+}
+
+/// Makes three hourly backups, of which [`maintain`] thins the first. Only that one has section 1.
+async fn three_backups(store: &BackupStore) -> [BackupId; 3] {
+    let ids = [0, 1, 2].map(|hour| BackupId(START_MS + hour * 3_600_000));
+    for (id, sections) in ids.into_iter().zip([[1, 2], [2, 3], [4, 5]]) {
+        back_up(store, id.0, &sections, Recheck::NONE).await.unwrap();
+    }
+    ids
+}
+
+async fn states(store: &BackupStore) -> Vec<State> {
+    store
+        .list()
+        .await
+        .unwrap()
+        .iter()
+        .map(|backup| backup.state)
+        .collect()
+}
+
 fn flip(file: &Path, bit: usize) {
     let mut bytes = std::fs::read(file).unwrap();
     bytes[bit / 8] ^= 1 << (bit % 8);
@@ -258,9 +302,9 @@ async fn a_flipped_bit_in_any_object_is_found() {
     let bed = Bed::new();
     let store = bed.writable().await;
     back_up(&store, START_MS, &[1, 2], Recheck::NONE).await.unwrap();
-    store.collect(START_MS).await.unwrap();
+    maintain(&store, START_MS, DAY).await;
     assert_eq!(problems(&store).await, [""; 0]);
-    assert_eq!(bed.files("").len(), 8);
+    assert_eq!(bed.files("").len(), 9);
     for file in bed.files("") {
         let length = std::fs::metadata(&file).unwrap().len() as usize;
         for bit in (0..length).map(|byte| byte * 8 + byte % 8) {
@@ -321,15 +365,24 @@ async fn whichever_request_fails_every_finished_backup_is_whole() {
             keep_weekly: 0,
             ..BackupConfig::default()
         };
-        for (day, sections) in (0..).zip([[1, 2], [2, 3], [3, 4]]) {
-            let now_ms = store.backups().await?.last().map_or(START_MS, |id| id.0) + day * DAY_MS + 1;
+        for sections in [[1, 2], [2, 3]] {
+            let now_ms = store.backups().await?.last().map_or(START_MS, |id| id.0) + DAY_MS;
             back_up(&store, now_ms, &sections, Recheck::NONE).await?;
-            store.thin_out(&keep).await?;
-            store.collect(now_ms).await?;
+        }
+        // The first backup is thinned, then it is removed, and then its objects are.
+        store.thin_out(&keep, i64::MAX, DAY).await?;
+        for _ in 0..2 {
+            store.thin_out(&keep, i64::MAX, DAY).await?;
+            store.collect().await?;
         }
         Ok(())
     }
+    let mut was_change = false;
     for (failing, arrives) in (1..).flat_map(|failing| [(failing, false), (failing, true)]) {
+        // It makes no difference whether a read arrives.
+        if arrives && !was_change {
+            continue;
+        }
         let bed = Bed::new();
         let place = Place::connect(&bed.config, &bed.url).await.unwrap();
         let faults = &place.backend.faults;
@@ -347,12 +400,16 @@ async fn whichever_request_fails_every_finished_backup_is_whole() {
             error.contains("no space left") && !error.contains("hunter2"),
             "{error}"
         );
+        was_change = error.contains("can't write") || error.contains("can't delete");
         if let Ok(store) = bed.open().await {
             let inventory = store.inventory(&store.backups().await.unwrap()).await.unwrap();
             assert_eq!(inventory.problems, [], "request {failing}");
         }
-        work(&place).await.unwrap();
-        assert_eq!(problems(&bed.open().await.unwrap()).await, [""; 0]);
+        // After a failed read, the store is as it was after the change before.
+        if was_change {
+            work(&place).await.unwrap();
+            assert_eq!(problems(&bed.open().await.unwrap()).await, [""; 0]);
+        }
     }
 }
 
@@ -361,35 +418,183 @@ async fn whichever_request_fails_every_finished_backup_is_whole() {
 async fn the_collector_deletes_only_what_no_backup_has_named_for_a_day() {
     let bed = Bed::new();
     let store = bed.writable().await;
-    for (hour, sections) in (0..).zip([[1, 2], [2, 3], [4, 5]]) {
-        back_up(&store, START_MS + hour * 3_600_000, &sections, Recheck::NONE)
-            .await
-            .unwrap();
-    }
-    let keep = BackupConfig {
-        keep_hourly: 2,
-        ..BackupConfig::default()
-    };
-    assert_eq!(store.thin_out(&keep).await.unwrap(), [BackupId(START_MS)]);
+    let [.., newest] = three_backups(&store).await;
     let foreign = bed.dir.path().join("store/objects/1/notes.txt");
     std::fs::write(&foreign, "not ours").unwrap();
-    for (after_ms, deleted) in [(0, 0), (DAY_MS - 1, 0), (DAY_MS, 2), (2 * DAY_MS, 0)] {
-        assert_eq!(store.collect(START_MS + after_ms).await.unwrap().objects, deleted);
+    let (zero, moment) = (Duration::ZERO, Duration::from_millis(1));
+    let steps = [
+        (zero, (0, 0)),
+        (DAY, (1, 0)),
+        (DAY - moment, (0, 0)),
+        (moment, (0, 2)),
+        (DAY, (0, 0)),
+    ];
+    for (elapsed, removed) in steps {
+        assert_eq!(maintain(&store, newest.0, elapsed).await, removed);
+        // Only elapsed time counts.
+        assert_eq!(maintain(&store, newest.0 + 9_000 * DAY_MS, zero).await, (0, 0));
     }
     assert!(foreign.exists() && problems(&store).await.is_empty());
+    assert_eq!([bed.files("catalog").len(), bed.files("unused").len()], [1, 1]);
 
     flip(&bed.files("backups")[0], 400);
     let before = bed.files("").len();
-    for days in 3..6 {
-        assert!(
-            store
-                .collect(START_MS + days * DAY_MS)
-                .await
-                .unwrap_err()
-                .is_damage()
-        );
+    for _ in 0..3 {
+        store
+            .thin_out(&BackupConfig::default(), newest.0, DAY)
+            .await
+            .unwrap();
+        assert!(store.collect().await.unwrap_err().is_damage());
     }
     assert_eq!(bed.files("").len(), before);
+}
+
+/// Checks BAK-6.
+#[tokio::test]
+async fn a_thinned_backup_can_be_read_and_brought_back_for_a_day() {
+    let bed = Bed::new();
+    let store = bed.writable().await;
+    let [first, _, newest] = three_backups(&store).await;
+    maintain(&store, newest.0, DAY).await;
+    maintain(&store, newest.0, DAY - Duration::from_millis(1)).await;
+    assert_eq!(
+        states(&store).await,
+        [State::Thinned { left_ms: 1 }, State::Kept, State::Kept]
+    );
+    assert_eq!(restored(&store, Choice::Named(first)).await, [1, 2].map(rows));
+    assert!(store.find(Choice::Before(first.0 + 100)).await.is_err());
+
+    store.set_hold(&[first], Hold::Held).await.unwrap();
+    for _ in 0..3 {
+        assert_eq!(maintain(&store, newest.0, DAY).await, (0, 0));
+    }
+    assert_eq!(
+        restored(&store, Choice::Before(first.0 + 100)).await,
+        [1, 2].map(rows)
+    );
+    // A release gives it a whole day again.
+    assert_eq!(
+        store.set_hold(&[first], Hold::Released).await,
+        Ok(vec![State::Held])
+    );
+    assert_eq!(maintain(&store, newest.0, DAY).await.0, 0);
+    assert_eq!(maintain(&store, newest.0, DAY).await.0, 1);
+    let late = store.set_hold(&[first], Hold::Held).await;
+    assert!(matches!(late, Err(StoreError::NoBackup { .. })));
+}
+
+/// Checks BAK-5.
+#[tokio::test]
+async fn manifests_show_where_a_history_ends() {
+    let bed = Bed::new();
+    let store = bed.writable().await;
+    let index = back_up(&store, START_MS, &[1], Recheck::NONE)
+        .await
+        .unwrap()
+        .index;
+    // A release in advance has no effect.
+    store
+        .set_hold(&[BackupId(START_MS)], Hold::Released)
+        .await
+        .unwrap();
+    // A recovery, and then disks that were set back.
+    for (at, log_index) in (1..).zip([4, 9, 5, 20]) {
+        let mut next = manifest(START_MS + at, index);
+        (next.cluster, next.groups[0].log_index) = ("c/1.2".into(), log_index);
+        store.commit(&next).await.unwrap();
+    }
+    for _ in 0..3 {
+        maintain(&store, START_MS, DAY).await;
+    }
+    assert_eq!(
+        store.backups().await.unwrap(),
+        [0, 2, 4].map(|at| BackupId(START_MS + at))
+    );
+    assert_eq!(
+        states(&store).await,
+        [State::EndOfHistory, State::EndOfHistory, State::Kept]
+    );
+}
+
+#[tokio::test]
+async fn a_deletion_spares_held_backups_and_the_newest() {
+    let bed = Bed::new();
+    let store = bed.writable().await;
+    let [first, second, newest] = three_backups(&store).await;
+    store.set_hold(&[second], Hold::Held).await.unwrap();
+    assert!(matches!(
+        store.delete(&[first, second]).await,
+        Err(StoreError::Held(_))
+    ));
+    assert!(matches!(
+        store.delete(&[first, newest]).await,
+        Err(StoreError::Newest(_))
+    ));
+    assert_eq!(states(&store).await, [State::Kept, State::Held, State::Kept]);
+    assert_eq!(store.delete(&[first]).await, Ok(Vec::new()));
+    assert_eq!(store.backups().await.unwrap(), [second, newest]);
+}
+
+#[tokio::test]
+async fn concurrent_changes_of_the_catalog_are_all_kept() {
+    let bed = Bed::new();
+    let store = bed.writable().await;
+    let [first, second, newest] = three_backups(&store).await;
+    let longest = "é".repeat(200);
+    let (held, labelled, _) = tokio::join!(
+        store.set_hold(std::slice::from_ref(&first), Hold::Held),
+        store.set_label(second, &longest),
+        maintain(&store, newest.0, DAY),
+    );
+    assert!(held.is_ok() && labelled.is_ok());
+    let listed = store.list().await.unwrap();
+    assert_eq!((listed[0].state, &listed[1].label), (State::Held, &longest));
+    assert_eq!(store.catalog().await.unwrap().elapsed_ms, GRACE_MS);
+    for label in [longest + "é", "two\nlines".into()] {
+        assert!(store.set_label(second, &label).await.is_err());
+    }
+}
+
+#[tokio::test]
+async fn a_damaged_catalog_holds_all_backups() {
+    let bed = Bed::new();
+    let store = bed.writable().await;
+    let [.., newest] = three_backups(&store).await;
+    maintain(&store, newest.0, DAY).await;
+    flip(&bed.files("catalog")[0], 400);
+    for _ in 0..3 {
+        assert_eq!(maintain(&store, newest.0, DAY).await, (0, 0));
+    }
+    assert_eq!(states(&store).await, [State::Held; 3]);
+    assert_eq!(problems(&store).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn an_immutable_store_works_and_is_cleaned_up_when_it_allows_that() {
+    let bed = Bed::new();
+    let place = Place::connect(&bed.config, &bed.url).await.unwrap();
+    let is_immutable = &place.backend.faults.is_immutable;
+    is_immutable.store(true, SeqCst);
+    let store = place.open_for_writing(Some(&Keys::new([7; 32]))).await.unwrap();
+    let [_, second, newest] = three_backups(&store).await;
+    for _ in 0..3 {
+        assert_eq!(maintain(&store, newest.0, DAY).await, (0, 0));
+    }
+    assert_eq!(store.delete(&[second]).await, Ok(vec![second]));
+    assert_eq!(
+        states(&store).await,
+        [State::Deleted, State::Deleted, State::Kept]
+    );
+    store.claim("c/2", |_| true).await.unwrap();
+    store.claim("c/2", |_| false).await.unwrap();
+    assert!(store.claim("c/1", |_| false).await.is_err());
+
+    is_immutable.store(false, SeqCst);
+    store.claim("c/1", |_| true).await.unwrap();
+    assert!(store.claim("c/2", |_| false).await.is_err());
+    assert_eq!(maintain(&store, newest.0, DAY).await, (2, 0));
+    assert_eq!(maintain(&store, newest.0, DAY).await, (0, 5));
+    assert_eq!(problems(&store).await, [""; 0]);
 }
 
 #[tokio::test]
@@ -425,6 +630,7 @@ async fn a_copy_sends_only_what_is_missing_and_refuses_another_store() {
         .into_keys()
         .collect();
     target.set_keys(&[OTHER_KEY]);
+    store.set_hold(&backups, Hold::Held).await.unwrap();
     for expected in [written.bytes, 0] {
         let copied = store.copy_to(
             (&target.config, &target.url),
@@ -434,6 +640,7 @@ async fn a_copy_sends_only_what_is_missing_and_refuses_another_store() {
         );
         assert_eq!(copied.await.unwrap().copied_bytes, expected);
     }
+    assert_eq!(states(&target.open().await.unwrap()).await, [State::Held]);
     flip(&target.files("objects")[0], 400);
     for foreign in ["backups/Icon\r", "objects/Icon\r"] {
         std::fs::write(target.dir.path().join("store").join(foreign), "").unwrap();
@@ -477,6 +684,22 @@ fn the_golden_files_are_read() {
             objects: vec![object],
         }],
     };
+    let marks = Marks {
+        hold: Hold::Released,
+        label: "label".into(),
+        ends_history: true,
+        thinned_at_ms: Some(2),
+        is_deleted: false,
+    };
+    let catalog = Catalog {
+        elapsed_ms: 3,
+        marks: [(BackupId(START_MS), marks)].into(),
+        successor: Some(("c/1".into(), "c/2".into())),
+    };
+    let unused = Unused {
+        marked_ms: 3,
+        objects: [(1, object.name)].into(),
+    };
     let golden = |name: &str, new: Vec<u8>| {
         let file = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("tests/golden")
@@ -492,6 +715,8 @@ fn the_golden_files_are_read() {
     );
     let (opened, _) = Keys::of_header(&header, &[Secret::new(KEY)]).unwrap();
     for (name, path, rows) in [
+        ("catalog_v1.bin", format!("catalog/{:020}", 1), rows_of(&catalog)),
+        ("unused_v1.bin", format!("unused/{:020}", 1), rows_of(&unused)),
         ("rows_v1.bin", object.path(), rows(1)),
         ("index_v1.bin", "objects/1/index".to_owned(), rows_of(&index)),
         (

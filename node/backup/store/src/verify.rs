@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::collector::GARBAGE;
+use crate::catalog::{CATALOG, Catalog};
+use crate::collector::{UNUSED, Unused};
 use crate::error::StoreError;
 use crate::keys::{HeaderError, Keys};
 use crate::manifest::{BackupId, OBJECTS, ObjectRef};
-use crate::store::{BackupStore, HEADERS, OWNER, damaged_header};
+use crate::owner::OWNER;
+use crate::store::{BackupStore, HEADERS, damaged_header};
 
 /// An object that is missing or damaged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,12 +103,15 @@ impl BackupStore {
                     });
             inventory.sound(header, &BTreeSet::new())?;
         }
-        for path in [OWNER, GARBAGE] {
-            // A copy has neither.
-            if let Some(object) = self.backend.find(path).await? {
-                inventory.sound(self.decode(path, object).await, &BTreeSet::new())?;
-            }
+        // A copy has no owner.
+        if let Some(object) = self.backend.find(OWNER).await? {
+            inventory.sound(self.decode(OWNER, object).await, &BTreeSet::new())?;
         }
+        inventory.sound(
+            self.read_version::<Catalog>(CATALOG).await?.value,
+            &BTreeSet::new(),
+        )?;
+        inventory.sound(self.read_version::<Unused>(UNUSED).await?.value, &BTreeSet::new())?;
         Ok(inventory.problems)
     }
 }

@@ -213,7 +213,11 @@ impl Target {
         };
         // S3 reports the same conflict while another write of the object is under way, and that one may fail.
         if !is_created {
-            backend.put(&path, sealed).await?;
+            match backend.put(&path, sealed).await {
+                // Only an object that exists can be immutable.
+                Err(StoreError::Immutable { .. }) => {}
+                written => written?,
+            }
         }
         match self.recorded.contains_key(&name) {
             true => Ok((object, Source::Repaired)),

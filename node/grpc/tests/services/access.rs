@@ -89,6 +89,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Membership/StartScrub", Scope("admin@*")),
     ("/quorate.v1.Backups/StartBackup", Scope("admin@*")),
     ("/quorate.v1.Backups/GetBackupStatus", Scope("read@*")),
+    ("/quorate.v1.Backups/DisableBackups", Scope("admin@*")),
     ("/quorate.v1.Backups/ResumeCluster", Scope("admin@*")),
     ("/quorate.v1.Recovery/Survey", Scope("admin@*")),
     ("/quorate.v1.Recovery/PlanRecovery", Scope("admin@*")),

@@ -159,6 +159,7 @@ const BACKUPS: Schema = Named(
         ("intervalMs", Integer),
         ("newestStartedMs", AnyOf(&[Integer, Null])),
         ("error", AnyOf(&[Text, Null])),
+        ("stopped", AnyOf(&[Text, Null])),
         ("warnings", TEXTS),
         ("quietSince", AnyOf(&[Text, Null])),
     ]),
@@ -302,7 +303,8 @@ pub(super) fn status() -> Section {
                 "The route works without a majority. For a node that does not respond, `silent` gives the reason. A \
                  node that is starting returns only `node`, `version` and `waitsFor`. `isChanging` is true while a \
                  replica moves, or a node is in maintenance or not active. In `backups`, `error` says why the last \
-                 attempt has failed, and `quietSince` names the backup of a restored cluster that is not resumed yet. \
+                 attempt has failed, `stopped` says why this node does not continue the cluster's backups, \
+                 and `quietSince` names the backup of a restored cluster that is not resumed yet. \
                  `health` has the verdict of `quorate cluster status --check`, and each link that is down or slow. \
                  `reachable` and `leaderNode` are this node's own view, while `up` and `workingLeaderNode` also count \
                  what other nodes report.",

@@ -1,0 +1,166 @@
+//! What changes about backups after they were made: holds, labels, and since when they are thinned.
+//!
+//! Manifests never change, so that immutable buckets and earlier releases can use them. The catalog's fields are stored by
+//! position.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt as _, stream};
+use serde::{Deserialize, Serialize};
+
+use crate::error::StoreError;
+use crate::manifest::{BackupId, Manifest, Reason};
+use crate::retention::{Candidate, Hold};
+use crate::store::{BackupStore, CONCURRENT_REQUESTS};
+use crate::versions::MAX_ATTEMPTS;
+
+pub(crate) const CATALOG: &str = "catalog";
+/// The label of the backups whose holds are unknown.
+const DAMAGE_LABEL: &str = "held because the store's catalog was damaged";
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Catalog {
+    /// The time that the store's owners have counted on their monotonic clocks. It never runs faster than real time.
+    pub(crate) elapsed_ms: u64,
+    pub(crate) marks: BTreeMap<BackupId, Marks>,
+    /// If the object `owner` couldn't be replaced: the cluster that it names, and the real owner.
+    pub(crate) successor: Option<(String, String)>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Marks {
+    pub(crate) hold: Hold,
+    pub(crate) label: String,
+    /// It is stored, because the backups that show it may be removed.
+    pub(crate) ends_history: bool,
+    /// The catalog's `elapsed_ms` when it was thinned.
+    pub(crate) thinned_at_ms: Option<u64>,
+    /// It is set before the manifest is deleted, so a concurrent hold either prevents the deletion or fails.
+    pub(crate) is_deleted: bool,
+}
+
+/// The catalog, and all manifests that exist.
+#[derive(Default)]
+pub(crate) struct Contents {
+    pub(crate) catalog: Catalog,
+    pub(crate) manifests: BTreeMap<BackupId, Result<Manifest, StoreError>>,
+}
+
+impl Contents {
+    pub(crate) fn marks(&self, id: BackupId) -> Marks {
+        self.catalog.marks.get(&id).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn marks_mut(&mut self, id: BackupId) -> &mut Marks {
+        self.catalog.marks.entry(id).or_default()
+    }
+
+    /// The elapsed time for which a backup has been thinned.
+    pub(crate) fn thinned_for_ms(&self, id: BackupId) -> Option<u64> {
+        Some(
+            self.catalog
+                .elapsed_ms
+                .saturating_sub(self.marks(id).thinned_at_ms?),
+        )
+    }
+
+    /// The backups that thinning judges, the oldest first. A damaged one replaces no other, and may yet be repaired.
+    pub(crate) fn readable(&self) -> impl Iterator<Item = &Manifest> {
+        let manifests = self.manifests.values().flatten();
+        manifests.filter(|manifest| !self.marks(manifest.id).is_deleted)
+    }
+
+    pub(crate) fn candidates(&self) -> (Vec<BackupId>, Vec<Candidate>) {
+        let mut history = 0;
+        let candidate = |manifest: &Manifest| {
+            let marks = self.marks(manifest.id);
+            let candidate = Candidate {
+                // Names ascend even after a clock was ahead.
+                time_ms: manifest.id.0.min(manifest.finished_ms),
+                history,
+                is_scheduled: manifest.reason == Reason::Schedule,
+                hold: marks.hold,
+                thinned_for_ms: self.thinned_for_ms(manifest.id).unwrap_or_default(),
+            };
+            history += u64::from(marks.ends_history);
+            (manifest.id, candidate)
+        };
+        self.readable().map(candidate).unzip()
+    }
+
+    /// Marks the last backup of each former history, and forgets what says nothing.
+    fn normalize(&mut self) {
+        let pairs = self.readable().zip(self.readable().skip(1));
+        let ends = pairs.filter(|(one, next)| !next.continues(one));
+        for id in ends.map(|(one, _)| one.id).collect::<Vec<_>>() {
+            self.marks_mut(id).ends_history = true;
+        }
+        // A hold outlasts a manifest that is missing, which may come back from a copy.
+        self.catalog.marks.retain(|id, marks| {
+            *marks != Marks::default() && (self.manifests.contains_key(id) || marks.hold == Hold::Held)
+        });
+    }
+}
+
+impl BackupStore {
+    /// The catalog alone. A damaged one counts as empty.
+    pub(crate) async fn catalog(&self) -> Result<Catalog, StoreError> {
+        Ok(self.read_version(CATALOG).await?.value.unwrap_or_default())
+    }
+
+    pub(crate) async fn contents(&self) -> Result<Contents, StoreError> {
+        let mut contents = Contents::default();
+        self.refresh(&mut contents).await?;
+        Ok(contents)
+    }
+
+    /// Reads the catalog, and the manifests that `contents` lacks. Returns the catalog's version, and the catalog as it is
+    /// stored unless it is damaged.
+    async fn refresh(&self, contents: &mut Contents) -> Result<(u64, Option<Catalog>), StoreError> {
+        // The catalog comes first, so every backup that it knows is listed unless it is gone.
+        let version = self.read_version::<Catalog>(CATALOG).await?;
+        let mut ids = self.backups().await?;
+        let manifests = &mut contents.manifests;
+        manifests.retain(|id, _| ids.binary_search(id).is_ok());
+        ids.retain(|id| !manifests.contains_key(id));
+        let reads = stream::iter(ids).map(|id| async move { (id, self.manifest(id).await) });
+        manifests.extend(reads.buffered(CONCURRENT_REQUESTS).collect::<Vec<_>>().await);
+        manifests.retain(|_, manifest| !matches!(manifest, Err(StoreError::Missing(_))));
+        let stored = version.value.ok();
+        // Any backup may have been held.
+        let held = Marks {
+            hold: Hold::Held,
+            label: DAMAGE_LABEL.into(),
+            ..Marks::default()
+        };
+        contents.catalog = stored.clone().unwrap_or_else(|| Catalog {
+            marks: manifests.keys().map(|id| (*id, held.clone())).collect(),
+            ..Catalog::default()
+        });
+        contents.normalize();
+        Ok((version.number, stored))
+    }
+
+    /// Changes the catalog, and returns the contents afterwards. `change` is applied to the newest version until it changes
+    /// nothing, so it must be idempotent.
+    pub(crate) async fn change_catalog(
+        &self,
+        mut change: impl FnMut(&mut Contents) -> Result<(), StoreError>,
+    ) -> Result<Contents, StoreError> {
+        let mut contents = Contents::default();
+        for _ in 0..MAX_ATTEMPTS {
+            let (version, stored) = self.refresh(&mut contents).await?;
+            let mut errors = contents.manifests.values().filter_map(|read| read.as_ref().err());
+            if let Some(error) = errors.find(|error| !error.is_damage()) {
+                return Err(error.clone());
+            }
+            change(&mut contents)?;
+            contents.normalize();
+            if stored.as_ref() == Some(&contents.catalog) {
+                return Ok(contents);
+            }
+            self.write_version(CATALOG, version, &contents.catalog).await?;
+        }
+        Err(StoreError::Contended(self.backend.place(CATALOG)))
+    }
+}

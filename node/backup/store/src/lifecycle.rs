@@ -1,0 +1,293 @@
+//! The states of a backup, and what changes them: thinning, holds and deletions.
+
+use std::time::Duration;
+
+use quorate_config::BackupConfig;
+
+use crate::catalog::{CATALOG, Contents};
+use crate::error::StoreError;
+use crate::manifest::{BackupId, Choice, Manifest};
+use crate::retention::{GRACE_MS, Hold, Verdict, thin};
+use crate::store::BackupStore;
+
+const MAX_LABEL_CHARS: usize = 200;
+
+/// The state of a backup whose manifest exists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum State {
+    /// It stays until it is thinned.
+    Kept,
+    /// An administrator holds it.
+    Held,
+    /// It is held because it is the last backup of a former history.
+    EndOfHistory,
+    /// It can be read by its name, and a hold brings it back.
+    Thinned {
+        /// The elapsed time after which it is removed, as of the last thinning.
+        left_ms: u64,
+    },
+    /// It is removed as soon as the store allows it.
+    Deleted,
+}
+
+impl State {
+    /// Whether neither thinning nor a deletion may remove the backup.
+    pub fn is_held(self) -> bool {
+        matches!(self, State::Held | State::EndOfHistory)
+    }
+
+    /// Whether the backup is neither thinned nor deleted.
+    pub fn is_kept(self) -> bool {
+        self == State::Kept || self.is_held()
+    }
+}
+
+/// A backup in a listing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Listed {
+    /// Its name.
+    pub id: BackupId,
+    /// Its manifest, or why that can't be read.
+    pub manifest: Result<Manifest, StoreError>,
+    /// Whether it stays.
+    pub state: State,
+    /// Empty if it has none.
+    pub label: String,
+}
+
+/// What a thinning has done.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Thinned {
+    /// The backups that it has removed for good.
+    pub removed: Vec<BackupId>,
+    /// The last backups of former histories that haven't been released.
+    pub ends_of_histories: Vec<BackupId>,
+}
+
+impl Contents {
+    fn state(&self, id: BackupId) -> State {
+        let marks = self.marks(id);
+        match (marks.hold, self.thinned_for_ms(id)) {
+            _ if marks.is_deleted => State::Deleted,
+            (Hold::Held, _) => State::Held,
+            (Hold::Unset, _) if marks.ends_history => State::EndOfHistory,
+            (_, Some(for_ms)) => State::Thinned {
+                left_ms: GRACE_MS.saturating_sub(for_ms),
+            },
+            (_, None) => State::Kept,
+        }
+    }
+
+    fn in_state(&self, state: State) -> Vec<BackupId> {
+        let ids = self.manifests.keys().copied();
+        ids.filter(|id| self.state(*id) == state).collect()
+    }
+
+    fn listed(&self, id: BackupId) -> Option<Listed> {
+        Some(Listed {
+            id,
+            manifest: self.manifests.get(&id)?.clone(),
+            state: self.state(id),
+            label: self.marks(id).label,
+        })
+    }
+
+    fn verdicts(&self, config: &BackupConfig, now_ms: i64) -> Vec<(BackupId, Verdict)> {
+        let (ids, candidates) = self.candidates();
+        ids.into_iter().zip(thin(&candidates, config, now_ms)).collect()
+    }
+}
+
+impl BackupStore {
+    /// All backups whose manifests exist, the oldest first.
+    pub async fn list(&self) -> Result<Vec<Listed>, StoreError> {
+        let contents = self.contents().await?;
+        let ids = contents.manifests.keys();
+        Ok(ids.filter_map(|id| contents.listed(*id)).collect())
+    }
+
+    /// The last backups of former histories that haven't been released.
+    pub async fn ends_of_histories(&self) -> Result<Vec<BackupId>, StoreError> {
+        Ok(self.contents().await?.in_state(State::EndOfHistory))
+    }
+
+    /// The manifest of the chosen backup. If it is damaged, no older one is taken in its place. A thinned backup is found only
+    /// by its name, because it may be removed soon.
+    pub async fn find(&self, choice: Choice) -> Result<Manifest, StoreError> {
+        let mut ids = self.backups().await?;
+        if let Choice::Before(_) = choice {
+            let contents = Contents {
+                catalog: self.catalog().await?,
+                ..Contents::default()
+            };
+            ids.retain(|id| contents.state(*id).is_kept());
+        }
+        for id in ids.into_iter().rev() {
+            let until_ms = match choice {
+                Choice::Named(named) if named != id => continue,
+                Choice::Before(until_ms) => until_ms,
+                Choice::Newest | Choice::Named(_) => i64::MAX,
+            };
+            // A name is later than its backup if a clock was ahead, so it decides only when nothing else can.
+            match self.manifest(id).await {
+                Ok(manifest) if manifest.finished_ms > until_ms => {}
+                Err(error) if error.is_damage() && id.0 > until_ms => {}
+                found => return found,
+            }
+        }
+        Err(self.lacks(choice))
+    }
+
+    fn lacks(&self, choice: Choice) -> StoreError {
+        StoreError::NoBackup {
+            store: self.url().into(),
+            wanted: choice.to_string(),
+        }
+    }
+
+    /// The backup, unless it is gone or about to go.
+    fn existing(&self, contents: &Contents, id: BackupId) -> Result<Listed, StoreError> {
+        let found = contents
+            .listed(id)
+            .filter(|backup| backup.state != State::Deleted);
+        found.ok_or_else(|| self.lacks(Choice::Named(id)))
+    }
+
+    /// Holds or releases all of these backups, or none. A hold brings a thinned backup back. Returns their former states.
+    pub async fn set_hold(&self, ids: &[BackupId], hold: Hold) -> Result<Vec<State>, StoreError> {
+        let mut former = None;
+        self.change_catalog(|contents| {
+            let states = ids.iter().map(|id| Ok(self.existing(contents, *id)?.state));
+            former.get_or_insert(states.collect::<Result<Vec<State>, StoreError>>()?);
+            for &id in ids {
+                // Otherwise a release in advance would keep the newest backup from being held when its history ends.
+                if hold == Hold::Held || contents.state(id).is_held() {
+                    let marks = contents.marks_mut(id);
+                    marks.thinned_at_ms = None;
+                    marks.hold = match hold {
+                        Hold::Released if !marks.ends_history => Hold::Unset,
+                        hold => hold,
+                    };
+                }
+            }
+            Ok(())
+        })
+        .await?;
+        Ok(former.unwrap_or_default())
+    }
+
+    /// Replaces the label of a backup. An empty one removes it.
+    pub async fn set_label(&self, id: BackupId, label: &str) -> Result<(), StoreError> {
+        if label.chars().count() > MAX_LABEL_CHARS || label.contains(char::is_control) {
+            let what = format!("a label must be one line of at most {MAX_LABEL_CHARS} characters");
+            return Err(StoreError::Config(what));
+        }
+        let change = |contents: &mut Contents| {
+            self.existing(contents, id)?;
+            contents.marks_mut(id).label = label.into();
+            Ok(())
+        };
+        self.change_catalog(change).await.map(drop)
+    }
+
+    fn deletable(&self, contents: &Contents, id: BackupId) -> Result<Listed, StoreError> {
+        let backup = contents.listed(id).ok_or_else(|| self.lacks(Choice::Named(id)))?;
+        if backup.state.is_held() {
+            return Err(StoreError::Held(id.to_string()));
+        }
+        // The cluster reports it as its newest backup, and the name of the next one must be higher.
+        if contents.readable().last().is_some_and(|newest| newest.id == id) {
+            return Err(StoreError::Newest(id.to_string()));
+        }
+        Ok(backup)
+    }
+
+    /// What [`delete`](Self::delete) would delete, or its refusal.
+    pub async fn plan_deletion(&self, ids: &[BackupId]) -> Result<Vec<Listed>, StoreError> {
+        let contents = self.contents().await?;
+        ids.iter().map(|id| self.deletable(&contents, *id)).collect()
+    }
+
+    /// Deletes all of these backups for good, or none. Returns those that an immutable store keeps for now. The
+    /// [collector](Self::collect) deletes their objects later.
+    pub async fn delete(&self, ids: &[BackupId]) -> Result<Vec<BackupId>, StoreError> {
+        let mut is_repeated = false;
+        self.change_catalog(|contents| {
+            for &id in ids {
+                // The owner may have removed what the first attempt has marked.
+                if !is_repeated || contents.manifests.contains_key(&id) {
+                    self.deletable(contents, id)?;
+                    contents.marks_mut(id).is_deleted = true;
+                }
+            }
+            is_repeated = true;
+            Ok(())
+        })
+        .await?;
+        let removed = self.remove_manifests(ids).await?;
+        Ok(ids.iter().copied().filter(|id| !removed.contains(id)).collect())
+    }
+
+    /// Returns those that the store has let go.
+    async fn remove_manifests(&self, ids: &[BackupId]) -> Result<Vec<BackupId>, StoreError> {
+        let mut removed = Vec::new();
+        for id in ids {
+            if self.backend.delete_if_mutable(&id.path()).await? {
+                removed.push(*id);
+            }
+        }
+        Ok(removed)
+    }
+
+    /// What [`thin_out`](Self::thin_out) would decide now. It writes nothing. Backups that can't be read have no verdict.
+    pub async fn preview(
+        &self,
+        config: &BackupConfig,
+        now_ms: i64,
+    ) -> Result<Vec<(Listed, Option<Verdict>)>, StoreError> {
+        let contents = self.contents().await?;
+        let verdicts = contents.verdicts(config, now_ms);
+        let verdict_on = |id| {
+            verdicts
+                .iter()
+                .find(|(judged, _)| *judged == id)
+                .map(|(_, verdict)| *verdict)
+        };
+        let ids = contents.manifests.keys();
+        Ok(ids
+            .filter_map(|id| Some((contents.listed(*id)?, verdict_on(*id))))
+            .collect())
+    }
+
+    /// Thins the backups that aren't kept, and removes those whose grace period is over. Only the owner may call it.
+    /// `elapsed` is time on a monotonic clock that no earlier call has counted.
+    pub async fn thin_out(
+        &self,
+        config: &BackupConfig,
+        now_ms: i64,
+        elapsed: Duration,
+    ) -> Result<Thinned, StoreError> {
+        let (added_ms, mut total_ms) = (u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX), None);
+        let change = |contents: &mut Contents| {
+            let counted_ms = contents.catalog.elapsed_ms;
+            let elapsed_ms = counted_ms.max(*total_ms.get_or_insert(counted_ms.saturating_add(added_ms)));
+            contents.catalog.elapsed_ms = elapsed_ms;
+            for (id, verdict) in contents.verdicts(config, now_ms) {
+                let marks = contents.marks_mut(id);
+                match verdict {
+                    Verdict::Keep(_) => marks.thinned_at_ms = None,
+                    Verdict::Thin => marks.thinned_at_ms = marks.thinned_at_ms.or(Some(elapsed_ms)),
+                    Verdict::Remove => marks.is_deleted = true,
+                }
+            }
+            Ok(())
+        };
+        let contents = self.change_catalog(change).await?;
+        let removed = self.remove_manifests(&contents.in_state(State::Deleted)).await?;
+        self.prune_versions(CATALOG).await?;
+        Ok(Thinned {
+            removed,
+            ends_of_histories: contents.in_state(State::EndOfHistory),
+        })
+    }
+}

@@ -1,0 +1,59 @@
+//! Which cluster writes to a store.
+
+use crate::error::StoreError;
+use crate::manifest::Choice;
+use crate::store::{BackupStore, HEADERS, rows_of};
+
+pub(crate) const OWNER: &str = "owner";
+
+impl BackupStore {
+    /// Makes the cluster `own` the store's owner, if there is none, or one that it `may_replace`. Two clusters must not
+    /// write to one store: each would delete the objects that the other is uploading.
+    pub async fn claim(&self, own: &str, may_replace: impl Fn(&str) -> bool) -> Result<(), StoreError> {
+        let claim = self.seal(OWNER, &rows_of(&own))?;
+        let named = match self.read_value::<String>(OWNER).await {
+            Err(StoreError::Missing(_)) => {
+                // The directory may have been unmounted since it was opened.
+                if self.backend.find(HEADERS[0]).await?.is_none() {
+                    return Err(StoreError::Empty(self.url().into()));
+                }
+                self.backend.create(OWNER, claim.clone()).await?;
+                self.read_value(OWNER).await?
+            }
+            // The owner has written the newest manifest too.
+            Err(StoreError::Damaged { .. }) => match self.find(Choice::Newest).await {
+                Ok(newest) if newest.cluster != own => newest.cluster,
+                Ok(_) | Err(StoreError::NoBackup { .. }) => return self.backend.put(OWNER, claim).await,
+                Err(error) => return Err(error),
+            },
+            named => named?,
+        };
+        let successor = self.catalog().await?.successor;
+        let owner = match &successor {
+            Some((replaced, owner)) if *replaced == named => owner,
+            _ => &named,
+        };
+        if owner == own {
+            return Ok(());
+        }
+        if !may_replace(owner) {
+            return Err(StoreError::OtherOwner {
+                store: self.url().into(),
+                owner: owner.clone(),
+            });
+        }
+        // Earlier releases read only the object, so the catalog is the second choice.
+        let next = match self.backend.put(OWNER, claim).await {
+            Err(StoreError::Immutable { .. }) => Some((named, own.to_owned())),
+            replaced => replaced.map(|()| None)?,
+        };
+        if next != successor {
+            self.change_catalog(|contents| {
+                contents.catalog.successor.clone_from(&next);
+                Ok(())
+            })
+            .await?;
+        }
+        Ok(())
+    }
+}

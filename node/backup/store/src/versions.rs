@@ -1,0 +1,81 @@
+//! A value that changes, in a store whose objects may be immutable.
+//!
+//! Each version is a new object in the value's folder, and the highest number counts. A conditional write gives each number
+//! to one writer.
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::error::StoreError;
+use crate::store::{BackupStore, rows_of};
+
+/// How often a reader or a writer begins again because another writer was faster.
+pub(crate) const MAX_ATTEMPTS: usize = 20;
+
+/// The newest version of a value.
+pub(crate) struct Version<T> {
+    /// 0 if the value was never written.
+    pub(crate) number: u64,
+    /// The default if it was never written, and an error only if it is damaged.
+    pub(crate) value: Result<T, StoreError>,
+}
+
+fn path_of(folder: &str, number: u64) -> String {
+    format!("{folder}/{number:020}")
+}
+
+impl BackupStore {
+    /// The numbers of all versions, in ascending order.
+    async fn versions(&self, folder: &str) -> Result<Vec<u64>, StoreError> {
+        let number_of = |path: String| {
+            let number = path.split_once('/')?.1.parse().ok()?;
+            (path_of(folder, number) == path).then_some(number)
+        };
+        let paths = self.backend.list(folder).await?.into_keys();
+        Ok(paths.filter_map(number_of).collect())
+    }
+
+    pub(crate) async fn read_version<T>(&self, folder: &str) -> Result<Version<T>, StoreError>
+    where
+        T: DeserializeOwned + Default,
+    {
+        for _ in 0..MAX_ATTEMPTS {
+            let Some(number) = self.versions(folder).await?.pop() else {
+                let value = Ok(T::default());
+                return Ok(Version { number: 0, value });
+            };
+            match self.read_value(&path_of(folder, number)).await {
+                // A newer version has replaced it.
+                Err(StoreError::Missing(_)) => {}
+                Err(error) if !error.is_damage() => return Err(error),
+                value => return Ok(Version { number, value }),
+            }
+        }
+        Err(StoreError::Contended(self.backend.place(folder)))
+    }
+
+    /// Writes the version after `last`, unless another writer has. Only reading it back shows which of the two happened.
+    pub(crate) async fn write_version(
+        &self,
+        folder: &str,
+        last: u64,
+        value: &impl Serialize,
+    ) -> Result<(), StoreError> {
+        let path = path_of(folder, last.saturating_add(1));
+        let sealed = self.seal(&path, &rows_of(value))?;
+        self.backend.create(&path, sealed).await.map(drop)
+    }
+
+    /// Deletes the versions before the newest one, as far as the store allows it.
+    pub(crate) async fn prune_versions(&self, folder: &str) -> Result<(), StoreError> {
+        let mut older = self.versions(folder).await?;
+        older.pop();
+        for number in older {
+            // The others are younger, so they are immutable too.
+            if !self.backend.delete_if_mutable(&path_of(folder, number)).await? {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
