@@ -9,6 +9,7 @@ use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
 use quorate_access::{ADMIN, Authority, Holder, Issued};
 use quorate_api::Scope;
+use serde_json::{Value, json};
 
 use super::print;
 
@@ -23,15 +24,27 @@ pub struct CertArgs {
 
 #[derive(Debug, Subcommand)]
 enum CertCommand {
-    /// Create a certificate authority for a cluster, and certificates for its nodes and its administrator.
+    /// Create a certificate authority (CA) for a cluster, and certificates for its nodes and its administrator.
+    ///
+    /// With --cluster-id, the new CA is one for an existing cluster, which keeps its data. The old CA isn't needed for
+    /// that.
     Init {
         /// The nodes, each with a host name or address that clients use: 1=host-1,2=host-2,3=host-3
-        #[arg(long, required = true, value_delimiter = ',', value_name = "ID=HOST")]
+        #[arg(
+            long,
+            required_unless_present = "secret",
+            value_delimiter = ',',
+            value_name = "ID=HOST"
+        )]
         nodes: Vec<String>,
         /// The directory in which to create the authority and the certificates.
-        #[arg(long, value_name = "DIR")]
-        out: PathBuf,
-        /// The id of an existing cluster, as shown by `quorate cluster status`.
+        #[arg(long, required_unless_present = "secret", value_name = "DIR")]
+        out: Option<PathBuf>,
+        /// For the Helm chart: print a Kubernetes Secret of this name with the CA and its key, and write no files.
+        #[arg(long, conflicts_with_all = ["nodes", "out", "days"], value_name = "NAME")]
+        secret: Option<String>,
+        /// The id of an existing cluster, as shown by `quorate cluster status`, or by a node that refuses its
+        /// certificates.
         #[arg(long, value_name = "ID")]
         cluster_id: Option<String>,
         /// How many days the node and administrator certificates are valid.
@@ -110,9 +123,16 @@ pub fn run(args: CertArgs) -> anyhow::Result<()> {
         CertCommand::Init {
             nodes,
             out,
+            secret,
             cluster_id,
             days,
-        } => init(&nodes, &out, cluster_id, days),
+        } => {
+            let authority = new_authority(cluster_id)?;
+            match secret {
+                Some(name) => print::line(format_args!("{:#}", secret_of(&authority, &name))),
+                None => init(authority, &nodes, &out.context("expected --out")?, days),
+            }
+        }
         CertCommand::Node { node, issue } => {
             let (id, hosts) = parse(&node)?;
             issue.run(|authority| authority.node(id, &hosts, issue.days))
@@ -150,7 +170,41 @@ pub fn run(args: CertArgs) -> anyhow::Result<()> {
     }
 }
 
-fn init(nodes: &[String], out: &Path, cluster_id: Option<String>, days: u32) -> anyhow::Result<()> {
+/// The id for a new cluster.
+pub fn new_cluster_id() -> String {
+    format!("{:032x}", rand::random::<u128>())
+}
+
+fn new_authority(cluster_id: Option<String>) -> anyhow::Result<Authority> {
+    let cluster_id = cluster_id.unwrap_or_else(new_cluster_id);
+    let is_id = cluster_id.len() == 32 && cluster_id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    ensure!(
+        is_id,
+        "expected the 32 hexadecimal digits of a cluster's id, found `{cluster_id}`"
+    );
+    Authority::new(&cluster_id.to_ascii_lowercase())
+}
+
+/// The annotations that keep Helm and Argo CD from deleting a Secret.
+pub fn kept_secret_annotations() -> Value {
+    json!({
+        "helm.sh/resource-policy": "keep",
+        "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+    })
+}
+
+/// The Kubernetes Secret from which pods read a CA.
+pub fn secret_of(authority: &Authority, name: &str) -> Value {
+    json!({
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": name, "annotations": kept_secret_annotations()},
+        "type": "kubernetes.io/tls",
+        "stringData": {"tls.crt": authority.certificate(), "tls.key": authority.private_key()},
+    })
+}
+
+fn init(mut authority: Authority, nodes: &[String], out: &Path, days: u32) -> anyhow::Result<()> {
     let folder = out.join("authority");
     ensure!(
         !folder.exists(),
@@ -163,13 +217,6 @@ fn init(nodes: &[String], out: &Path, cluster_id: Option<String>, days: u32) -> 
         .collect::<anyhow::Result<Vec<_>>>()?;
     let ids: BTreeSet<_> = nodes.iter().map(|(id, _)| id).collect();
     ensure!(ids.len() == nodes.len(), "--nodes has an id twice");
-    let cluster_id = cluster_id.unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()));
-    let is_id = cluster_id.len() == 32 && cluster_id.bytes().all(|byte| byte.is_ascii_hexdigit());
-    ensure!(
-        is_id,
-        "expected the 32 hexadecimal digits of a cluster's id, found `{cluster_id}`"
-    );
-    let mut authority = Authority::new(&cluster_id)?;
     for (id, hosts) in &nodes {
         let issued = authority.node(*id, hosts, days)?;
         authority.save_issued(&issued, &out.join(format!("node-{id}")))?;

@@ -48,6 +48,18 @@ impl Client {
         .await
     }
 
+    /// Whether these nodes can be stopped together now. With nodes up to 0.6.0, the error
+    /// [is an unknown method](ClientError::is_unknown_method).
+    pub async fn check_stop(&self, nodes: &[u64]) -> Result<v1::CheckStopResponse, ClientError> {
+        self.call(AttemptLimit::Attempt, async |attempt| {
+            let nodes = nodes.to_vec();
+            let request = self.request(v1::CheckStopRequest { nodes }, Some(attempt.timeout));
+            let reply = attempt.cluster().check_stop(request).await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
+        })
+        .await
+    }
+
     /// Checksums of the answering node's replicas, rescanned from storage. With several endpoints any of
     /// them answers: use a client per node to compare replicas. No groups means all shards; span groups have to be named.
     pub async fn checksum(&self, groups: &[u32]) -> Result<v1::ChecksumResponse, ClientError> {

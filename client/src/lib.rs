@@ -70,6 +70,7 @@ pub use quorate_proto::v1::{
     PlanMovesRequest, ReplicaMove, ReplicaScrub, SetNodeRequest, SetSettingsRequest, healing, member,
     replica_move,
 };
+pub use quorate_proto::v1::{CheckStopResponse, GroupAtRisk, group_at_risk};
 pub use quorate_proto::v1::{ClusterHealth, ImpairedLink, Problem, impaired_link, problem};
 pub use quorate_proto::v1::{
     CompareConfigResponse, RestoreSpansRequest, RestoreSpansResponse, RestoredSilence, RuleChange,

@@ -167,13 +167,13 @@ groups:
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateClockWrong.md
 
       - alert: QuorateCertificateNotRenewed
-        expr: quorate_certificate_renewal_failing == 1
-        for: 1h
+        expr: quorate_certificate_renewal_failing == 1 or quorate_certificates_unusable == 1
+        for: 15m
         labels:
           severity: warning
         annotations:
           summary: The certificate of {{ $labels.instance }} can't be renewed
-          description: The node's log gives the reason. It is cut off when the certificate expires.
+          description: The node's log gives the reason. It may not start again, and is cut off when the certificate expires.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateNotRenewed.md
 
       - alert: QuorateCertificateExpiring

@@ -111,21 +111,25 @@ tests:
       - {eval_time: 5m15s, alertname: QuorateLinkSlow}
       - {eval_time: 10m, alertname: QuorateLinkSlow}
 
-  - name: a certificate can't be renewed for over an hour
+  - name: a renewal fails for a quarter of an hour, and later the files of another can't be used
     interval: 1m
     input_series:
       - series: quorate_certificate_renewal_failing{instance="a:7400"}
-        values: 1x65 0x5
+        values: 1x20 0x50
+      - series: quorate_certificates_unusable{instance="a:7400"}
+        values: 0x40 1x24 0x5
     alert_rule_test:
-      - {eval_time: 55m, alertname: QuorateCertificateNotRenewed}
-      - eval_time: 62m
+      - {eval_time: 14m, alertname: QuorateCertificateNotRenewed}
+      - eval_time: 17m
         alertname: QuorateCertificateNotRenewed
-        exp_alerts:
+        exp_alerts: &not_renewed
           - exp_labels: {severity: warning, instance: "a:7400"}
             exp_annotations:
               summary: The certificate of a:7400 can't be renewed
-              description: The node's log gives the reason. It is cut off when the certificate expires.
+              description: The node's log gives the reason. It may not start again, and is cut off when the certificate expires.
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateCertificateNotRenewed.md
+      - {eval_time: 30m, alertname: QuorateCertificateNotRenewed}
+      - {eval_time: 62m, alertname: QuorateCertificateNotRenewed, exp_alerts: *not_renewed}
       - {eval_time: 67m, alertname: QuorateCertificateNotRenewed}
 
   - name: an authority has 30 days left after five minutes, and is replaced after ten

@@ -8,6 +8,60 @@ use quorate_node::command_line;
 
 use crate::support::{Cluster, now_ms, say};
 
+/// The directories with the sources of the program.
+const PRODUCT: &[&str] = &[
+    "alerting", "cli", "client", "ingest", "lib", "node", "query", "raft-log", "records", "ring", "search",
+    "series", "storage",
+];
+
+/// The commands about certificates, removal, healing and upgrades that messages advise, each with a file of tests and the
+/// text with which that runs it. [`every_command_that_needs_only_a_node_succeeds`] runs those that aren't only parsed.
+const ADVISED: &[(&str, &str, &str)] = &[
+    ("cert init", "node/tests/access/new_ca.rs", "run(dir, &replace"),
+    ("cert node", "node/tests/joining.rs", r#""cert", "node""#),
+    ("cluster invite --node", "node/tests/addresses.rs", "--node=3"),
+    (
+        "cluster recover",
+        "node/tests/backup/runbooks.rs",
+        "cluster recover --lost",
+    ),
+    (
+        "cluster remove",
+        "node/tests/membership/mod.rs",
+        "cluster remove 2",
+    ),
+    ("cluster resume", "node/tests/backup/restore.rs", "cluster resume"),
+    (
+        "cluster set rebalance=false",
+        "node/tests/membership/advice.rs",
+        "cluster set rebalance=false",
+    ),
+    (
+        "cluster set replication_factor=3",
+        "node/tests/membership/advice.rs",
+        "cluster set replication_factor=3",
+    ),
+    (
+        "cluster undrain",
+        "node/tests/membership/mod.rs",
+        "cluster undrain 1",
+    ),
+];
+
+/// The flags of other programs that messages and installed files name.
+const FOREIGN_FLAGS: &[&str] = &[
+    "bin",
+    "data-urlencode",
+    "filename",
+    "home-dir",
+    "no-create-home",
+    "now",
+    "shell",
+    "system",
+    "user-group",
+    "web",
+];
+
 /// Commands that are only parsed, by how they begin, and why.
 const ONLY_PARSED: &[(&str, &str)] = &[
     (
@@ -100,7 +154,9 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("retention={undo}", "retention=90d"),
     ("retention=DURATION", "retention=90d"),
     ("--lost NODES", "--lost 2,3"),
+    ("--lost {node}", "--lost 2"),
     ("remove NODES", "remove 4"),
+    ("can-stop NODE", "can-stop 2"),
     ("{tenant}", "team"),
     ("{ids}", "4 5"),
     ("restart {id}", "restart 2"),
@@ -164,22 +220,47 @@ fn help_texts(command: &clap::Command, texts: &mut Vec<String>) {
     }
 }
 
-/// Commands in what the program prints, help and messages, and in the files that one installs with it.
-fn shown_commands() -> Vec<String> {
-    let all = command_line::command();
-    let names: Vec<&str> = all.get_subcommands().map(clap::Command::get_name).collect();
+/// What the program prints, help and messages, and the files that one installs with it.
+fn shown_texts() -> Vec<String> {
     let mut texts = Vec::new();
-    help_texts(&all, &mut texts);
-    let sources = files(&["cli/src", "node"], ".rs").into_iter();
-    for (_, source) in sources.filter(|(path, _)| !path.to_string_lossy().contains("/tests/")) {
+    help_texts(&command_line::command(), &mut texts);
+    let is_test = |path: &Path| {
+        [
+            "/tests/",
+            "/tests.rs",
+            "_tests.rs",
+            "/fuzz/",
+            "/examples/",
+            "/benches/",
+        ]
+        .iter()
+        .any(|part| path.to_string_lossy().contains(part))
+    };
+    let sources = files(PRODUCT, ".rs").into_iter();
+    for (_, source) in sources.filter(|(path, _)| !is_test(path)) {
         // Comments and tests are shown to nobody.
-        let shown = source.split("#[cfg(test)]").next().unwrap();
+        let shown = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
         // A string may go on in the next line.
         let shown: String = shown.split("\\\n").map(str::trim_start).collect();
         let lines = shown.lines().filter(|line| !line.trim().starts_with("//"));
         texts.extend(lines.map(str::to_owned));
     }
-    texts.extend(files(&["deploy/systemd"], "").into_iter().map(|(_, text)| text));
+    let installed = files(
+        &[
+            "deploy/systemd",
+            "deploy/debian",
+            "deploy/helm/quorate/templates/checks.yaml",
+        ],
+        "",
+    );
+    texts.extend(installed.into_iter().map(|(_, text)| text));
+    texts
+}
+
+/// The commands in those texts.
+fn shown_commands() -> Vec<String> {
+    let (all, texts) = (command_line::command(), shown_texts());
+    let names: Vec<&str> = all.get_subcommands().map(clap::Command::get_name).collect();
     let mut found = Vec::new();
     for text in texts {
         for (at, _) in text.match_indices("quorate ") {
@@ -194,6 +275,13 @@ fn shown_commands() -> Vec<String> {
             }
         }
     }
+    // Messages only name these, and the reader knows the paths.
+    let named = [
+        "quorate accept-rollback",
+        "quorate rules apply",
+        "quorate rules test",
+    ];
+    found.retain(|command| !named.contains(&command.as_str()));
     found.sort();
     found.dedup();
     found
@@ -268,6 +356,73 @@ fn every_command_in_a_block_or_a_message_is_understood() {
                 panic!("{line}\n{error}");
             }
         }
+    }
+}
+
+/// Messages that leave out the program's name, as in "the command `cert node`".
+fn abbreviated_commands() -> Vec<String> {
+    let all = command_line::command();
+    let is_command = |span: &&str| {
+        let (first, rest) = span.split_once(' ').unwrap_or_default();
+        let has_commands = all
+            .find_subcommand(first)
+            .is_some_and(clap::Command::has_subcommands);
+        has_commands && rest.starts_with(|letter: char| letter.is_ascii_lowercase())
+    };
+    let texts = shown_texts();
+    let spans = texts.iter().flat_map(|text| text.split('`').skip(1).step_by(2));
+    spans
+        .filter(is_command)
+        .map(|span| format!("quorate {span}"))
+        .collect()
+}
+
+fn long_flags(command: &clap::Command) -> Vec<&str> {
+    let own = command.get_arguments().flat_map(|argument| {
+        let aliases = argument.get_all_aliases().unwrap_or_default();
+        argument.get_long().into_iter().chain(aliases)
+    });
+    own.chain(command.get_subcommands().flat_map(long_flags))
+        .collect()
+}
+
+#[test]
+fn every_flag_and_abbreviated_command_in_a_message_exists() {
+    let abbreviated = abbreviated_commands();
+    assert!(abbreviated.len() > 5, "{abbreviated:?}");
+    for line in abbreviated {
+        let kind = complaint(&calls(&filled(&line, ""))[0]).map(|error| error.kind());
+        assert!(
+            matches!(kind, None | Some(ErrorKind::MissingRequiredArgument)),
+            "{line}: {kind:?}"
+        );
+    }
+    let mut program = command_line::command();
+    program.build();
+    let (known, mut unknown) = (long_flags(&program), Vec::new());
+    for text in shown_texts() {
+        let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-');
+        let flags = words.filter_map(|word| word.strip_prefix("--"));
+        let mut flags = flags.filter(|flag| flag.starts_with(|letter: char| letter.is_ascii_lowercase()));
+        if flags.any(|flag| !known.contains(&flag) && !FOREIGN_FLAGS.contains(&flag)) {
+            unknown.push(text);
+        }
+    }
+    assert_eq!(unknown, Vec::<String>::new());
+}
+
+#[test]
+fn a_test_runs_every_advised_command_about_certificates_and_members() {
+    let shown = shown_commands().into_iter().chain(abbreviated_commands());
+    let subjects = ["quorate cert", "quorate cluster"];
+    for line in shown.filter(|line| only_parsed(line) && subjects.iter().any(|start| line.starts_with(start)))
+    {
+        let row = ADVISED
+            .iter()
+            .find(|(start, ..)| line.starts_with(&format!("quorate {start}")));
+        let (_, file, call) = row.unwrap_or_else(|| panic!("no test runs `{line}`"));
+        let tests = std::fs::read_to_string(root().join(file)).unwrap();
+        assert!(tests.contains(call), "{file} doesn't run `{line}`");
     }
 }
 

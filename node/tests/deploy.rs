@@ -233,6 +233,37 @@ fn the_unit_gives_the_node_its_time_and_its_directory() {
 }
 
 #[test]
+fn the_unit_forbids_bootstrapping_once_the_node_has_been_a_member() {
+    let dir = tempfile::tempdir().unwrap();
+    let unit = text("systemd/quorate.service").replace("/etc/quorate", dir.path().to_str().unwrap());
+    let setting = |start: &str| unit.lines().find_map(|line| line.strip_prefix(start)).unwrap();
+    let allows_bootstrap = || {
+        let variables = std::fs::read_to_string(setting("EnvironmentFile=-")).unwrap_or_default();
+        let lookup = |name: &str| {
+            let mut lines = variables.lines();
+            lines.find_map(|line| Some(line.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+        };
+        let file = text("debian/quorate.yaml");
+        let sources = Sources {
+            file: Some(("quorate.yaml", &file)),
+            environment: Some(&lookup),
+            ..Sources::default()
+        };
+        load(&sources).unwrap().config.allow_bootstrap
+    };
+    assert!(allows_bootstrap());
+    for _ in 0..2 {
+        let output = tool("sh", &["-c", setting("ExecStartPost=-+")]).unwrap();
+        assert!(output.status.success(), "{}", said(&output));
+        assert!(!allows_bootstrap());
+    }
+    assert_eq!(
+        Path::new(setting("RequiresMountsFor=")),
+        Config::default().data_dir
+    );
+}
+
+#[test]
 fn systemd_takes_the_unit() {
     // It wants the binary to be there.
     let unit = text("systemd/quorate.service").replace("/usr/bin/quorate", env!("CARGO_BIN_EXE_quorate"));

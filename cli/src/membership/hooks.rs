@@ -53,15 +53,6 @@ pub fn write_admin_certificate(authority: &mut Authority, folder: &Path) -> anyh
 /// A step of a hook.
 #[derive(Debug, Subcommand)]
 pub enum HookCommand {
-    /// Issue the administrator's certificate, for the other steps of a hook.
-    Login {
-        /// A directory with the certificate and key of the cluster's authority (tls.crt, tls.key).
-        #[arg(long, value_name = "DIR")]
-        authority: PathBuf,
-        /// The directory to write the certificate to.
-        #[arg(long, value_name = "DIR")]
-        out: PathBuf,
-    },
     /// Before a change: drain the nodes whose pods will go, and check that the others can be restarted.
     Prepare(PrepareArgs),
     /// After a change: remove the nodes whose pods are gone, and undrain the others.
@@ -101,9 +92,6 @@ impl HookCommand {
     /// Runs the step.
     pub async fn run(self) -> anyhow::Result<()> {
         match self {
-            HookCommand::Login { authority, out } => {
-                write_admin_certificate(&mut Authority::open_foreign(&authority)?, &out)
-            }
             HookCommand::Prepare(args) => prepare(&args).await,
             HookCommand::Settle(args) => settle(&args).await,
         }

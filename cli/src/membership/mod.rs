@@ -1,5 +1,6 @@
 //! The commands of `quorate cluster` that drain, remove and change nodes, and that move replicas.
 
+mod can_stop;
 mod describe;
 mod hooks;
 mod progress;
@@ -32,6 +33,11 @@ pub(crate) const MEMBERS_LEVEL: u32 = 6;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MembershipCommand {
+    /// Check whether nodes can be stopped now. Fails if they can't, or if that is unknown.
+    ///
+    /// Every group must keep a majority of voters that respond and are up to date. The command names the groups that
+    /// wouldn't. It reserves nothing, so don't let two scripts stop nodes at once.
+    CanStop(can_stop::CanStopArgs),
     /// Move all replicas off nodes, which stay members.
     ///
     /// Nothing changes if a replica has nowhere to go. If you interrupt the command, the cluster continues.
@@ -196,6 +202,7 @@ impl Session {
 /// Runs a command.
 pub(crate) async fn run(command: MembershipCommand) -> anyhow::Result<()> {
     match command {
+        MembershipCommand::CanStop(args) => can_stop::run(&args).await,
         MembershipCommand::Drain(args) | MembershipCommand::Remove(args) if args.dry_run => {
             let change = PlanMovesRequest {
                 drain: args.nodes,

@@ -12,6 +12,9 @@ image:
 # The number of nodes, at least 3. Change it only with `helm upgrade`, which drains nodes before their pods go.
 replicas: 3
 
+# Whether pods bootstrap a new cluster if all of them are empty. null: only until the release has had a working cluster.
+allowBootstrap: null
+
 # The volume of each node. Kubernetes doesn't allow changing size and className after the installation.
 storage:
   size: 50Gi
@@ -29,8 +32,7 @@ resources:
     memory: 2Gi
 
 authority:
-  # A Secret with the certificate and key of an authority, as tls.crt and tls.key. If empty, the chart makes one and keeps
-  # it. Set it with `helm template` and Argo CD, which would make another one each time.
+  # A Secret with the certificate and key of a CA, as tls.crt and tls.key. If empty, a hook creates one unless it exists.
   existingSecret: ""
   # More names for the nodes' certificates, such as that of a load balancer.
   extraHosts: []
@@ -107,7 +109,8 @@ config: {}
 env: []
 
 rbac:
-  # If false, grant the service account the rules of templates/rbac.yaml yourself.
+  # If false, grant the service accounts the rules of templates/rbac.yaml and of the hook `authority` yourself, and set
+  # allowBootstrap to false after the installation.
   create: true
 serviceAccount:
   annotations: {}

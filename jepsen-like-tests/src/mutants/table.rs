@@ -370,6 +370,66 @@ pub const TESTED: &[Tested] = &[
         "a_dead_node_is_one_problem_and_no_broken_link",
     ),
     (
+        "any_ca_opens_data",
+        "node/access/src/tls/cluster_ids.rs",
+        "only_the_data_of_its_own_clusters_opens",
+    ),
+    (
+        "empty_pod_ignores_former_id",
+        "node/access/src/tls/cluster_ids.rs",
+        "an_empty_node_takes_the_id_of_those_with_data",
+    ),
+    (
+        "cluster_id_of_raw_subject",
+        "node/access/src/tls/foreign.rs",
+        "every_encoding_of_a_subject_is_one_cluster_and_opens_the_data_of_the_others",
+    ),
+    (
+        "failed_renewal_only_logged",
+        "node/src/command_line/stateful_set/certificates.rs",
+        "certificates_follow_the_month_and_the_ca_and_another_clusters_ca_is_reported",
+    ),
+    (
+        "pods_bootstrap_again",
+        "node/src/command_line/stateful_set/state.rs",
+        "pods_bootstrap_until_a_cluster_is_recorded_unless_the_value_decides",
+    ),
+    (
+        "stop_check_counts_lagging_voter",
+        "node/admin/src/stop_check/verdict.rs",
+        "a_voter_counts_only_if_it_is_sound_and_up_to_date",
+    ),
+    (
+        "stop_check_ignores_moves",
+        "node/admin/src/stop_check/verdict.rs",
+        "a_move_needs_a_quorum_before_and_after_it",
+    ),
+    (
+        "stop_check_trusts_stale_view",
+        "node/tests/membership/advice.rs",
+        "a_node_can_be_stopped_only_while_the_others_have_a_quorum",
+    ),
+    (
+        "repeated_removal_refused",
+        "node/admin/src/membership/commands.rs",
+        "a_repeated_drain_or_removal_begins_nothing",
+    ),
+    (
+        "single_copy_unmentioned",
+        "node/admin/src/membership/status.rs",
+        "several_nodes_with_single_copies_are_warned",
+    ),
+    (
+        "healed_nodes_block_healing",
+        "node/cluster/src/planner/tests.rs",
+        "a_second_loss_is_healed_while_the_first_dead_node_is_still_a_member",
+    ),
+    (
+        "unreachable_address_unmentioned",
+        "node/tests/membership/advice.rs",
+        "a_node_that_the_members_cannot_reach_says_so",
+    ),
+    (
         "first_come_first_served",
         "node/runtime/src/fair_queue/tests.rs",
         "a_flood_delays_another_tenant_by_at_most_one_slow_request",

@@ -1,5 +1,6 @@
 //! Implements [`ClusterApi`]: the status of the cluster, checksums, limits and leadership transfers.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,16 +13,16 @@ use quorate_api::{
 };
 use quorate_cluster::groups::Replicas;
 use quorate_cluster::meta::{is_scrubbed, is_shard};
-use quorate_cluster::{Audit, CurrentView, Leaders, LevelKeeper, Peers, View, level};
+use quorate_cluster::{Audit, CurrentView, Leaders, LevelKeeper, MetaReplica, Peers, View, level};
 use quorate_proto::ErrorCode;
-use quorate_proto::v1::ClusterHealth;
+use quorate_proto::v1::{CheckStopResponse, ClusterHealth};
 use quorate_replica::{Group, Shards};
 use quorate_runtime::{Clock as _, SystemClock};
 use quorate_storage::Shard;
 use quorate_write::ShardCommands;
 
 use crate::health::{self, Facts};
-use crate::{Reports, cardinality, limits};
+use crate::{Reports, cardinality, limits, stop_check};
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -33,6 +34,8 @@ pub struct Administration {
     pub peers: Arc<Peers>,
     /// This node's view of the meta group's state.
     pub view: Arc<CurrentView>,
+    /// This node's replica of the meta group.
+    pub meta: MetaReplica,
     /// The shard replicas on this node.
     pub shards: Arc<Shards>,
     /// The known leaders of all groups.
@@ -262,6 +265,10 @@ impl ClusterApi for Administration {
 
     fn health(&self) -> BoxFuture<'_, Result<ClusterHealth, ApiError>> {
         self.health().boxed()
+    }
+
+    fn check_stop(&self, nodes: BTreeSet<u64>) -> BoxFuture<'_, Result<CheckStopResponse, ApiError>> {
+        stop_check::check(&self.reports, &self.meta, nodes).boxed()
     }
 
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>> {

@@ -10,6 +10,7 @@ mod limits;
 mod membership;
 mod refusals;
 mod reports;
+mod stop_check;
 
 pub use administration::Administration;
 pub use credentials::{Credentials, follow_tokens};

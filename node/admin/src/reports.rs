@@ -84,6 +84,7 @@ impl Reports {
             group: id,
             state: format!("{:?}", status.role).to_lowercase(),
             has_quorum: status.leader.is_some() && group.quorum_lost().is_none(),
+            lacks_vote: !group.has_vote(),
             term: status.term,
             leader_node: status.leader.and_then(node_of),
             last_log_index: status.last_log.unwrap_or(0),
@@ -106,6 +107,13 @@ impl Reports {
         if let Some((_, known)) = last.as_ref().filter(|(at, _)| at.elapsed() < FRESH) {
             return known.clone();
         }
+        let reports = self.gather().await;
+        *last = Some((Instant::now(), reports.clone()));
+        reports
+    }
+
+    /// Asks all nodes now.
+    pub(crate) async fn gather(&self) -> ByNode {
         let asked = self
             .peers
             .others()
@@ -113,7 +121,6 @@ impl Reports {
             .map(async |node| (node, self.ask(node).await));
         let mut reports: ByNode = join_all(asked).await.into_iter().collect();
         reports.insert(self.peers.own(), Ok(self.own()));
-        *last = Some((Instant::now(), reports.clone()));
         reports
     }
 
@@ -150,6 +157,7 @@ pub fn report_to_proto(report: NodeReport) -> ReportResponse {
         group: r.group,
         state: r.state,
         has_quorum: r.has_quorum,
+        lacks_vote: r.lacks_vote,
         term: r.term,
         leader_node: r.leader_node,
         last_log_index: r.last_log_index,
@@ -176,6 +184,7 @@ fn report_from_proto(report: ReportResponse) -> NodeReport {
         group: r.group,
         state: r.state,
         has_quorum: r.has_quorum,
+        lacks_vote: r.lacks_vote,
         term: r.term,
         leader_node: r.leader_node,
         last_log_index: r.last_log_index,
@@ -216,6 +225,7 @@ mod tests {
                 group: 7,
                 state: "leader".into(),
                 has_quorum: true,
+                lacks_vote: true,
                 term: 8,
                 leader_node: Some(9),
                 last_log_index: 10,

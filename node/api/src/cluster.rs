@@ -1,10 +1,10 @@
 //! Administration of the cluster: its status, its limits and its leaders.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use quorate_proto::v1::ClusterHealth;
+use quorate_proto::v1::{CheckStopResponse, ClusterHealth};
 
 use crate::{ApiError, Cardinality, HeadStats, Limit, NoReport, NodeReport};
 
@@ -145,6 +145,8 @@ pub trait ClusterApi: Send + Sync {
     fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>>;
     /// What is wrong with the cluster. It needs no quorum.
     fn health(&self) -> BoxFuture<'_, Result<ClusterHealth, ApiError>>;
+    /// Whether these nodes can be stopped together now.
+    fn check_stop(&self, nodes: BTreeSet<u64>) -> BoxFuture<'_, Result<CheckStopResponse, ApiError>>;
     /// Computes the checksums of the local replicas of these shards and span groups, or of all shards if none is named.
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>>;
     /// What the series of a tenant look like, in lists of at most `limit` entries. Looks at every series here.

@@ -43,6 +43,8 @@ pub struct ReplicaReport {
     pub state: String,
     /// Whether a majority follows it, or the leader that it knows.
     pub has_quorum: bool,
+    /// Whether it is no voter of a committed membership, or the voters are changing.
+    pub lacks_vote: bool,
     /// Its term.
     pub term: u64,
     /// The node that leads, as far as it knows.

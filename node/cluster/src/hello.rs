@@ -59,9 +59,11 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     let reply = reply.inspect_err(|refusal| {
         peers.suspects().add(node);
         peers.note_refusal(refusal);
+        peers.inbound().note_refusal(refusal);
         peers.note_found(node, false);
     })?;
     let reply = reply.into_inner();
+    peers.inbound().note_response();
     let is_of_cluster = peers.cluster_id().is_some() && peers.may_belong_to(&reply.cluster_id, &reply.origin);
     peers.note_found(node, is_of_cluster && reply.node_id == node);
     // Another node may have taken over the address.
@@ -95,6 +97,7 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
 
 /// Notes what the sender of a `Hello` says of itself. The transport has verified that it is the node that `metadata` names.
 pub fn note_greeting(peers: &Peers, request: &HelloRequest, metadata: &MetadataMap) {
+    peers.inbound().note_call();
     let node = metadata.get(NODE_ID_HEADER);
     let node = node.and_then(|node| node.to_str().ok()?.parse().ok());
     if node == Some(request.node_id) && peers.is_from_own_cluster(metadata) {

@@ -26,7 +26,7 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Query" | "quorate.v1.StreamingQuery", _)
         | ("quorate.v1.Cluster", "Cardinality" | "Advise") => Need::Tenant(Role::Read),
         ("quorate.v1.Cluster", "DeleteSeries") => Need::Tenant(Role::Admin),
-        ("quorate.v1.Cluster", "Status" | "GetHealth" | "Checksum" | "GetLimits") => {
+        ("quorate.v1.Cluster", "Status" | "GetHealth" | "CheckStop" | "Checksum" | "GetLimits") => {
             Need::Cluster(Role::Read)
         }
         (

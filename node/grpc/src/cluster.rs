@@ -12,13 +12,14 @@ use quorate_metrics::VERSION;
 use quorate_proto::v1::cluster_server::Cluster;
 use quorate_proto::v1::{
     AddUserRequest, AddUserResponse, AdviseRequest, AdviseResponse, CardinalityRequest, CardinalityResponse,
-    Change, ChecksumRequest, ChecksumResponse, ClusterHealth, CreateTokenRequest, CreateTokenResponse,
-    DeleteSeriesRequest, DeleteSeriesResponse, FinalizeRequest, FinalizeResponse, GetHealthRequest,
-    GetLimitsRequest, GroupChecksum, GroupStatus, LimitValue, LimitsResponse, ListChangesRequest,
-    ListChangesResponse, ListRefusalsRequest, ListRefusalsResponse, ListTokensRequest, ListTokensResponse,
-    ListUsersRequest, ListUsersResponse, NodeRefusals, NodeStatus, Refusal, RemoveUserRequest,
-    RemoveUserResponse, ReplicaStatus, RevokeTokenRequest, RevokeTokenResponse, SetLimitsRequest,
-    StatusRequest, StatusResponse, Token, TransferLeaderRequest, TransferLeaderResponse, User,
+    Change, CheckStopRequest, CheckStopResponse, ChecksumRequest, ChecksumResponse, ClusterHealth,
+    CreateTokenRequest, CreateTokenResponse, DeleteSeriesRequest, DeleteSeriesResponse, FinalizeRequest,
+    FinalizeResponse, GetHealthRequest, GetLimitsRequest, GroupChecksum, GroupStatus, LimitValue,
+    LimitsResponse, ListChangesRequest, ListChangesResponse, ListRefusalsRequest, ListRefusalsResponse,
+    ListTokensRequest, ListTokensResponse, ListUsersRequest, ListUsersResponse, NodeRefusals, NodeStatus,
+    Refusal, RemoveUserRequest, RemoveUserResponse, ReplicaStatus, RevokeTokenRequest, RevokeTokenResponse,
+    SetLimitsRequest, StatusRequest, StatusResponse, Token, TransferLeaderRequest, TransferLeaderResponse,
+    User,
 };
 use quorate_proto::{ErrorCode, NO_BACKUP_HEADER};
 use tonic::{Request, Response, Status};
@@ -91,6 +92,14 @@ impl Cluster for ClusterService {
 
     async fn get_health(&self, _: Request<GetHealthRequest>) -> Result<Response<ClusterHealth>, Status> {
         Ok(Response::new(self.0.apis()?.cluster.health().await?))
+    }
+
+    async fn check_stop(
+        &self,
+        request: Request<CheckStopRequest>,
+    ) -> Result<Response<CheckStopResponse>, Status> {
+        let nodes = request.into_inner().nodes.into_iter().collect();
+        Ok(Response::new(self.0.apis()?.cluster.check_stop(nodes).await?))
     }
 
     async fn checksum(

@@ -6,6 +6,7 @@ mod stateful_set;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
+use quorate_access::ClusterIds;
 use quorate_cli::print;
 use quorate_cluster::{Identity, IdentityError};
 use quorate_config::{Config, ServerArgs};
@@ -71,12 +72,9 @@ fn check_data(config: &Config, certified: Option<&str>) -> anyhow::Result<()> {
         identity => identity?,
     };
     if let (Some(identity), Some(certified)) = (identity, certified) {
-        let (dir, own) = (dir.display(), identity.cluster_id);
-        anyhow::ensure!(
-            own == certified,
-            "the certificates are for cluster {certified}, and data_dir {dir} belongs to {own}; make others with \
-             --cluster-id {own}"
-        );
+        let opened = ClusterIds::named(certified).open(&identity.cluster_id);
+        opened
+            .map_err(|foreign| anyhow::anyhow!("data_dir {}: {}", dir.display(), foreign.for_machines()))?;
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
-use quorate_access::{AccessControl, Authority, Descriptors, GrpcPort, JoinDialer, Tls};
+use quorate_access::{AccessControl, Authority, ClusterIds, Descriptors, GrpcPort, JoinDialer, Tls};
 use quorate_admin::Invitations;
 use quorate_api::Readiness;
 use quorate_cluster as cluster;
@@ -84,15 +84,17 @@ pub(super) async fn join(
     tasks.spawn("gRPC server", Kind::Essential, move |_| serving);
 
     let identity = cluster::form(&binding, &own, &peers, readiness).await?;
-    if let Some(cluster) = tls.cluster().filter(|cluster| *cluster != identity.cluster_id) {
-        anyhow::bail!(
-            "the certificates in certificates_dir are for cluster {cluster}, and this node belongs to {}; make others for \
-             that cluster, with the flag --cluster-id {}",
-            identity.cluster_id,
-            identity.cluster_id
-        );
+    if let Some(cluster) = tls.cluster() {
+        let opened = ClusterIds::named(cluster).open(&identity.cluster_id);
+        opened.map_err(|foreign| anyhow::anyhow!(foreign.for_machines()))?;
     }
     probe_peers(&cells, &identity, tasks);
+    let called = {
+        let (peers, readiness) = (peers.clone(), readiness.clone());
+        let address = config.advertised_grpc().to_string();
+        async move { peers.inbound().await_first_call(&address, &readiness).await }
+    };
+    tasks.spawn("own address", Kind::Passing, move |stop| until(stop, called));
     start_tasks(config, &cells, &tls, metrics, tasks)?;
     if identity.founding.is_some() {
         let (binding, peers, readiness) = (binding.clone(), peers.clone(), readiness.clone());

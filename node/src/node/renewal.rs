@@ -24,7 +24,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics: Arc<Metrics>) {
     let failing = Gauge::<i64>::default();
     metrics.register(|registry| {
-        let help = "1 if the certificate that this node got by joining is due for renewal, and the last attempt failed";
+        let help =
+            "1 if the automatic renewal of this node's certificate fails, or if a pod can't use its CA";
         registry.register("quorate_certificate_renewal_failing", help, failing.clone());
     });
     let mut retries = BACKOFF.retries();
@@ -34,7 +35,7 @@ pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics:
         waited += ROUND;
         // This is checked during a pause too, because an operator may replace the certificate.
         let Some(certificate) = tls.due_for_renewal(SystemClock.now_ms()) else {
-            failing.set(0);
+            failing.set(tls.is_issuer_failing().into());
             retries.reset();
             (pause, waited) = (ROUND, Duration::ZERO);
             continue;

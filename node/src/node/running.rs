@@ -155,6 +155,7 @@ impl Core for Node {
                 audit: audit.clone(),
                 peers: self.groups.peers.clone(),
                 view: self.groups.view.clone(),
+                meta: self.groups.meta.clone(),
                 shards: self.groups.shards.clone(),
                 leaders: self.groups.leaders.clone(),
                 replicas: self.groups.replicas.clone(),

@@ -1,6 +1,7 @@
 //! Certificates and tokens, with the programs that people run.
 
 mod logins;
+mod new_ca;
 mod rotation;
 mod secrets;
 

@@ -1,6 +1,7 @@
 # Every value of the chart differs from its default.
 image: {repository: localhost/mirror/quorate, tag: "1.10", pullPolicy: Always, pullSecrets: [pull]}
 replicas: 5
+allowBootstrap: false
 storage: {size: 1Ti, className: fast, eraseRemoved: true}
 resources: {requests: {cpu: 2, memory: 8Gi}, limits: {memory: 8Gi}}
 authority: {existingSecret: our-authority, extraHosts: [metrics.example.com, "*.example.org"]}

@@ -18,10 +18,9 @@ use self::kubelet::{Kubelet, is_ready};
 use self::programs::{command, output, run};
 use self::sandbox::{claimed_dir, text};
 use crate::support::load::Load;
-use crate::support::{not_run, say, wait_for};
+use crate::support::{not_run, quorate, say, wait_for};
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/helm/quorate");
-/// The only value that is required.
 /// What the rolling upgrade changes.
 const CHANGED_VALUES: &str = "
 storage: {eraseRemoved: true}
@@ -92,8 +91,11 @@ fn child_runs_the_chart() {
     follow_the_migration_guide();
     done("validated");
     let release = Release::install(api);
-    let load = Load::start_with(release.client());
     done("installed");
+    release.keep_ca_in_gitops();
+    release.replace_lost_ca();
+    done("replaced the CA");
+    let load = Load::start_with(release.client());
     release.refuse_typo();
     done("refused a typo");
     release.upgrade();
@@ -111,19 +113,24 @@ fn child_runs_the_chart() {
     done("replaced two more volumes");
     release.lose_majority();
     done("lost the majority");
+    release.lose_all_volumes();
+    done("lost all volumes");
 }
 
 /// The API server knows every field, and the restricted profile allows every pod.
 fn validate() {
     let all = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chart/all_values.yaml");
     for flags in [&[][..], &["--values", all]] {
-        let objects = output(command("helm template quorate").arg(CHART).args(flags));
+        let render = || output(command("helm template quorate").arg(CHART).args(flags));
+        let objects = render();
+        assert!(objects == render(), "a second render would replace something");
         fs::write("objects.yaml", objects).unwrap();
         run("kubectl create --dry-run=server --validate=strict --warnings-as-errors --filename objects.yaml");
     }
     for (value, why) in [
         ("storage.sise=1Gi", "sise"),
         ("replicas=2", "minimum"),
+        ("config.allow_bootstrap=false", "/config/allow_bootstrap"),
         ("config.peers=1=a:1", "/config/peers"),
         ("config.http_listen=0.0.0.0:80", "/config/http_listen"),
         ("backups.url=s3://b", "needs backups.keySecret"),
@@ -192,10 +199,12 @@ struct Release {
 }
 
 impl Release {
-    /// Installs the chart, and follows its notes.
+    /// Installs the chart after a first attempt has failed, and follows its notes.
     fn install(api: Api) -> Release {
         let kubelet = Kubelet::start(api.clone());
-        let notes = output(command("helm install --timeout 10m quorate").arg(CHART));
+        let mut mistyped = command("helm install --set config.shrads=3 quorate");
+        assert!(!mistyped.arg(CHART).output().unwrap().status.success());
+        let notes = output(command("helm upgrade --reset-values --timeout 10m quorate").arg(CHART));
         await_rollout();
         let commands = notes
             .lines()
@@ -226,6 +235,64 @@ impl Release {
             (release.api.get(&budget)?["status"]["disruptionsAllowed"] == 1).then_some(())
         });
         release
+    }
+
+    fn recorded_cluster(&self) -> String {
+        text(&self.api.get("configmaps/quorate").unwrap()["data"]["cluster-id"]).to_owned()
+    }
+
+    /// Argo CD sees no Secret, so it runs the hook that creates one at each sync.
+    fn keep_ca_in_gitops(&self) {
+        let ca = || self.api.get("secrets/quorate-authority").unwrap()["data"].take();
+        let before = ca();
+        let hooks = output(command("helm template --show-only templates/hooks.yaml quorate").arg(CHART));
+        let names = ["\n  name: quorate-authority\n", "\n  name: quorate-proposed\n"];
+        let needed = hooks
+            .split("---")
+            .filter(|object| names.iter().any(|name| object.contains(name)));
+        fs::write("hook.yaml", needed.collect::<Vec<_>>().join("---")).unwrap();
+        run("kubectl apply --filename hook.yaml");
+        run("kubectl wait --for condition=complete --timeout 2m job/quorate-authority");
+        run("kubectl delete --filename hook.yaml");
+        assert_eq!(ca(), before);
+    }
+
+    /// An upgrade without the Secret advises a command. With its CA, an installation over the kept claims continues the
+    /// cluster. This kubelet doesn't update the files of running pods.
+    fn replace_lost_ca(&self) {
+        let cluster = self.recorded_cluster();
+        run("kubectl delete secret/quorate-authority");
+        let refused = command("helm upgrade quorate").arg(CHART).output().unwrap();
+        let error = String::from_utf8(refused.stderr).unwrap();
+        let advice = error.split('`').nth(1).expect(&error);
+        let program = quorate().get_program().to_str().unwrap().to_owned();
+        output(command("sh -c").arg(advice.replacen("quorate", &program, 1)));
+        run("helm uninstall --wait --cascade foreground quorate");
+        let notes = output(command("helm install --timeout 10m quorate").arg(CHART));
+        await_rollout();
+        output(command("sh -c").arg(notes.lines().find(|line| line.ends_with("> ca.crt")).unwrap()));
+        self.await_members(&[1, 2, 3]);
+        assert_eq!(self.recorded_cluster(), cluster);
+    }
+
+    /// Empty pods don't pass for the cluster that had the data, until the value allows them to bootstrap.
+    fn lose_all_volumes(&self) {
+        let restart = || {
+            run("kubectl scale statefulset/quorate --replicas 0");
+            run("kubectl delete pvc --all");
+            run("kubectl scale statefulset/quorate --replicas 5");
+        };
+        restart();
+        wait_for("pods that wait", || {
+            curl("", "/-/ready").contains("allow_bootstrap").then_some(())
+        });
+        let mut upgrade = command(
+            "helm upgrade --reuse-values --force-conflicts --no-hooks --set allowBootstrap=true quorate",
+        );
+        output(upgrade.arg(CHART));
+        // This kubelet gives only new pods the changed ConfigMap.
+        restart();
+        await_rollout();
     }
 
     fn client(&self) -> ClientBuilder {

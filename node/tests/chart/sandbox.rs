@@ -154,7 +154,11 @@ impl Sandbox {
                 .collect()
         };
         if let Some(name) = source["configMap"]["name"].as_str() {
-            return entries(format!("configmaps/{name}"), |text| text.into());
+            let path = format!("configmaps/{name}");
+            if source["configMap"]["optional"] == true && api.get(&path).is_none() {
+                return Vec::new();
+            }
+            return entries(path, |text| text.into());
         }
         if let Some(name) = source["secret"]["secretName"].as_str() {
             return entries(format!("secrets/{name}"), |text| {

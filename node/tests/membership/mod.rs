@@ -1,5 +1,6 @@
 //! The commands of the guides on adding nodes, removing nodes and healing, with real processes under load.
 
+mod advice;
 mod continuity;
 mod scrub;
 

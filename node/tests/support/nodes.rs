@@ -96,6 +96,15 @@ impl Nodes {
 
     /// Invites and starts the next node, which must get this id.
     pub(crate) fn join(&mut self, id: u64) {
+        self.start_joining(id, &[]);
+        self.await_ready(id);
+        wait_for("the new node's appearance", || {
+            (self.member(id)["up"] == true).then_some(())
+        });
+    }
+
+    /// Invites the next node, and starts it with `own` flags too.
+    pub(crate) fn start_joining(&mut self, id: u64, own: &[String]) {
         let invitation: Value =
             serde_json::from_str(&self.run("cluster invite --host 127.0.0.1 --json")).unwrap();
         let members = invitation["join"].as_array().unwrap().iter();
@@ -104,11 +113,7 @@ impl Nodes {
             format!("--join={}", members.join(",")),
             format!("--join-token={}", invitation["token"].as_str().unwrap()),
         ];
-        self.start(id, &flags);
-        self.await_ready(id);
-        wait_for("the new node's appearance", || {
-            (self.member(id)["up"] == true).then_some(())
-        });
+        self.start(id, &[&flags[..], own].concat());
     }
 
     fn start(&mut self, id: u64, flags: &[String]) {

@@ -36,7 +36,8 @@
 {{- if and $kept (gt (first $kept | int) $replicas) }}
 {{- fail (printf "the claim data-%s-%d is left of a cluster, and %d empty pods would found a second one; delete the old claims" $name (first $kept) $replicas) }}
 {{- end }}
-{{- if and $kept (not .Values.authority.existingSecret) (not (lookup "v1" "Secret" $namespace (include "quorate.authority" .))) }}
-{{- fail (printf "the claim data-%s-%d belongs to a cluster whose authority is missing; restore it and set authority.existingSecret, or delete the old claims" $name (first $kept)) }}
-{{- end }}
+{{- else if not (or .Values.authority.existingSecret (lookup "v1" "Secret" $namespace (include "quorate.authority" .))) }}
+{{- $secret := include "quorate.authority" . }}
+{{- $id := dig "data" "cluster-id" "ID" (lookup "v1" "ConfigMap" $namespace $name) }}
+{{- fail (printf "the Secret %s with the cluster's CA is missing; restore it, or move the cluster to a new CA: run `quorate cert init --cluster-id %s --secret %s | kubectl apply --filename -` in this namespace" $secret $id $secret) }}
 {{- end }}

@@ -3,8 +3,11 @@ kind: ConfigMap
 metadata:
   {{- include "quorate.metadata" (list . "") | nindent 2 }}
 data:
-  # It is no part of the pods' template, so scaling restarts no pod.
+  # These are no part of the pods' template, so a change restarts no pod. A hook adds cluster-id.
   replicas: {{ .Values.replicas | int | quote }}
+  {{- if kindIs "bool" .Values.allowBootstrap }}
+  allow-bootstrap: {{ quote .Values.allowBootstrap }}
+  {{- end }}
 ---
 apiVersion: v1
 kind: Secret

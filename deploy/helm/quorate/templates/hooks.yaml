@@ -30,17 +30,47 @@
     - {name: files, mountPath: /etc/quorate/files, readOnly: true}
 {{- end }}
 
+{{- /* The account of a hook that calls the API server. It exists only while that hook runs. */}}
+{{- define "quorate.account" }}
+{{- $root := .root }}
+{{- $name := printf "%s-%s" (include "quorate.name" $root) .name }}
+{{- range ternary (list "ServiceAccount" "Role" "RoleBinding") (list "ServiceAccount") $root.Values.rbac.create }}
+---
+apiVersion: {{ eq . "ServiceAccount" | ternary "v1" "rbac.authorization.k8s.io/v1" }}
+kind: {{ . }}
+metadata:
+  {{- include "quorate.metadata" (list $root (printf "-%s" $.name)) | nindent 2 }}
+  annotations:
+    helm.sh/hook: {{ $.events }}
+    {{- /* Whoever binds a Role needs it to exist. */}}
+    helm.sh/hook-weight: {{ eq . "RoleBinding" | ternary "-1" "-2" | quote }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- if eq . "Role" }}
+rules: {{ toJson $.rules }}
+{{- else if eq . "RoleBinding" }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote $root.Release.Namespace }}}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- /* A Job that runs its checks, and then logs in for its steps, if it has any. The image has no shell, so each is a container. */}}
 {{- define "quorate.hook" }}
 {{- $root := .root }}
-{{- $login := list "login" (list "stateful-set" "login" "--authority=/etc/quorate/authority" "--out=/run/quorate/admin") }}
-{{- $all := concat .checks (ternary (list) (prepend .steps $login) (empty .steps)) }}
+{{- $login := concat (list "stateful-set" "login" "--authority=/etc/quorate/authority" "--out=/run/quorate/admin") (.loginFlags | default list) }}
+{{- $all := concat .checks (ternary (list) (prepend .steps (list "login" $login)) (empty .steps)) }}
+{{- if .rules }}
+{{- include "quorate.account" . }}
+{{- end }}
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
   {{- include "quorate.metadata" (list $root (printf "-%s" .name)) | nindent 2 }}
   annotations:
     helm.sh/hook: {{ .events }}
+    helm.sh/hook-weight: {{ .weight | default "1" | quote }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   {{- toYaml .limits | nindent 2 }}
@@ -52,7 +82,11 @@ spec:
     spec:
       {{- include "quorate.pod" $root | nindent 6 }}
       restartPolicy: Never
+      {{- if .rules }}
+      serviceAccountName: {{ include "quorate.name" $root }}-{{ .name }}
+      {{- else }}
       automountServiceAccountToken: false
+      {{- end }}
       {{- with initial $all }}
       initContainers:
         {{- range . }}
@@ -85,6 +119,26 @@ metadata:
 data:
   {{- include "quorate.settings" . | nindent 2 }}
 
+{{- $namespace := printf "--namespace=%s" .Release.Namespace }}
+{{- $authority := include "quorate.authority" . }}
+{{- /* `helm template` finds no Secret, so its hook always runs, and leaves an existing one alone. */}}
+{{- if not (or .Values.authority.existingSecret (lookup "v1" "Secret" .Release.Namespace $authority)) }}
+{{- include "quorate.hook" (dict
+  "root" .
+  "name" "authority"
+  "events" "pre-install,pre-upgrade"
+  "weight" "0"
+  "limits" (dict "backoffLimit" 3)
+  "secret" "proposed"
+  "rules" (list
+    (dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "create"))
+    (dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" (list $authority) "verbs" (list "patch"))
+  )
+  "checks" (list (list "create-ca" (list "stateful-set" "create-ca" $namespace (printf "--name=%s" $authority))))
+  "steps" (list)
+) }}
+{{- end }}
+
 {{- $pod := printf "--pod=%s-1.%s" $name (include "quorate.domain" .) }}
 {{- $checks := list (list "check-config" (list "stateful-set" "check" "--config=quorate.yaml" $pod $replicas)) }}
 {{- if .Values.receivers.config }}
@@ -100,10 +154,6 @@ data:
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $mayPass := has $change (list .Values.upgrade.allowDown (dig "metadata" "annotations" "quorate/change" "" $live)) }}
 {{- $upgrade := list (list "prepare" (append $prepare (ternary "--allow-down" (printf "--change=%s" $change) $mayPass))) }}
-{{- if and .Release.IsUpgrade (not (or $live .Values.authority.existingSecret)) (not (lookup "v1" "Secret" .Release.Namespace (include "quorate.authority" .))) }}
-{{- /* The installation has failed its checks, so there are no pods, and no authority to log in with. */}}
-{{- $upgrade = list }}
-{{- end }}
 
 {{- /* A rollback runs its hook as it was rendered long ago, so that one relies neither on `lookup` nor on allowDown. */}}
 {{- range list
@@ -111,7 +161,6 @@ data:
   (dict "name" "prepare" "events" "pre-upgrade" "steps" $upgrade)
   (dict "name" "rollback" "events" "pre-rollback" "steps" (list (list "prepare" $prepare)))
 }}
----
 {{- include "quorate.hook" (dict
   "root" $
   "name" .name
@@ -122,8 +171,13 @@ data:
   "steps" .steps
 ) }}
 {{- end }}
----
+
 {{- $steps := list (list "settle" (list "stateful-set" "settle" $replicas)) }}
+{{- $permissions := list }}
+{{- if .Values.rbac.create }}
+{{- $steps = append $steps (list "record" (list "stateful-set" "record" "--login=/run/quorate/admin" $namespace (printf "--name=%s" $name))) }}
+{{- $permissions = list (dict "apiGroups" (list "") "resources" (list "configmaps") "resourceNames" (list $name) "verbs" (list "patch")) }}
+{{- end }}
 {{- if .Values.receivers.config }}
 {{- $steps = append $steps (list "receivers" (list "alerts" "config" "apply" "alertmanager.yml")) }}
 {{- end }}
@@ -159,6 +213,8 @@ data:
   "events" "post-install,post-upgrade,post-rollback"
   "limits" (dict "backoffLimit" 3 "activeDeadlineSeconds" 3600)
   "secret" "settings"
+  "rules" $permissions
+  "loginFlags" (list "--wait")
   "checks" (list)
   "steps" $steps
 ) }}

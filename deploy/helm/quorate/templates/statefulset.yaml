@@ -37,9 +37,11 @@
             - node
             - --config=/etc/quorate/config/quorate.yaml
             - --replicas-file=/etc/quorate/config/replicas
+            - --state=/etc/quorate/config
             - --pod=$(POD_NAME).{{ include "quorate.domain" . }}
             - --volume=/var/lib/quorate
             - --authority=/etc/quorate/authority
+            - --authority-secret={{ include "quorate.authority" . }}
             - --certificates=/run/quorate
             {{- $service := printf "%s.%s" $name .Release.Namespace }}
             {{- range concat (list $name $service (printf "%s.svc" $service) (printf "%s.svc.%s" $service .Values.clusterDomain)) .Values.authority.extraHosts }}

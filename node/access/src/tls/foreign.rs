@@ -2,14 +2,28 @@
 
 use anyhow::{Context as _, anyhow, ensure};
 use aws_lc_rs::digest::{SHA256, digest};
+use quorate_fault::mutant;
+use rcgen::string::PrintableString;
 use rcgen::{CertificateParams, DistinguishedName, DnType, DnValue, KeyIdMethod, KeyPair};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
-use yasna::tags::{TAG_IA5STRING, TAG_PRINTABLESTRING};
+use yasna::models::{ObjectIdentifier, TaggedDerValue};
+use yasna::tags::{TAG_IA5STRING, TAG_PRINTABLESTRING, TAG_UTF8STRING};
 use yasna::{ASN1Result, BERReaderSeq, Tag};
+
+use super::{ClusterIds, Holder};
 
 const SUBJECT_KEY_ID: [u64; 4] = [2, 5, 29, 14];
 const BASIC_CONSTRAINTS: [u64; 4] = [2, 5, 29, 19];
+/// Every encoding of this many attributes of a subject is tried, which makes at most 6,561 hashes.
+const MAX_VARIED_ATTRIBUTES: usize = 8;
+
+/// An attribute of a subject, such as the common name.
+struct Attribute {
+    id: ObjectIdentifier,
+    tag: Tag,
+    text: String,
+}
 
 /// Parts of a certificate, as DER.
 #[derive(Default)]
@@ -20,8 +34,8 @@ struct Parts {
     is_authority: bool,
 }
 
-/// The cluster's id, and the issuer of the certificates that `key` signs for the first certificate in `pem`.
-pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(String, CertificateParams)> {
+/// The clusters that the first certificate in `pem` stands for, and the issuer of the certificates that `key` signs for it.
+pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(ClusterIds, CertificateParams)> {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).context("expected a certificate as PEM")?;
     let parts = parts(&der).map_err(|_| anyhow!("the certificate can't be read"))?;
     ensure!(
@@ -35,7 +49,8 @@ pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(String, Cert
     let unusable =
         "the subject can't be repeated in other certificates; give the authority only a common name";
     let mut issuer = CertificateParams::default();
-    issuer.distinguished_name = name(&parts.subject).context(unusable)?;
+    let subject = attributes(&parts.subject).context(unusable)?;
+    issuer.distinguished_name = name(&subject).context(unusable)?;
     // Verifiers compare names byte by byte, and rcgen writes each attribute once.
     let repeated = self::parts(issuer.self_signed(key)?.der());
     ensure!(
@@ -45,9 +60,66 @@ pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(String, Cert
     if let Some(id) = parts.key_id {
         issuer.key_identifier_method = KeyIdMethod::PreSpecified(id);
     }
-    let hash = digest(&SHA256, &parts.subject);
-    let cluster = hash.as_ref().iter().take(16).map(|byte| format!("{byte:02x}"));
-    Ok((cluster.collect(), issuer))
+    // 0.6.0 hashed the subject also of a CA that names its cluster.
+    let hashes: Vec<String> = encodings(&subject)
+        .iter()
+        .map(|tags| hash(&subject, tags))
+        .collect();
+    let ids = match Holder::of(&der) {
+        _ if mutant!("cluster_id_of_raw_subject") => {
+            let tags: Vec<Tag> = subject.iter().map(|attribute| attribute.tag).collect();
+            ClusterIds::named(&hash(&subject, &tags))
+        }
+        Some(Holder::Authority { cluster }) => ClusterIds::new(cluster, hashes),
+        _ => {
+            let tags: Vec<Tag> = subject.iter().map(Attribute::canonical_tag).collect();
+            ClusterIds::new(hash(&subject, &tags), hashes)
+        }
+    };
+    Ok((ids, issuer))
+}
+
+impl Attribute {
+    /// The encoding that Go chooses, so that the CAs which Helm made for 0.6.0 keep their id.
+    fn canonical_tag(&self) -> Tag {
+        PrintableString::try_from(self.text.as_str()).map_or(TAG_UTF8STRING, |_| TAG_PRINTABLESTRING)
+    }
+}
+
+/// The ways to encode a subject that 0.6.0 accepted, each as the tags of its attributes.
+fn encodings(subject: &[Attribute]) -> Vec<Vec<Tag>> {
+    let mut all = vec![subject.iter().map(|attribute| attribute.tag).collect::<Vec<_>>()];
+    for at in 0..subject.len().min(MAX_VARIED_ATTRIBUTES) {
+        let vary = |tags: &Vec<Tag>| {
+            [TAG_PRINTABLESTRING, TAG_UTF8STRING, TAG_IA5STRING].map(|tag| {
+                let mut varied = tags.clone();
+                varied.splice(at..=at, [tag]);
+                varied
+            })
+        };
+        all = all.iter().flat_map(vary).collect();
+    }
+    all
+}
+
+/// The cluster id for a subject whose attributes are encoded with these tags.
+fn hash(subject: &[Attribute], tags: &[Tag]) -> String {
+    let der = yasna::construct_der(|writer| {
+        writer.write_sequence(|sets| {
+            for (attribute, tag) in subject.iter().zip(tags) {
+                let value = TaggedDerValue::from_tag_and_bytes(*tag, attribute.text.clone().into_bytes());
+                sets.next().write_set(|set| {
+                    set.next().write_sequence(|fields| {
+                        fields.next().write_oid(&attribute.id);
+                        fields.next().write_tagged_der(&value);
+                    });
+                });
+            }
+        });
+    });
+    let hash = digest(&SHA256, &der);
+    let digits = hash.as_ref().iter().take(16).map(|byte| format!("{byte:02x}"));
+    digits.collect()
 }
 
 fn parts(certificate: &[u8]) -> ASN1Result<Parts> {
@@ -102,19 +174,27 @@ fn skip_rest(reader: &mut BERReaderSeq<'_, '_>) -> ASN1Result<()> {
     Ok(())
 }
 
-fn name(subject: &[u8]) -> Option<DistinguishedName> {
+fn attributes(subject: &[u8]) -> Option<Vec<Attribute>> {
     let attribute =
         |reader: &mut BERReaderSeq<'_, '_>| Ok((reader.next().read_oid()?, reader.next().read_tagged_der()?));
     let sets = yasna::parse_der(subject, |reader| {
         reader.collect_sequence_of(|set| set.collect_set_of(|item| item.read_sequence(attribute)))
     });
+    let attributes = sets.ok()?.into_iter().flatten().map(|(id, value)| {
+        let text = str::from_utf8(value.value()).ok()?.to_owned();
+        let tag = value.tag();
+        Some(Attribute { id, tag, text })
+    });
+    attributes.collect()
+}
+
+fn name(subject: &[Attribute]) -> Option<DistinguishedName> {
     let mut name = DistinguishedName::new();
-    for (id, value) in sets.ok()?.into_iter().flatten() {
-        let text = str::from_utf8(value.value()).ok()?;
-        let value = match value.tag() {
-            TAG_PRINTABLESTRING => DnValue::PrintableString(text.try_into().ok()?),
-            TAG_IA5STRING => DnValue::Ia5String(text.try_into().ok()?),
-            _ => DnValue::Utf8String(text.to_owned()),
+    for Attribute { id, tag, text } in subject {
+        let value = match *tag {
+            TAG_PRINTABLESTRING => DnValue::PrintableString(text.as_str().try_into().ok()?),
+            TAG_IA5STRING => DnValue::Ia5String(text.as_str().try_into().ok()?),
+            _ => DnValue::Utf8String(text.clone()),
         };
         name.push(DnType::from_oid(id.components()), value);
     }
@@ -123,7 +203,7 @@ fn name(subject: &[u8]) -> Option<DistinguishedName> {
 
 #[cfg(test)]
 mod tests {
-    use rcgen::{BasicConstraints, IsCa};
+    use rcgen::{BasicConstraints, IsCa, SanType};
 
     use super::*;
 
@@ -131,29 +211,51 @@ mod tests {
         let mut params = CertificateParams::default();
         let name = DnValue::PrintableString(name.try_into().unwrap());
         params.distinguished_name.push(DnType::CommonName, name);
-        params.distinguished_name.push(DnType::OrganizationName, "Bücher");
-        params.key_identifier_method = KeyIdMethod::PreSpecified(vec![1, 2, 3]);
         params.is_ca = is_ca;
         params.self_signed(key).unwrap().pem()
     }
 
+    /// What a CA with this common name and these alternative names stands for, and its id in 0.6.0.
+    fn ids(name: DnValue, names: Vec<SanType>) -> (ClusterIds, String) {
+        let (key, mut params) = (KeyPair::generate().unwrap(), CertificateParams::default());
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.distinguished_name.push(DnType::OrganizationName, "Bücher");
+        params.distinguished_name.push(DnType::LocalityName, "Ulm");
+        params.key_identifier_method = KeyIdMethod::PreSpecified(vec![1, 2, 3]);
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.subject_alt_names = names;
+        let certificate = params.self_signed(&key).unwrap();
+        let (ids, issuer) = describe(&certificate.pem(), &key).unwrap();
+        assert_eq!(issuer.key_identifier_method, params.key_identifier_method);
+        let raw = digest(&SHA256, &parts(certificate.der()).unwrap().subject);
+        let raw = u128::from_be_bytes(*raw.as_ref().first_chunk().unwrap());
+        (ids, format!("{raw:032x}"))
+    }
+
     #[test]
-    fn the_subject_alone_names_the_cluster() {
-        let describe = |name| {
-            let key = KeyPair::generate().unwrap();
-            describe(
-                &certificate(name, IsCa::Ca(BasicConstraints::Constrained(0)), &key),
-                &key,
-            )
-            .unwrap()
-        };
-        let (cluster, issuer) = describe("one");
-        assert_eq!(
-            issuer.key_identifier_method,
-            KeyIdMethod::PreSpecified(vec![1, 2, 3])
-        );
-        assert_eq!((cluster.len(), &cluster), (32, &describe("one").0));
-        assert_ne!(cluster, describe("two").0);
+    fn every_encoding_of_a_subject_is_one_cluster_and_opens_the_data_of_the_others() {
+        let encoded = [
+            DnValue::PrintableString("one".try_into().unwrap()),
+            DnValue::Utf8String("one".into()),
+            DnValue::Ia5String("one".try_into().unwrap()),
+        ];
+        let all = encoded.map(|name| ids(name, Vec::new()));
+        let (other, _) = ids("two".into(), Vec::new());
+        for (ids, _) in &all {
+            assert_eq!(ids.choose(&[]), all[0].0.choose(&[]));
+            assert!(other.open(ids.choose(&[])).is_err());
+            for (_, released) in &all {
+                assert!(ids.open(released).is_ok() && other.open(released).is_err());
+            }
+        }
+    }
+
+    #[test]
+    fn a_ca_that_names_its_cluster_stands_for_it_and_for_its_released_id() {
+        let name = SanType::URI("quorate://named/authority".try_into().unwrap());
+        let (ids, released) = ids("one".into(), vec![name]);
+        assert_eq!(ids.choose(&[]), "named");
+        assert!(ids.open(&released).is_ok());
     }
 
     #[test]

@@ -1,7 +1,11 @@
 //! The identity that a certificate names.
 
+use std::path::Path;
+
+use anyhow::Context as _;
 use quorate_api::Scope;
 use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use webpki::EndEntityCert;
 
 /// Where the names of nodes end. No DNS server knows them: they stand in certificates alone.
@@ -38,6 +42,21 @@ impl Holder {
         let certificate = EndEntityCert::try_from(certificate).ok()?;
         let node = certificate.valid_dns_names().find_map(node);
         node.or_else(|| certificate.valid_uri_names().find_map(by_uri))
+    }
+
+    /// Reads the certificate in a directory of certificates, without verifying it.
+    pub fn read(folder: &Path) -> anyhow::Result<Holder> {
+        let path = folder.join("tls.crt");
+        let certificate = CertificateDer::from_pem_file(&path);
+        let certificate = certificate.with_context(|| format!("can't read {}", path.display()))?;
+        Holder::of(&certificate).with_context(|| format!("{} names no cluster", path.display()))
+    }
+
+    /// The id of its cluster.
+    pub fn cluster(&self) -> &str {
+        let (Holder::Node { cluster, .. } | Holder::User { cluster, .. } | Holder::Authority { cluster }) =
+            self;
+        cluster
     }
 
     /// The alternative name that makes a certificate one of this holder.

@@ -19,7 +19,7 @@ use rustls::pki_types::pem::PemObject as _;
 use super::folder::{AUTHORITIES, CERTIFICATE, KEY, REVOKED};
 use super::holder::{DOMAIN, joined_name, scope_name};
 use super::signed::{AUTHORITY_DAYS, DAY, Signed};
-use super::{Holder, foreign};
+use super::{ClusterIds, Holder, foreign};
 
 const AUTHORITY_KEY: &str = "ca.key";
 const SIGNED: &str = "signed.txt";
@@ -107,8 +107,8 @@ impl Authority {
     }
 
     /// Reads an authority that another program has made, from `tls.crt` and `tls.key`. The first certificate signs, and
-    /// all are trusted. The cluster's id is a hash of the subject, so it outlasts a new certificate or key.
-    pub fn open_foreign(folder: &Path) -> anyhow::Result<Authority> {
+    /// all are trusted. It signs for a new cluster, until [`Authority::sign_for`] chooses another of the returned ids.
+    pub fn open_foreign(folder: &Path) -> anyhow::Result<(Authority, ClusterIds)> {
         let read = |name: &str| {
             let path = folder.join(name);
             fs::read_to_string(&path).with_context(|| format!("can't read {}", path.display()))
@@ -116,14 +116,25 @@ impl Authority {
         let place = |name: &str| folder.join(name).display().to_string();
         let certificate = read(CERTIFICATE)?;
         let key = KeyPair::from_pem(&read(KEY)?).with_context(|| place(KEY))?;
-        let (cluster, issuer) = foreign::describe(&certificate, &key).with_context(|| place(CERTIFICATE))?;
-        Ok(Authority {
-            cluster,
+        let (ids, issuer) = foreign::describe(&certificate, &key).with_context(|| place(CERTIFICATE))?;
+        let authority = Authority {
+            cluster: ids.choose(&[]).to_owned(),
             issuer,
             certificate,
             key,
             signed: Signed::default(),
-        })
+        };
+        Ok((authority, ids))
+    }
+
+    /// From now on, the certificates that it signs name this cluster.
+    pub fn sign_for(&mut self, cluster: &str) {
+        cluster.clone_into(&mut self.cluster);
+    }
+
+    /// Its private key, as PEM.
+    pub fn private_key(&self) -> String {
+        self.key.serialize_pem()
     }
 
     /// The certificates that it tells others to trust, as PEM.

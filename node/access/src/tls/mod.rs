@@ -3,6 +3,7 @@
 //! Enforces ACC-4.
 
 mod check;
+mod cluster_ids;
 mod expiry;
 mod folder;
 mod foreign;
@@ -17,6 +18,7 @@ mod watch;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context as _, ensure};
 use arc_swap::ArcSwap;
@@ -28,6 +30,7 @@ use tokio::io::{AsyncWriteExt as _, DuplexStream};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+pub use cluster_ids::{ClusterIds, ForeignCluster};
 pub use folder::TrustFiles;
 pub use holder::Holder;
 pub use issue::{Authority, Issued};
@@ -67,6 +70,7 @@ struct Certificates {
     folder: PathBuf,
     cluster: String,
     current: ArcSwap<Loaded>,
+    is_issuer_failing: AtomicBool,
 }
 
 impl Tls {
@@ -103,6 +107,7 @@ impl Tls {
                 folder,
                 cluster,
                 current: ArcSwap::from_pointee(loaded),
+                is_issuer_failing: AtomicBool::new(false),
             })),
             web,
             plain: config.insecure,
@@ -156,6 +161,18 @@ impl Tls {
     /// The cluster that the certificates are for.
     pub fn cluster(&self) -> Option<&str> {
         self.certificates.as_ref().map(|own| own.cluster.as_str())
+    }
+
+    /// Notes whether the task that issues this node's certificate, as a pod has one, fails to renew it.
+    pub fn set_issuer_failing(&self, is_failing: bool) {
+        if let Some(own) = &self.certificates {
+            own.is_issuer_failing.store(is_failing, Ordering::Relaxed);
+        }
+    }
+
+    /// What [`Tls::set_issuer_failing`] has noted.
+    pub fn is_issuer_failing(&self) -> bool {
+        (self.certificates.as_ref()).is_some_and(|own| own.is_issuer_failing.load(Ordering::Relaxed))
     }
 
     /// The files that say which certificates count, as they are in force.

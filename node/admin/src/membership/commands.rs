@@ -7,6 +7,7 @@ use quorate_cluster::level;
 use quorate_cluster::meta::{
     Cluster, Command, MemberCommand, MetaState, NodeState, Reply, ScrubCommand, Setting,
 };
+use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{PlanMovesRequest, SetNodeRequest, SetSettingsRequest};
 
@@ -70,12 +71,18 @@ pub(super) fn applied(cluster: Cluster, commands: &[MemberCommand]) -> Result<Cl
     supported(state.cluster)
 }
 
-/// The nodes whose replicas have to move because of `command`.
-pub(super) fn drained_by(command: &MemberCommand) -> &[u64] {
-    match command {
-        MemberCommand::SetState { nodes, state } if *state != NodeState::Active => nodes,
-        _ => &[],
-    }
+/// The nodes that `command` begins to drain or remove. A repeated command begins nothing, so it isn't refused while the
+/// moves are blocked.
+pub(super) fn drained_by(command: &MemberCommand, state_of: impl Fn(u64) -> NodeState) -> Vec<u64> {
+    let MemberCommand::SetState { nodes, state } = command else {
+        return Vec::new();
+    };
+    let is_new = |node: &u64| match (state_of(*node), state) {
+        (_, NodeState::Active) => false,
+        (NodeState::Active, _) | (NodeState::Draining, NodeState::Removing) => true,
+        _ => mutant!("repeated_removal_refused"),
+    };
+    nodes.iter().copied().filter(is_new).collect()
 }
 
 /// The commands whose effect a plan shows.
@@ -185,7 +192,17 @@ mod tests {
             undrain: vec![3],
             rebalance: false,
         });
-        let drained: Vec<&[u64]> = commands.iter().map(drained_by).collect();
-        assert_eq!(drained, [&[][..], &[4, 5]]);
+        let drained = commands
+            .iter()
+            .map(|command| drained_by(command, |_| NodeState::Active));
+        assert_eq!(drained.collect::<Vec<_>>(), [&[][..], &[4, 5]]);
+    }
+
+    #[test]
+    fn a_repeated_drain_or_removal_begins_nothing() {
+        let states = [NodeState::Active, NodeState::Draining, NodeState::Removing];
+        let begun =
+            states.map(|state| drained_by(&set_state([0, 1, 2].into(), state), |node| states[node as usize]));
+        assert_eq!(begun, [&[][..], &[0], &[0, 1]]);
     }
 }

@@ -38,27 +38,31 @@ pub struct Membership {
     pub planner: Arc<Planner>,
 }
 
-impl Membership {
-    /// Waits until this node has applied every change that was committed before, and returns the index of the last.
-    async fn catch_up(&self) -> Result<u64, ApiError> {
-        let failed = |why: String| ApiError::new(ErrorCode::NoQuorum, format!("meta group: {why}"));
-        let group = &self.meta.group;
-        let index = group.read_index(READ_TIMEOUT).await;
-        let index = index.map_err(|error| failed(error.to_string()))?;
-        let applied = group.wait_applied(index, READ_TIMEOUT).await;
-        applied.map_err(|error| failed(error.to_string()))?;
-        Ok(index)
-    }
+/// Waits until this node has applied every change that was committed before, and returns the index of the last.
+pub(crate) async fn catch_up(meta: &MetaReplica) -> Result<u64, ApiError> {
+    let failed = |why: String| ApiError::new(ErrorCode::NoQuorum, format!("meta group: {why}"));
+    let index = meta.group.read_index(READ_TIMEOUT).await;
+    let index = index.map_err(|error| failed(error.to_string()))?;
+    let applied = meta.group.wait_applied(index, READ_TIMEOUT).await;
+    applied.map_err(|error| failed(error.to_string()))?;
+    Ok(index)
+}
 
+impl Membership {
     /// The meta state as this node has applied it.
     fn cluster(&self) -> Result<Cluster, MembershipError> {
         commands::supported(self.meta.machine.state().cluster)
     }
 
-    /// The plan after `commands`. Fails if a node that they drain can't be emptied.
+    /// The plan after `commands`. Fails if a node that they begin to drain or remove can't be emptied.
     async fn preview(&self, commands: &[MemberCommand]) -> Result<Status, ApiError> {
         let plan = self.planner.preview(commands).await?;
-        for node in commands.iter().flat_map(commands::drained_by).copied() {
+        let cluster = self.cluster()?;
+        let state_of = |node| cluster.members.state(node);
+        for node in commands
+            .iter()
+            .flat_map(|command| commands::drained_by(command, state_of))
+        {
             if let Some(blocked) = plan.obstacle_for(node) {
                 let obstacle = blocked.obstacle.to_string();
                 return Err(MembershipError::Undrainable { node, obstacle }.into());
@@ -71,6 +75,8 @@ impl Membership {
         let is_leaving = |node| cluster.members.state(node) != NodeState::Active;
         let mut warnings = self.peers.setup_warnings();
         warnings.extend(self.peers.authority_warning(is_leaving));
+        let staying = cluster.nodes.keys().filter(|&&node| !is_leaving(node)).count();
+        warnings.extend(status::single_copy_warning(cluster.replication_factor, staying));
         MembershipStatus {
             node: self.peers.own(),
             meta_index,
@@ -130,7 +136,7 @@ impl MembershipApi for Membership {
 
     fn plan(&self, change: PlanMovesRequest) -> BoxFuture<'_, Result<MembershipStatus, ApiError>> {
         async move {
-            let meta_index = self.catch_up().await?;
+            let meta_index = catch_up(&self.meta).await?;
             let commands = commands::for_plan(change);
             let cluster = commands::applied(self.cluster()?, &commands)?;
             let plan = self.preview(&commands).await?;
@@ -142,21 +148,22 @@ impl MembershipApi for Membership {
     fn change(&self, change: MembershipChange, record: Change) -> BoxFuture<'_, Result<u64, ApiError>> {
         async move {
             // The operator's previous change may have gone through another node.
-            let meta_index = self.catch_up().await?;
+            let meta_index = catch_up(&self.meta).await?;
             let cluster = self.cluster()?;
             let Some(command) = commands::for_change(change, &cluster, SystemClock.now_ms())? else {
                 return Ok(meta_index);
             };
             let commands = std::slice::from_ref(&command);
+            let drained = commands::drained_by(&command, |node| cluster.members.state(node));
             commands::applied(cluster, commands)?;
-            if !commands::drained_by(&command).is_empty() {
+            if !drained.is_empty() {
                 self.preview(commands).await?;
             }
             let command = self.audit.recorded(record, Command::Members(command)).await?;
             if let Reply::Refused(why) = self.meta.command(&self.peers, &command).await? {
                 return Err(MembershipError::Refused(why).into());
             }
-            self.catch_up().await
+            catch_up(&self.meta).await
         }
         .boxed()
     }

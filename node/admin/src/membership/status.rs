@@ -4,6 +4,7 @@ use quorate_cluster::meta::{
     Cluster, GroupInfo, META_GROUP, MoveReason, NodeInfo, NodeState, ReplicaInfo, ReplicaRole,
 };
 use quorate_cluster::planner::{Healing, MoveStatus, PlannedMove, Status};
+use quorate_fault::mutant;
 use quorate_proto::v1::replica_move::{Reason, Step};
 use quorate_proto::v1::{
     self, BlockedMove, GroupPlacement, LeaderMove, Member, MembershipSettings, MembershipStatus, ReplicaMove,
@@ -169,4 +170,26 @@ fn reason(reason: MoveReason) -> i32 {
         MoveReason::ReplicationFactor => Reason::ReplicationFactor,
         MoveReason::Balance => Reason::Balance,
     })
+}
+
+/// A cluster that has grown from one node keeps its replication factor, and its only copies move to the new nodes.
+pub(super) fn single_copy_warning(replication_factor: u32, nodes: usize) -> Option<String> {
+    (replication_factor == 1 && nodes > 1 && !mutant!("single_copy_unmentioned")).then(|| {
+        format!(
+            "The replication factor is 1, so losing any of the {nodes} nodes can lose data. With three nodes, `quorate cluster \
+             set replication_factor=3` keeps three copies."
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn several_nodes_with_single_copies_are_warned() {
+        let warned =
+            [(1, 1), (1, 2), (2, 3)].map(|(factor, nodes)| single_copy_warning(factor, nodes).is_some());
+        assert_eq!(warned, [false, true, false]);
+    }
 }

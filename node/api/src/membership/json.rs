@@ -29,7 +29,8 @@ enum_names!(
     replica_move::Step,
     problem::Kind,
     problem::Severity,
-    impaired_link::State
+    impaired_link::State,
+    quorate_proto::v1::group_at_risk::Risk
 );
 
 /// The status as JSON.

@@ -213,6 +213,12 @@ impl ClusterApi for Fake {
         };
         self.done("health".into(), health)
     }
+    fn check_stop(
+        &self,
+        nodes: std::collections::BTreeSet<u64>,
+    ) -> BoxFuture<'_, Result<v1::CheckStopResponse, ApiError>> {
+        self.done(format!("check_stop {nodes:?}"), v1::CheckStopResponse::default())
+    }
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>> {
         self.done(format!("checksums {groups:?}"), vec![])
     }

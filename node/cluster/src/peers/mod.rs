@@ -4,6 +4,7 @@
 mod addresses;
 mod connections;
 mod credentials;
+mod inbound;
 mod led;
 mod links;
 mod members;
@@ -149,6 +150,7 @@ pub struct Peers {
     /// It may be locked while `table` is, and not the other way round.
     connectivity: RwLock<Connectivity>,
     suspects: Arc<Suspects>,
+    inbound: inbound::Inbound,
     /// The newest roster. It is replaced only while `table` is locked.
     roster: watch::Sender<Option<Arc<Roster>>>,
     /// The index of the meta log up to which the roster is known to hold.
@@ -192,6 +194,7 @@ impl Peers {
             table: RwLock::new(table),
             connectivity: RwLock::new(Connectivity::new(own)),
             suspects: Arc::default(),
+            inbound: inbound::Inbound::default(),
             roster: watch::Sender::new(None),
             roster_index: AtomicU64::new(0),
             was_told_removed: AtomicBool::new(false),
@@ -234,6 +237,11 @@ impl Peers {
     /// Sets whether this node may take writes, and so lead. Its probes report that to its peers.
     pub fn set_fit(&self, fit: bool) {
         self.unfit.store(!fit, Ordering::Relaxed);
+    }
+
+    /// Whether the members have reached this node.
+    pub fn inbound(&self) -> &inbound::Inbound {
+        &self.inbound
     }
 
     /// Whether this node wants no leadership: it is stopping, or may take no writes.

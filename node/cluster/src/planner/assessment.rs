@@ -109,7 +109,7 @@ pub(super) fn replaced(info: &GroupInfo) -> Vec<u64> {
 }
 
 /// The nodes that have a voter once the move under way has ended.
-pub(super) fn future_voters(info: &GroupInfo) -> Vec<u64> {
+pub fn future_voters(info: &GroupInfo) -> Vec<u64> {
     if info.is_repairing() {
         return info.replicas.iter().map(|replica| replica.node).collect();
     }

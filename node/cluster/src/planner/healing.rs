@@ -178,10 +178,17 @@ fn time_left_ms(cluster: &Cluster, survey: &Survey, node: u64, now_ms: i64) -> R
     Ok(after_ms.saturating_sub(missed_ms.min(leading_ms)))
 }
 
-/// Rebuilding many nodes at once would overload the rest. Nodes that an operator has drained don't count.
+/// Rebuilding many nodes at once would overload the rest. Nodes that an operator has drained don't count, and neither do
+/// dead ones with nothing left to copy. Every node has the meta group's data already.
 fn check_extent(cluster: &Cluster, survey: &Survey) -> Result<(), HealingBlocked> {
+    let groups = cluster.groups.iter().filter(|(group, _)| **group != META_GROUP);
+    let holding: BTreeSet<u64> = groups
+        .flat_map(|(_, info)| info.serving().map(|voter| voter.node))
+        .collect();
+    let counts =
+        |node: u64| survey.is_up(node) || holding.contains(&node) || mutant!("healed_nodes_block_healing");
     let active = cluster.nodes.values();
-    let active = active.filter(|node| cluster.members.state(node.id) == NodeState::Active);
+    let active = active.filter(|node| cluster.members.state(node.id) == NodeState::Active && counts(node.id));
     let gone = active.clone().filter(|node| !survey.is_up(node.id));
     let (down, nodes) = (gone.clone().count(), active.count());
     if down * 3 > nodes {

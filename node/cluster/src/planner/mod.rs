@@ -14,6 +14,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 
+pub use assessment::future_voters;
 pub use healing::{Healing, HealingBlocked};
 pub use quorate_ring::planner::{Blocked, LeaderChange, Obstacle, PlannedMove, Reason};
 pub use status::{Delay, DelayedMove, MoveStatus, NodeStatus, StallCause, Status};

@@ -268,7 +268,7 @@ fn healing_says_why_it_does_not_act() {
     );
 
     let mut bed = Bed::new(5);
-    bed.down = vec![(3, 60 * MINUTE), (5, MINUTE)];
+    bed.down = vec![(3, 60 * MINUTE), (2, MINUTE)];
     check(&mut bed, HealingBlocked::TooManyNodes { down: 2, nodes: 5 });
     bed.down.pop();
     let until_ms = NOW_MS + 1;
@@ -282,6 +282,8 @@ fn healing_says_why_it_does_not_act() {
     check(&mut bed, HealingBlocked::Disabled);
 
     let mut bed = Bed::new(7);
+    let shard = bed.state.cluster.as_mut().unwrap().groups.get_mut(&1).unwrap();
+    (shard.replicas[2].node, shard.founders[2].node) = (7, 7);
     bed.down = vec![(3, 60 * MINUTE), (7, 60 * MINUTE)];
     assert_eq!(bed.healing(3), Some(Healing::Rebuilding));
     bed.state
@@ -293,6 +295,17 @@ fn healing_says_why_it_does_not_act() {
         .unwrap()
         .zone = "b".into();
     check(&mut bed, HealingBlocked::SeveralZones { zones: 2 });
+}
+
+#[test]
+fn a_second_loss_is_healed_while_the_first_dead_node_is_still_a_member() {
+    let mut bed = Bed::new(5);
+    for node in [3, 2] {
+        bed.down.push((node, 60 * MINUTE));
+        assert_eq!(bed.healing(node as usize), Some(Healing::Rebuilding));
+        bed.settle();
+        assert_eq!(bed.status().nodes[node as usize - 1].replicas, 0);
+    }
 }
 
 #[test]

@@ -39,6 +39,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Cluster/DeleteSeries", Scope("admin@a")),
     ("/quorate.v1.Cluster/Status", Scope("read@*")),
     ("/quorate.v1.Cluster/GetHealth", Scope("read@*")),
+    ("/quorate.v1.Cluster/CheckStop", Scope("read@*")),
     ("/quorate.v1.Cluster/Checksum", Scope("read@*")),
     ("/quorate.v1.Cluster/GetLimits", Scope("read@*")),
     ("/quorate.v1.Cluster/SetLimits", Scope("admin@*")),

@@ -1,11 +1,13 @@
 //! A pod signs its own certificates, with the authority that all pods mount.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::ensure;
-use quorate_access::Authority;
+use anyhow::anyhow;
+use quorate_access::{Authority, Tls};
 use quorate_cli::write_admin_certificate;
+use quorate_fault::mutant;
 use quorate_runtime::{Clock as _, SystemClock};
 
 const VALID_DAYS: u32 = 365;
@@ -13,9 +15,41 @@ const RENEW_AFTER_MS: i64 = 30 * 86_400_000;
 /// How often the authority's files are read.
 const ROUND: Duration = Duration::from_secs(10);
 
+/// The Secret with the CA.
+#[derive(Debug, Clone, clap::Args)]
+pub(super) struct Secret {
+    /// A directory with the certificate and key of the cluster's CA (tls.crt, tls.key).
+    #[arg(long = "authority", id = "authority", value_name = "DIR")]
+    dir: PathBuf,
+    /// The name of the Secret that is mounted there, for error messages.
+    #[arg(
+        long = "authority-secret",
+        default_value = "quorate-authority",
+        value_name = "NAME"
+    )]
+    name: String,
+}
+
+impl Secret {
+    /// The CA, for a pod whose data belongs to the cluster `stored`.
+    pub(super) fn open(&self, stored: &str) -> anyhow::Result<Authority> {
+        let (mut authority, ids) = Authority::open_foreign(&self.dir)?;
+        let cluster = ids.open(stored);
+        authority.sign_for(cluster.map_err(|foreign| anyhow!(foreign.for_pods(&self.name)))?);
+        Ok(authority)
+    }
+
+    /// The CA, for an empty pod whose peers have `reported` their clusters.
+    pub(super) fn open_for_empty(&self, reported: &[String]) -> anyhow::Result<Authority> {
+        let (mut authority, ids) = Authority::open_foreign(&self.dir)?;
+        authority.sign_for(ids.choose(reported));
+        Ok(authority)
+    }
+}
+
 /// The certificates of the node and of the administrator, who reaches them with `kubectl exec`.
 pub(super) struct Certificates {
-    authority_dir: PathBuf,
+    secret: Secret,
     folder: PathBuf,
     node: u64,
     hosts: Vec<String>,
@@ -26,21 +60,27 @@ pub(super) struct Certificates {
 
 impl Certificates {
     pub(super) fn issue(
-        authority_dir: &Path,
+        secret: &Secret,
+        signer: Authority,
         folder: &Path,
         node: u64,
         hosts: Vec<String>,
     ) -> anyhow::Result<Certificates> {
         let mut new = Certificates {
-            authority_dir: authority_dir.to_owned(),
+            secret: secret.clone(),
             folder: folder.to_owned(),
             node,
             hosts,
-            signer: Authority::open_foreign(authority_dir)?,
+            signer,
             signed_ms: 0,
         };
         new.sign(SystemClock.now_ms())?;
         Ok(new)
+    }
+
+    /// The cluster that the certificates name.
+    pub(super) fn cluster(&self) -> &str {
+        self.signer.cluster()
     }
 
     /// The node's `certificates_dir`.
@@ -57,25 +97,30 @@ impl Certificates {
     }
 
     /// Signs again once a month, and when the authority changes. The node reloads the files by itself. It never ends.
-    pub(super) async fn renew(mut self) {
+    pub(super) async fn renew(mut self, tls: Arc<Tls>) {
         let mut complaint = None;
         loop {
             tokio::time::sleep(ROUND).await;
-            let failure = self.renew_if_due(SystemClock.now_ms()).err();
-            let failure = failure.map(|error| format!("{error:#}"));
+            let failure = self.round(&tls, SystemClock.now_ms());
             if let Some(error) = failure.as_ref().filter(|_| failure != complaint) {
-                tracing::error!(error, "can't renew this pod's certificates");
+                tracing::error!(
+                    error,
+                    "can't renew this pod's certificates, and a restart may fail"
+                );
             }
             complaint = failure;
         }
     }
 
+    /// Returns why the renewal fails, if it does.
+    fn round(&mut self, tls: &Tls, now_ms: i64) -> Option<String> {
+        let failure = self.renew_if_due(now_ms).err();
+        tls.set_issuer_failing(failure.is_some() && !mutant!("failed_renewal_only_logged"));
+        failure.map(|error| format!("{error:#}"))
+    }
+
     fn renew_if_due(&mut self, now_ms: i64) -> anyhow::Result<()> {
-        let authority = Authority::open_foreign(&self.authority_dir)?;
-        ensure!(
-            authority.cluster() == self.signer.cluster(),
-            "the authority has another subject, so it is that of another cluster; restore its Secret before any pod restarts"
-        );
+        let authority = self.secret.open(self.cluster())?;
         if authority.certificate() != self.signer.certificate() {
             (self.signer, self.signed_ms) = (authority, 0);
         }
@@ -88,33 +133,48 @@ impl Certificates {
 
 #[cfg(test)]
 mod tests {
-    use quorate_access::NodeCertificate;
+    use quorate_config::Config;
 
     use super::*;
 
     #[test]
-    fn certificates_are_renewed_monthly_and_never_for_another_cluster() {
-        let (secret, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let replace_authority = || {
-            Authority::new("c").unwrap().save(secret.path()).unwrap();
-            for (from, to) in [("ca.crt", "tls.crt"), ("ca.key", "tls.key")] {
-                std::fs::rename(secret.path().join(from), secret.path().join(to)).unwrap();
-            }
+    fn certificates_follow_the_month_and_the_ca_and_another_clusters_ca_is_reported() {
+        let (mounted, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let secret = Secret {
+            dir: mounted.path().to_owned(),
+            name: "ca".into(),
+        };
+        let replace_ca = |cluster: &str| {
+            let authority = Authority::new(cluster).unwrap();
+            std::fs::write(secret.dir.join("tls.crt"), authority.certificate()).unwrap();
+            std::fs::write(secret.dir.join("tls.key"), authority.private_key()).unwrap();
         };
         let read =
             || ["node", "admin"].map(|name| std::fs::read(folder.path().join(name).join("tls.crt")).unwrap());
-        replace_authority();
-        let mut certificates = Certificates::issue(secret.path(), folder.path(), 4, Vec::new()).unwrap();
-        assert_eq!(NodeCertificate::open(&certificates.of_node()).unwrap().node, 4);
+        replace_ca("c");
+        let signer = secret.open_for_empty(&[]).unwrap();
+        let mut certificates = Certificates::issue(&secret, signer, folder.path(), 4, Vec::new()).unwrap();
+        let config = Config {
+            node_id: 4,
+            certificates_dir: Some(certificates.of_node()),
+            ..Config::default()
+        };
+        let tls = Tls::open(&config).unwrap();
+        assert_eq!(tls.cluster(), Some("c"));
         let (first, due_ms) = (read(), certificates.signed_ms + RENEW_AFTER_MS);
-        certificates.renew_if_due(due_ms - 1).unwrap();
+        assert_eq!(certificates.round(&tls, due_ms - 1), None);
         assert_eq!(read(), first);
-        certificates.renew_if_due(due_ms).unwrap();
+        assert_eq!(certificates.round(&tls, due_ms), None);
         let second = read();
         assert!(second[0] != first[0] && second[1] != first[1]);
 
-        replace_authority();
-        let error = certificates.renew_if_due(due_ms * 2).unwrap_err().to_string();
-        assert!(error.contains("another cluster") && read() == second, "{error}");
+        replace_ca("d");
+        let error = certificates.round(&tls, due_ms).unwrap();
+        assert!(error.contains("--cluster-id c --secret ca"), "{error}");
+        assert!(tls.is_issuer_failing() && read() == second);
+
+        replace_ca("c");
+        assert_eq!(certificates.round(&tls, due_ms), None);
+        assert!(!tls.is_issuer_failing() && read() != second);
     }
 }

@@ -1,9 +1,12 @@
 //! `quorate stateful-set`: the commands of the Helm chart. All pods get the same arguments, so each finds out by itself
 //! which node it is, and whether it founds a cluster or joins one. Then it runs an ordinary server.
 
+mod api_server;
 mod certificates;
+mod hooks;
 mod plan;
 mod pod;
+mod state;
 mod volume;
 mod zone;
 
@@ -13,11 +16,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use quorate_access::Authority;
 use quorate_cli::{HookCommand, ID_STEP, MAX_PODS, read_replicas};
 use quorate_config::{Loaded, REMOVED_EXIT_STATUS, ServerArgs};
 
-use self::certificates::Certificates;
-use self::plan::Plan;
+use self::certificates::{Certificates, Secret};
+use self::hooks::{LoginArgs, ObjectArgs, RecordArgs};
+use self::plan::{Plan, reported_clusters};
 use self::pod::{GRPC_PORT, HTTP_PORT, Pod};
 use self::volume::Volume;
 use crate::{node, server};
@@ -31,6 +36,12 @@ pub(super) enum StatefulSetCommand {
     Node(Box<NodeArgs>),
     /// Before a change: check that a pod would accept the new configuration file.
     Check(CheckArgs),
+    /// Before a change: create the Secret with the cluster's CA, unless it exists.
+    CreateCa(ObjectArgs),
+    /// Issue the administrator's certificate, for the other steps of a hook.
+    Login(LoginArgs),
+    /// After a change: record in the ConfigMap that the cluster exists, so that empty pods never bootstrap another.
+    Record(RecordArgs),
     #[command(flatten)]
     Hook(Box<HookCommand>),
 }
@@ -62,9 +73,11 @@ pub(super) struct NodeArgs {
     /// The pod's persistent volume. The node's data directory is node-ID in it.
     #[arg(long, value_name = "DIR")]
     volume: PathBuf,
-    /// A directory with the certificate and key of the cluster's authority (tls.crt, tls.key).
+    /// A directory with the entries of the chart's ConfigMap, which say whether empty pods may bootstrap a cluster.
     #[arg(long, value_name = "DIR")]
-    authority: PathBuf,
+    state: Option<PathBuf>,
+    #[command(flatten)]
+    secret: Secret,
     /// The directory in which the pod issues and renews its certificates, as `node` and `admin`.
     #[arg(long, value_name = "DIR")]
     certificates: PathBuf,
@@ -79,17 +92,34 @@ pub(super) struct NodeArgs {
     erase_removed: bool,
 }
 
+impl NodeArgs {
+    fn allows_bootstrap(&self) -> anyhow::Result<bool> {
+        self.state.as_deref().map_or(Ok(true), state::allows_bootstrap)
+    }
+
+    /// The CA as this pod uses it while it has no data.
+    async fn signer_for_empty(&self, replicas: u64) -> anyhow::Result<Authority> {
+        let others = (1..=replicas).filter(|other| *other != self.pod.number);
+        let others: Vec<String> = others.map(|other| self.pod.grpc_of(other)).collect();
+        self.secret.open_for_empty(&reported_clusters(&others).await)
+    }
+}
+
 /// What a pod has decided.
-struct Start {
-    id: u64,
+#[derive(Debug, PartialEq, Eq)]
+struct Decision {
     plan: Plan,
-    certificates: Certificates,
+    cluster: String,
+    allows_bootstrap: bool,
 }
 
 pub(super) async fn run(command: StatefulSetCommand) -> anyhow::Result<()> {
     match command {
         StatefulSetCommand::Node(args) => run_node(Arc::from(args)).await,
         StatefulSetCommand::Check(args) => check(&args),
+        StatefulSetCommand::CreateCa(args) => hooks::create_ca(&args).await,
+        StatefulSetCommand::Login(args) => hooks::login(&args).await,
+        StatefulSetCommand::Record(args) => hooks::record(&args).await,
         StatefulSetCommand::Hook(command) => command.run().await,
     }
 }
@@ -130,27 +160,29 @@ async fn run_node(args: Arc<NodeArgs>) -> anyhow::Result<()> {
         Some(name) => Some(zone::find(name, &args.volume).await),
         None => None,
     };
-    let Start {
-        id,
-        plan,
-        certificates,
-    } = decide(&args, &volume).await?;
+    let (id, decision, certificates) = decide(&args, &volume).await?;
     let mut own = vec![
         ("data_dir", volume.data_dir(id).display().to_string()),
         ("certificates_dir", certificates.of_node().display().to_string()),
     ];
     own.extend(zone.map(|zone| ("zone", zone)));
-    let loaded = load(&args.config, &args.pod, id, &plan, own)?;
+    if !decision.allows_bootstrap {
+        own.push(("allow_bootstrap", "false".into()));
+    }
+    let loaded = load(&args.config, &args.pod, id, &decision.plan, own)?;
 
     tokio::spawn(await_cluster(
         args,
         volume.clone(),
         id,
-        plan,
+        decision,
         certificates.of_node(),
     ));
-    tokio::spawn(certificates.renew());
-    let outcome = server::run(loaded, node::start).await;
+    let start = |start: server::Start| {
+        tokio::spawn(certificates.renew(start.grpc.tls().clone()));
+        node::start(start)
+    };
+    let outcome = server::run(loaded, start).await;
     if outcome
         .as_ref()
         .is_err_and(|error| server::exit_status(error) == REMOVED_EXIT_STATUS)
@@ -164,32 +196,56 @@ async fn run_node(args: Arc<NodeArgs>) -> anyhow::Result<()> {
     outcome
 }
 
-async fn decide(args: &NodeArgs, volume: &Volume) -> anyhow::Result<Start> {
+/// Returns the node's id too.
+async fn decide(args: &NodeArgs, volume: &Volume) -> anyhow::Result<(u64, Decision, Certificates)> {
     let mut id = volume.newest()?;
     loop {
+        let (replicas, identity) = (read_replicas(&args.replicas_file)?, volume.identity(id)?);
+        let signer = match &identity {
+            Some(identity) => args.secret.open(&identity.cluster_id)?,
+            None => args.signer_for_empty(replicas).await?,
+        };
         let hosts = std::iter::once(args.pod.host_of(id)).chain(args.hosts.iter().cloned());
-        let certificates = Certificates::issue(&args.authority, &args.certificates, id, hosts.collect())?;
-        let replicas = read_replicas(&args.replicas_file)?;
-        let plan = match volume.identity(id)? {
+        let certificates =
+            Certificates::issue(&args.secret, signer, &args.certificates, id, hosts.collect())?;
+        let plan = match identity {
             Some(identity) => Some(Plan::of_member(&volume.data_dir(id), &identity, replicas)?),
             None => Plan::of_empty(&args.pod, replicas, &certificates.of_node()).await?,
         };
-        match plan {
-            Some(plan) => {
-                return Ok(Start {
-                    id,
-                    plan,
-                    certificates,
-                });
-            }
-            None => id += ID_STEP,
+        if let Some(plan) = plan {
+            let decision = Decision {
+                plan,
+                cluster: certificates.cluster().to_owned(),
+                allows_bootstrap: args.allows_bootstrap()?,
+            };
+            return Ok((id, decision, certificates));
         }
+        id += ID_STEP;
     }
 }
 
-/// Restarts an empty node whose plan is outdated, because other pods have started or `replicas` has changed. Founding and
-/// joining may be interrupted anywhere. Once the node is a member, it erases what it may.
-async fn await_cluster(args: Arc<NodeArgs>, volume: Volume, id: u64, plan: Plan, certificates: PathBuf) {
+/// What an empty pod would decide now. `None`: a node with its id was removed.
+async fn decide_again(args: &NodeArgs, certificates: &Path) -> anyhow::Result<Option<Decision>> {
+    let replicas = read_replicas(&args.replicas_file)?;
+    let cluster = args.signer_for_empty(replicas).await?.cluster().to_owned();
+    let allows_bootstrap = args.allows_bootstrap()?;
+    let plan = Plan::of_empty(&args.pod, replicas, certificates).await?;
+    Ok(plan.map(|plan| Decision {
+        plan,
+        cluster,
+        allows_bootstrap,
+    }))
+}
+
+/// Restarts an empty node whose decision is outdated, because other pods have started, or the ConfigMap or the CA has
+/// changed. Founding and joining may be interrupted anywhere. Once the node is a member, it erases what it may.
+async fn await_cluster(
+    args: Arc<NodeArgs>,
+    volume: Volume,
+    id: u64,
+    decision: Decision,
+    certificates: PathBuf,
+) {
     let identity = loop {
         tokio::time::sleep(REPLAN_INTERVAL).await;
         if let Ok(Some(identity)) = volume.identity(id) {
@@ -197,15 +253,14 @@ async fn await_cluster(args: Arc<NodeArgs>, volume: Volume, id: u64, plan: Plan,
         }
         let is_empty = || matches!(volume.identity(id), Ok(None));
         if is_empty()
-            && let Ok(replicas) = read_replicas(&args.replicas_file)
-            && let Ok(newer) = Plan::of_empty(&args.pod, replicas, &certificates).await
-            && newer.as_ref() != Some(&plan)
+            && let Ok(newer) = decide_again(&args, &certificates).await
+            && newer.as_ref() != Some(&decision)
             && is_empty()
         {
             tracing::info!(
-                ?plan,
+                ?decision,
                 ?newer,
-                "the other pods have changed, so this empty node starts again"
+                "the other pods or the release have changed, so this empty node starts again"
             );
             server::restart();
         }

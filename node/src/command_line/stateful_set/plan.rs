@@ -12,7 +12,7 @@ use quorate_cluster::meta::FIRST_RESTORED_REPLICA;
 use quorate_cluster::{DataDir, Identity, Roster};
 use quorate_proto::internal::join_client::JoinClient;
 use quorate_proto::internal::peer_client::PeerClient;
-use quorate_proto::internal::{GetAuthoritiesRequest, HelloRequest};
+use quorate_proto::internal::{GetAuthoritiesRequest, GetAuthoritiesResponse, HelloRequest};
 use quorate_proto::{NODE_ID_HEADER, REMOVED_HEADER};
 use quorate_transport::connect_to_join;
 
@@ -100,13 +100,25 @@ fn choose(node: u64, replicas: u64, answers: &[Answer]) -> Option<Plan> {
     })
 }
 
+/// Who the server at `address` says that it is. Nothing proves it.
+async fn introduction(address: &str) -> anyhow::Result<GetAuthoritiesResponse> {
+    let mut unverified = JoinClient::new(connect_to_join(JoinDialer::unverified()?, address).await?);
+    let response = unverified.get_authorities(GetAuthoritiesRequest {}).await?;
+    Ok(response.into_inner())
+}
+
+/// The cluster ids of the nodes that respond. They are unverified, so they may only choose among the ids of a CA.
+pub(super) async fn reported_clusters(addresses: &[String]) -> Vec<String> {
+    let asked = addresses.iter().map(async |address| {
+        let response = tokio::time::timeout(CALL_TIMEOUT, introduction(address)).await;
+        Some(response.ok()?.ok()?.cluster_id)
+    });
+    join_all(asked).await.into_iter().flatten().collect()
+}
+
 async fn ask(address: String, own: &NodeCertificate) -> anyhow::Result<Answer> {
-    // Nothing proves this id, but the second connection accepts only that node's certificate.
-    let mut unverified = JoinClient::new(connect_to_join(JoinDialer::unverified()?, &address).await?);
-    let other = unverified
-        .get_authorities(GetAuthoritiesRequest {})
-        .await?
-        .into_inner();
+    // The second connection accepts only the certificate of the node with this id.
+    let other = introduction(&address).await?;
     let mut peer = PeerClient::new(connect_to_join(own.dialer(other.node_id)?, &address).await?);
     let mut request = tonic::Request::new(HelloRequest {
         node_id: own.node,

@@ -1,0 +1,59 @@
+//! Notices that the members run, but don't reach this node. It then gets no entries, which looks like a missing leader.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use quorate_api::Readiness;
+use quorate_fault::mutant;
+use quorate_proto::{ErrorCode, code_of};
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
+
+const SUBJECT: &str = "address";
+/// A member probes each node at least every three seconds.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Whether calls have worked in each direction since this node started.
+#[derive(Debug, Default)]
+pub struct Inbound {
+    has_response: AtomicBool,
+    called: CancellationToken,
+}
+
+impl Inbound {
+    pub(crate) fn note_call(&self) {
+        self.called.cancel();
+    }
+
+    pub(crate) fn note_response(&self) {
+        self.has_response.store(true, Ordering::Relaxed);
+    }
+
+    /// Without certificates, a member refuses a caller whom it can't call back.
+    pub(crate) fn note_refusal(&self, refusal: &Status) {
+        if code_of(refusal) == ErrorCode::UnknownCaller {
+            self.note_response();
+        }
+    }
+
+    /// Reports it while members respond and none has called this node at `address`. It returns at the first call.
+    pub async fn await_first_call(&self, address: &str, readiness: &Readiness) {
+        let reporting = async {
+            loop {
+                let had_response = self.has_response.load(Ordering::Relaxed);
+                tokio::time::sleep(PROBE_TIMEOUT).await;
+                if had_response && !mutant!("unreachable_address_unmentioned") {
+                    break;
+                }
+            }
+            let reason = format!(
+                "the members respond, but can't reach this node at {address}; check grpc_advertise, the DNS and the firewall"
+            );
+            tracing::warn!("{reason}");
+            readiness.wait_for(SUBJECT, reason);
+            std::future::pending::<()>().await;
+        };
+        self.called.run_until_cancelled(reporting).await;
+        readiness.done(SUBJECT);
+    }
+}
