@@ -43,6 +43,8 @@ pub(super) struct Broker {
     pub is_down: bool,
     /// Whether clients may describe the topic, but not read it.
     pub denies_reads: bool,
+    /// Whether they may do neither.
+    pub denies_all: bool,
 }
 
 impl Broker {
@@ -174,7 +176,7 @@ impl Brokers {
         text(out, "cluster");
         out.put_i32(0);
         length(out, 1, 4);
-        out.put_i16(0);
+        out.put_i16(if broker.denies_all { 29 } else { 0 });
         text(out, TOPIC);
         out.put_bytes(broker.topic_id + 1, if is_flexible { 16 } else { 0 });
         out.put_u8(0);
@@ -226,7 +228,7 @@ impl Brokers {
         std::thread::sleep(Duration::from_millis(50));
         let (mut broker, mut records) = (self.get(own), Vec::new());
         let error = match broker.error(own, epoch) {
-            _ if broker.denies_reads => 29,
+            _ if broker.denies_reads || broker.denies_all => 29,
             0 => i16::from(offset > broker.log.len()),
             error => error,
         };

@@ -188,6 +188,24 @@ fn a_node_that_cannot_reach_kafka_gives_its_partition_up() {
     await_reader(&nodes, 5.0, &[reader]);
 }
 
+fn await_failing_source(cluster: &Cluster, is_failing: bool) {
+    wait_for(&format!("a status that names Kafka: {is_failing}"), || {
+        let (_, status) = get(cluster.http(0), "/api/v1/status/cluster", &[]);
+        (status.contains("fails to read some discovery or Kafka source") == is_failing).then_some(())
+    });
+}
+
+/// The node never learns of a partition, so no fetch is refused.
+#[test]
+fn a_topic_that_may_not_be_described_counts_as_a_failing_source() {
+    let (dir, brokers) = (tempfile::tempdir().unwrap(), Brokers::start(1, Protocol::TopicIds));
+    brokers.get(0).denies_all = true;
+    let cluster = start(dir.path(), &brokers);
+    await_failing_source(&cluster, true);
+    brokers.get(0).denies_all = false;
+    await_failing_source(&cluster, false);
+}
+
 /// KFK-3.
 #[test]
 fn a_topic_that_may_be_described_but_not_read_counts_as_a_failing_source() {
@@ -198,10 +216,7 @@ fn a_topic_that_may_be_described_but_not_read_counts_as_a_failing_source() {
     let cluster = start_reading(dir.path(), &brokers);
     for is_denied in [true, false] {
         brokers.get(0).denies_reads = is_denied;
-        wait_for(&format!("a status that names Kafka: {is_denied}"), || {
-            let (_, status) = get(cluster.http(0), "/api/v1/status/cluster", &[]);
-            (status.contains("fails to read some discovery or Kafka source") == is_denied).then_some(())
-        });
+        await_failing_source(&cluster, is_denied);
     }
     brokers.get(0).append("second", 0..5);
     await_count(&cluster, "second", 5.0);
