@@ -173,6 +173,8 @@ if [[ $need == test || $need == bench ]]; then
         }
     done
     want protoc protobuf-compiler
+    # Nodes without a namespace of their own get wrong clocks from it.
+    want_library faketime/libfaketimeMT.so.1 libfaketime
     # The web UI is tested in a browser.
     want chromium-headless-shell chromium-headless-shell
     want node nodejs

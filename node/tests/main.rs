@@ -37,6 +37,7 @@ mod own_metrics;
 mod pandas;
 mod push;
 mod query_memory;
+mod recovery;
 mod reference;
 mod released;
 mod remote_write_2;

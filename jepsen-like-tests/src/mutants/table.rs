@@ -315,6 +315,36 @@ pub type Tested = (&'static str, &'static str, &'static str);
 /// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
 pub const TESTED: &[Tested] = &[
     (
+        "bootstrap_not_forbidden",
+        "node/cluster/src/formation/decision.rs",
+        "one_node_that_forbids_it_stops_a_bootstrap_and_no_join",
+    ),
+    (
+        "claim_ignored_with_peers",
+        "node/cluster/src/formation/decision.rs",
+        "nobody_bootstraps_while_a_member_looks_for_one_of_the_peers",
+    ),
+    (
+        "restore_mismatch_ignored",
+        "node/cluster/src/formation/decision.rs",
+        "nobody_bootstraps_while_only_some_peers_restore",
+    ),
+    (
+        "second_cluster_serves",
+        "node/cluster/src/starts/tests.rs",
+        "a_node_with_data_outlasts_a_second_cluster_which_notices_it",
+    ),
+    (
+        "old_disk_refused",
+        "node/cluster/src/starts/tests.rs",
+        "a_replaced_directory_restarts_to_rejoin",
+    ),
+    (
+        "empty_node_admitted_at_once",
+        "node/tests/recovery/starts.rs",
+        "an_empty_node_waits_while_it_had_the_only_copy",
+    ),
+    (
         "dashboard_acked_before_commit",
         "node/ruler/src/tests/dashboards.rs",
         "no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do",

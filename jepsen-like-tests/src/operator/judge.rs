@@ -16,6 +16,8 @@ use crate::{process, readback, wait};
 const REFUSAL: &str = "exit status: 1";
 /// The message of a node that has the only copy of some samples.
 const ONLY_COPY: &str = "acknowledged writes: node";
+/// The message of a new cluster that serves nothing until the node with an old disk is stopped.
+const SECOND_CLUSTER: &str = "has founded a second cluster";
 /// Characters of a report that are kept.
 const REPORT_CHARS: usize = 300;
 
@@ -51,7 +53,9 @@ pub(super) fn judge(stage: &mut Stage, mistake: &Mistake, result: &mut SceneResu
             format!("node {id} ended though its data is sound: {log}"),
         );
     }
-    let is_out = |id: &u64| ended.contains(id) || (!serving.is_empty() && !serving.contains(id));
+    let is_out = |id: &u64| {
+        ended.contains(id) || has_yielded(&waiting) || (!serving.is_empty() && !serving.contains(id))
+    };
     let mut out: Vec<u64> = mistake.may_stop.iter().copied().filter(is_out).collect();
     // Two old nodes may find each other a moment before the newest starts. It can't work with them even if accepted.
     out.sort_by_key(|id| stage.logged(*id).is_ok_and(|log| log.contains(ONLY_COPY)));
@@ -86,6 +90,10 @@ fn look(stage: &mut Stage, readings: &mut Vec<Reading>) -> Result<Vec<(u64, Stri
     })
 }
 
+fn has_yielded(waiting: &[(u64, String)]) -> bool {
+    waiting.iter().any(|(_, why)| why.contains(SECOND_CLUSTER))
+}
+
 /// The nodes that run and don't wait, if they are a majority.
 fn serving(stage: &Stage, waiting: &[(u64, String)]) -> Vec<u64> {
     let serves = |id: &u64| stage.bed.is_running(*id) && waiting.iter().all(|(own, _)| own != id);
@@ -106,7 +114,10 @@ fn settle(stage: &Stage) -> Vec<(u64, String)> {
         }
         let ended = stage.ended();
         waiting.retain(|(id, _)| !ended.contains(id));
-        ensure!(waiting.is_empty() || ended.len() >= 2, "some wait");
+        ensure!(
+            waiting.is_empty() || ended.len() >= 2 || has_yielded(&waiting),
+            "some wait"
+        );
         Ok(())
     });
     stage.note(format_args!("ended: {:?}; waiting: {waiting:?}", stage.ended()));

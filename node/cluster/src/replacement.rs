@@ -63,8 +63,8 @@ pub async fn check_replacement(
 /// What the operator can do for a node that the cluster can't admit.
 pub(crate) fn advice(node: u64) -> String {
     format!(
-        "If the node's volume isn't mounted, stop the node and mount it. If other nodes are down, start them. If the \
-         disk is gone, `quorate cluster recover --lost {node} --dry-run` at a member shows how to go on without it"
+        "If the node's volume isn't mounted, or it has last run with another one, restart it with that volume. If other \
+         nodes are down, start them. If the disk is gone, `quorate cluster recover --lost {node} --dry-run` at a member shows how to go on without it"
     )
 }
 

@@ -95,7 +95,7 @@ impl Store {
 }
 
 /// Gives each of the series of a job this many samples, which can't be compressed.
-fn write(nodes: &Nodes, node: u64, job: &str, samples: i64) {
+pub(crate) fn write(nodes: &Nodes, node: u64, job: &str, samples: i64) {
     let end_ms = now_ms();
     for instance in 0..SERIES {
         let samples = (end_ms - samples..end_ms).map(|timestamp| Sample {
@@ -128,7 +128,7 @@ fn value(nodes: &Nodes, node: u64, query: &str) -> f64 {
 }
 
 /// How many samples each series of a job has, on average.
-fn samples(nodes: &Nodes, node: u64, job: &str) -> f64 {
+pub(crate) fn samples(nodes: &Nodes, node: u64, job: &str) -> f64 {
     value(
         nodes,
         node,

@@ -6,6 +6,7 @@ use std::process::{Child, Command};
 use super::discovery::{await_addresses, found, start};
 use super::*;
 use crate::support::secured::free_address;
+use crate::support::unverifying_agent;
 
 /// Token, name, id and groups.
 const TOKENS: &str = "admin,admin,1,\"system:masters\"\nscraper,scraper,2\n";
@@ -20,17 +21,12 @@ pub(super) struct ApiServer {
 
 impl ApiServer {
     pub(super) fn start() -> ApiServer {
-        // The server makes its certificate only when it starts.
-        let tls = ureq::tls::TlsConfig::builder()
-            .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
-            .disable_verification(true)
-            .build();
-        let agent = ureq::Agent::config_builder().tls_config(tls).proxy(None);
         let [own, clients, peers] = [(); 3].map(|()| free_address());
         let mut server = ApiServer {
             url: format!("https://{own}"),
             programs: Vec::new(),
-            agent: agent.build().into(),
+            // The server makes its certificate only when it starts.
+            agent: unverifying_agent(),
             dir: tempfile::tempdir().unwrap(),
         };
         std::fs::write(server.dir.path().join("tokens.csv"), TOKENS).unwrap();

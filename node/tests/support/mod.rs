@@ -104,6 +104,15 @@ pub(crate) fn agent() -> ureq::Agent {
         .into()
 }
 
+/// The same for a server whose certificate the test doesn't have.
+pub(crate) fn unverifying_agent() -> ureq::Agent {
+    let tls = ureq::tls::TlsConfig::builder()
+        .unversioned_rustls_crypto_provider(rustls::crypto::aws_lc_rs::default_provider().into())
+        .disable_verification(true);
+    let config = ureq::Agent::config_builder().tls_config(tls.build());
+    config.http_status_as_error(false).proxy(None).build().into()
+}
+
 /// Status and text of what a server answers to GET.
 pub(crate) fn get(address: &str, path: &str, parameters: &[(&str, &str)]) -> (u16, String) {
     let mut response = agent()

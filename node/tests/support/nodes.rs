@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::secured::free_address;
-use super::{agent, quorate, quorate_or_mutant, say, wait_for};
+use super::{quorate, quorate_or_mutant, say, unverifying_agent, wait_for};
 
 const MAX_NODES: u64 = 5;
 const SHARDS: u32 = 4;
@@ -35,6 +35,10 @@ pub(crate) struct Nodes {
     flags: BTreeMap<u64, Vec<String>>,
     /// What commands log in with.
     pub(crate) token: Option<String>,
+    /// The same for nodes with certificates.
+    pub(crate) certificates: Option<PathBuf>,
+    /// The environment of the nodes that start from now on.
+    pub(crate) environment: Vec<(&'static str, String)>,
 }
 
 /// How a command has ended.
@@ -63,6 +67,8 @@ impl Nodes {
             settings: settings.to_vec(),
             flags: BTreeMap::new(),
             token: None,
+            certificates: None,
+            environment: Vec::new(),
         }
     }
 
@@ -116,7 +122,7 @@ impl Nodes {
         self.start(id, &[&flags[..], own].concat());
     }
 
-    fn start(&mut self, id: u64, flags: &[String]) {
+    pub(crate) fn start(&mut self, id: u64, flags: &[String]) {
         let log = File::create(self.log(id)).unwrap();
         let child = quorate_or_mutant()
             .args(["server", "--disk-reserve-bytes=1MiB"])
@@ -127,6 +133,7 @@ impl Nodes {
             .args(flags)
             // Checksums can be compared only when nothing is written.
             .env("QUORATE_OWN_METRICS_INTERVAL", "0")
+            .envs(self.environment.clone())
             .stdout(log.try_clone().unwrap())
             .stderr(log)
             .spawn()
@@ -136,13 +143,37 @@ impl Nodes {
     }
 
     fn await_ready(&mut self, id: u64) {
-        let url = format!("http://{}/-/ready", self.http(id));
-        let child = self.running.get_mut(&id).unwrap();
         wait_for(&format!("the start of node {id}"), || {
-            assert_eq!(child.try_wait().unwrap(), None, "node {id} has ended");
-            let response = agent().get(&url).call().ok()?;
-            response.status().is_success().then_some(())
+            assert!(self.is_running(id), "node {id} has ended");
+            self.readiness(id)?.0.then_some(())
         });
+    }
+
+    /// Whether a node is ready, and what it says; `None` if it doesn't answer.
+    pub(crate) fn readiness(&self, id: u64) -> Option<(bool, String)> {
+        let scheme = if self.certificates.is_some() {
+            "https"
+        } else {
+            "http"
+        };
+        let request = unverifying_agent().get(format!("{scheme}://{}/-/ready", self.http(id)));
+        // A node with `join` has its port open, but serves only once it is admitted.
+        let request = request
+            .config()
+            .timeout_global(Some(Duration::from_secs(2)))
+            .build();
+        let mut response = request.call().ok()?;
+        Some((
+            response.status().is_success(),
+            response.body_mut().read_to_string().ok()?,
+        ))
+    }
+
+    /// Forgets a node that has ended on its own.
+    pub(crate) fn is_running(&mut self, id: u64) -> bool {
+        self.running
+            .retain(|other, child| *other != id || child.try_wait().unwrap().is_none());
+        self.running.contains_key(&id)
     }
 
     /// Has a node flush and end.
@@ -228,6 +259,11 @@ impl Nodes {
             .args(line.split(' '))
             .env("QUORATE_ENDPOINT", endpoints.join(","))
             .envs(self.token.iter().map(|token| ("QUORATE_TOKEN", token)))
+            .envs(
+                self.certificates
+                    .iter()
+                    .map(|folder| ("QUORATE_CERTIFICATES_DIR", folder)),
+            )
             .env("XDG_STATE_HOME", self.dir.path())
             .stdin(Stdio::null());
         command

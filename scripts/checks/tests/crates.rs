@@ -447,6 +447,8 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
             "ruler-files",
             "runtime",
             "outgoing",
+            // For the model of recoveries.
+            "backup-store",
             // For the test of its example.
             "client",
         ],

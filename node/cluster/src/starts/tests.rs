@@ -280,3 +280,79 @@ async fn a_node_of_another_founding_is_refused_and_stops_before_a_majority() {
     let stopped = old.probe(&[&one, &two]).await;
     assert!(matches!(stopped, Err(StartError::OtherFounding { nodes, .. }) if nodes == [1, 2]));
 }
+
+#[tokio::test]
+async fn a_node_with_data_outlasts_a_second_cluster_which_notices_it() {
+    let disks = Disks::new();
+    let (mut one, mut two, old) = (disks.start(1), disks.start(2), disks.start(3));
+    one.identity.origin = Founding::empty("c".into(), 7, SystemClock.now_ms()).origin;
+    two.identity.origin.clone_from(&one.identity.origin);
+    old.probe(&[&one, &two]).await.unwrap();
+    assert!(!old.admits(1) && old.peers.claim().is_none());
+    one.probe(&[&two, &old]).await.unwrap();
+    assert_eq!(one.peers.claim().map(|claim| claim.by.node_id), Some(3));
+}
+
+/// Node 2 runs with a new directory, and then gets the old one back.
+async fn replace_for_a_while(disks: &Disks, others: &[&Node]) {
+    let image = disks.image(2);
+    let mut two = disks.start(2);
+    two.identity.meta_replica = Some(1_009);
+    two.starts.bound_to(&two.identity);
+    run(&[others, &[&two]].concat()).await;
+    disks.restore(2, &image);
+}
+
+#[tokio::test]
+async fn a_replaced_directory_restarts_to_rejoin() {
+    let disks = Disks::new();
+    let (one, three) = (disks.start(1), disks.start(3));
+    run(&[&one, &disks.start(2), &three]).await;
+    replace_for_a_while(&disks, &[&one, &three]).await;
+    let refused = disks.start(2).probe(&[&one]).await.unwrap_err();
+    assert!(refused.needs_restart(), "{refused}");
+    let two = disks.start(2);
+    assert!(two.starts.is_replaced());
+    two.starts.bound_to(&Identity {
+        meta_replica: Some(1_020),
+        ..two.identity
+    });
+    assert!(!two.starts.is_replaced());
+}
+
+#[tokio::test]
+async fn a_replaced_directory_with_a_lost_history_does_not_rejoin() {
+    let disks = Disks::new();
+    let (one, two, three) = (disks.start(1), disks.start(2), disks.start(3));
+    run(&[&one, &two, &three]).await;
+    let early = disks.image(2);
+    drop(two);
+    run(&[&one, &disks.start(2)]).await;
+    let lost = disks.image(2);
+    disks.restore(2, &early);
+    run(&[&disks.start(2), &three]).await;
+    replace_for_a_while(&disks, &[&three]).await;
+    disks.restore(2, &lost);
+    let refused = disks.start(2).probe(&[&three]).await;
+    assert_eq!(conflict(refused), Conflict::PeerForked { node: 2 });
+}
+
+#[tokio::test]
+async fn new_replica_ids_that_were_never_used_replace_a_directory_too() {
+    let disks = Disks::new();
+    let (one, two) = (disks.start(1), disks.start(2));
+    two.peers.adopt(crate::Roster {
+        index: 1,
+        nodes: two
+            .peers
+            .nodes()
+            .into_iter()
+            .map(|node| (node.id, node))
+            .collect(),
+        meta_replicas: [(2, 1_009)].into(),
+        voters: BTreeSet::new(),
+        removed: BTreeSet::new(),
+    });
+    two.probe(&[]).await.unwrap();
+    assert!(two.probe(&[&one]).await.unwrap_err().needs_restart());
+}

@@ -1,0 +1,430 @@
+//! Plays a sequence, checks the rule after each step, and in the end looks for all data with the documented commands.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_cluster::Founding;
+
+use super::site::{Disk, Keys, Series, Site};
+use super::steps::{FOUNDERS, Sequence, Step};
+
+/// How often each of the [`EVENTS`] has happened.
+pub(super) type Counts = BTreeMap<&'static str, u64>;
+
+pub(super) const EVENTS: [&str; 9] = [
+    "write",
+    "backup",
+    "recovery",
+    "restore",
+    "take-over",
+    "second cluster refuses",
+    "old disk rejoins",
+    "read from a backup",
+    "read from a disk",
+];
+
+/// Enough for each shard to get some, and few enough for all writes of a sequence to fit into [`Series`].
+const SERIES_PER_WRITE: u32 = 8;
+
+struct Machine {
+    volume: Disk,
+    /// The directory below the volume's mount point, once the node has started without its volume.
+    below: Option<Disk>,
+    mounted: Disk,
+    /// A recovery has removed it, so its service is disabled.
+    is_lost: bool,
+}
+
+pub(super) struct Operator<'a, S> {
+    site: S,
+    sequence: &'a Sequence,
+    machines: BTreeMap<u64, Machine>,
+    /// The node of each disk; `None` if it is destroyed.
+    disks: Vec<Option<u64>>,
+    keys: Keys,
+    clock_error_years: i64,
+    /// The cluster that the operator has last made on purpose.
+    current: Founding,
+    has_lost_disk: bool,
+    /// The clusters that nodes have bootstrapped by accident, each with the hour until which it has to yield.
+    accidents: BTreeMap<Founding, i64>,
+    hour: i64,
+    intended: BTreeSet<Founding>,
+    /// What each cluster has acknowledged or shown.
+    stored: BTreeMap<Founding, Series>,
+    backed_up: Series,
+    /// What has been acknowledged, and can't have been lost with a disk.
+    surviving: Series,
+    writes: u32,
+    counts: Counts,
+}
+
+impl<'a, S: Site> Operator<'a, S> {
+    pub(super) fn play(site: S, sequence: &'a Sequence) -> Counts {
+        let mut operator = Operator {
+            site,
+            sequence,
+            machines: BTreeMap::new(),
+            disks: Vec::new(),
+            keys: Keys::default(),
+            clock_error_years: 0,
+            current: Founding::default(),
+            has_lost_disk: false,
+            accidents: BTreeMap::new(),
+            hour: 0,
+            intended: BTreeSet::new(),
+            stored: BTreeMap::new(),
+            backed_up: 0,
+            surviving: 0,
+            writes: 0,
+            counts: Counts::new(),
+        };
+        operator.deploy(FOUNDERS, None, None);
+        operator.write();
+        operator.back_up(false);
+        for (step, waits) in &sequence.steps {
+            operator.take(step);
+            if *waits {
+                operator.check();
+                operator.write();
+            }
+            operator.note_accidents();
+        }
+        operator.finish();
+        operator.counts
+    }
+
+    fn count(&mut self, event: &'static str) {
+        *self.counts.entry(event).or_default() += 1;
+    }
+
+    fn members(&self) -> Vec<u64> {
+        let members = self.machines.iter().filter(|(_, machine)| !machine.is_lost);
+        members.map(|(node, _)| *node).collect()
+    }
+
+    fn running(&mut self) -> Vec<u64> {
+        let mut nodes = self.members();
+        nodes.retain(|node| self.site.is_running(*node));
+        nodes
+    }
+
+    fn founding_of(&self, node: u64) -> Option<Founding> {
+        Some(self.site.identity(self.machines[&node].mounted)?.0)
+    }
+
+    /// The running nodes whose directories belong to the current cluster.
+    fn serving(&mut self) -> Vec<u64> {
+        let mut nodes = self.running();
+        nodes.retain(|node| self.founding_of(*node).as_ref() == Some(&self.current));
+        nodes
+    }
+
+    fn new_disk(&mut self, node: u64) -> Disk {
+        self.disks.push(Some(node));
+        self.disks.len() - 1
+    }
+
+    fn machine(&mut self, node: u64) -> &mut Machine {
+        self.machines.get_mut(&node).unwrap()
+    }
+
+    /// All are stopped first, as by a power cut.
+    fn restart(&mut self, nodes: &[u64]) {
+        nodes.iter().for_each(|node| self.site.stop(*node));
+        for node in nodes.iter().filter(|node| !self.machines[*node].is_lost) {
+            self.site.start(*node, self.machines[node].mounted, &self.keys);
+        }
+    }
+
+    /// Makes a cluster on new disks. The former ones are kept.
+    fn deploy(&mut self, founders: u64, restore: Option<String>, forgotten: Option<u64>) {
+        let all = Vec::from_iter(1..=self.sequence.nodes);
+        for &node in &all {
+            self.site.stop(node);
+            let volume = self.new_disk(node);
+            let machine = Machine {
+                volume,
+                below: None,
+                mounted: volume,
+                is_lost: false,
+            };
+            self.machines.insert(node, machine);
+        }
+        self.keys = Keys {
+            founders,
+            allows_bootstrap: true,
+            restore: None,
+        };
+        self.restart(&Vec::from_iter(forgotten));
+        self.keys.restore = restore;
+        self.restart(&Vec::from_iter(
+            all.iter().copied().filter(|node| Some(*node) != forgotten),
+        ));
+        if let Some(node) = forgotten {
+            self.site.settle();
+            let bound = all.iter().find_map(|node| self.founding_of(*node));
+            assert_eq!(
+                bound, None,
+                "a cluster began although node {node} lacks restore_from"
+            );
+            self.restart(&[node]);
+        }
+        self.await_ready(&all);
+        (self.keys.restore, self.keys.allows_bootstrap) = (None, self.sequence.allows_bootstrap);
+        self.intend(1);
+    }
+
+    fn await_ready(&mut self, nodes: &[u64]) {
+        let what = format!("the readiness of nodes {nodes:?}");
+        self.site
+            .await_that(&what, |site| nodes.iter().all(|node| site.is_ready(*node)));
+    }
+
+    fn intend(&mut self, node: u64) {
+        self.current = self.founding_of(node).unwrap();
+        self.intended.insert(self.current.clone());
+        self.has_lost_disk = false;
+    }
+
+    fn take(&mut self, step: &Step) {
+        match step {
+            Step::Stop(node) => self.site.stop(*node),
+            Step::StartAll => {
+                let (mut nodes, running) = (self.members(), self.running());
+                nodes.retain(|node| !running.contains(node));
+                self.restart(&nodes);
+            }
+            Step::StartEmpty(nodes) => {
+                for &node in nodes {
+                    let below = self.machines[&node].below.unwrap_or_else(|| self.new_disk(node));
+                    let machine = self.machine(node);
+                    (machine.below, machine.mounted) = (Some(below), below);
+                }
+                self.restart(nodes);
+            }
+            Step::BringBack(nodes) => self.bring_back(nodes),
+            Step::LoseDisk(node) => self.lose_disk(*node),
+            Step::Recover(survivors) => self.recover(survivors),
+            Step::Restore { age, forgotten } => self.restore(*age, *forgotten),
+            Step::TakeOver => self.back_up(true),
+            Step::BackUp => self.back_up(false),
+            Step::Thin(hours) => {
+                // The operator corrects a wrong clock within a day.
+                let hours = if self.clock_error_years == 0 { *hours } else { 1 };
+                self.back_up(false);
+                self.note_accidents();
+                self.site.pass_hours(hours);
+                self.hour += hours;
+            }
+            Step::RenewCa { forgets_id } => self.renew_ca(*forgets_id),
+            Step::SetClock(error_years) => self.set_clock(*error_years),
+        }
+    }
+
+    fn bring_back(&mut self, nodes: &[u64]) {
+        for &node in nodes {
+            let machine = self.machine(node);
+            machine.mounted = machine.volume;
+        }
+        self.restart(nodes);
+    }
+
+    fn lose_disk(&mut self, node: u64) {
+        self.site.stop(node);
+        let new = self.new_disk(node);
+        let machine = self.machine(node);
+        let lost = std::mem::replace(&mut machine.volume, new);
+        machine.mounted = new;
+        self.disks[lost] = None;
+        self.surviving &= self.backed_up;
+        self.has_lost_disk = true;
+        self.restart(&[node]);
+    }
+
+    fn set_clock(&mut self, error_years: i64) {
+        if self.clock_error_years != error_years {
+            let running = self.running();
+            running.iter().for_each(|node| self.site.stop(*node));
+            self.note_accidents();
+            self.clock_error_years = error_years;
+            self.site.set_clock(error_years);
+            self.restart(&running);
+        }
+    }
+
+    fn renew_ca(&mut self, forgets_id: bool) {
+        let running = self.running();
+        if forgets_id {
+            self.site.renew_ca(None);
+            self.restart(&running);
+            self.check();
+        }
+        self.site.renew_ca(Some(&self.current.cluster_id));
+        self.restart(&running);
+    }
+
+    fn recover(&mut self, survivors: &[u64]) {
+        // No certificate is valid in the past.
+        self.set_clock(self.clock_error_years.max(0));
+        let serving = self.serving();
+        let (survivors, lost): (Vec<u64>, Vec<u64>) =
+            (self.members().into_iter()).partition(|node| survivors.contains(node) && serving.contains(node));
+        lost.iter().for_each(|node| self.site.stop(*node));
+        if let Some(&node) = survivors.first()
+            && self.site.recover(node, &lost)
+        {
+            lost.iter().for_each(|node| self.machine(*node).is_lost = true);
+            self.intend(node);
+            self.count("recovery");
+            self.back_up(false);
+        }
+    }
+
+    fn restore(&mut self, age: usize, forgotten: Option<u64>) {
+        self.set_clock(self.clock_error_years.max(0));
+        let backups = self.site.backups();
+        let backup = backups.iter().rev().take(age + 1).next_back();
+        let backup = backup.expect("no backup is left").clone();
+        self.deploy(self.sequence.nodes, Some(backup), forgotten);
+        self.count("restore");
+    }
+
+    fn back_up(&mut self, takes_over: bool) {
+        let Some(&node) = self.serving().first() else {
+            return;
+        };
+        let before = self.site.query(node).filter(|_| self.clock_error_years == 0);
+        if self.site.back_up(node, takes_over) {
+            self.backed_up |= before.unwrap_or_default();
+            self.count(if takes_over { "take-over" } else { "backup" });
+        }
+    }
+
+    /// A sample with a wrong time may expire rightly, so nothing is written then.
+    fn write(&mut self) {
+        let running = self.running();
+        if running.is_empty() || self.clock_error_years != 0 {
+            return;
+        }
+        let node = running[self.writes as usize % running.len()];
+        let series = ((1 << SERIES_PER_WRITE) - 1) << (self.writes * SERIES_PER_WRITE);
+        self.writes += 1;
+        if self.site.write(node, series) {
+            *self.stored.entry(self.founding_of(node).unwrap()).or_default() |= series;
+            self.surviving |= series;
+            self.count("write");
+        }
+    }
+
+    fn note_accidents(&mut self) {
+        for disk in 0..self.disks.len() {
+            let founding = self.site.identity(disk).map(|(founding, _)| founding);
+            if let Some(founding) = founding.filter(|founding| !self.intended.contains(founding)) {
+                assert!(
+                    self.sequence.allows_bootstrap,
+                    "{founding} was bootstrapped, which is forbidden"
+                );
+                let yields_for = if self.clock_error_years == 0 { 23 } else { 0 };
+                self.accidents.entry(founding).or_insert(self.hour + yields_for);
+            }
+        }
+    }
+
+    /// No cluster shows less than it had, and an empty one doesn't pass for the one with the data.
+    fn check(&mut self) {
+        self.site.settle();
+        self.note_accidents();
+        if self.clock_error_years != 0 {
+            return;
+        }
+        let serving = self.serving();
+        let has_witness = serving.iter().any(|node| self.machines[node].below.is_none());
+        for node in self.running() {
+            let Some(founding) = self.founding_of(node) else {
+                continue;
+            };
+            let is_second = self
+                .accidents
+                .get(&founding)
+                .is_some_and(|until| self.hour < *until);
+            if is_second && has_witness && founding.cluster_id == self.current.cluster_id {
+                let what = format!("the refusal of node {node}, which belongs to a second cluster");
+                self.site.await_that(&what, |site| site.query(node).is_none());
+                self.count("second cluster refuses");
+            } else if let Some(found) = self.site.query(node) {
+                let stored = self.stored.entry(founding).or_default();
+                assert_eq!(*stored & !found, 0, "node {node} has lost series");
+                *stored = found;
+            }
+        }
+    }
+
+    /// The node's directory that the current cluster has used last.
+    fn newest_disk(&self, node: u64) -> Option<Disk> {
+        let own = (0..self.disks.len()).filter(|disk| self.disks[*disk] == Some(node));
+        let bound = own.filter_map(|disk| Some((self.site.identity(disk)?, disk)));
+        let current = bound.filter(|((founding, _), _)| *founding == self.current);
+        current.max().map(|(_, disk)| disk)
+    }
+
+    fn await_whole(&mut self) {
+        let members = self.members();
+        self.await_ready(&members);
+        let stored = self.stored.get(&self.current).copied().unwrap_or_default();
+        self.site.await_that("all series of the cluster", |site| {
+            let has_all = |node: &u64| site.query(*node).is_some_and(|found| stored & !found == 0);
+            members.iter().all(has_all)
+        });
+    }
+
+    /// With the directories that it has used last, the cluster is whole. Volumes can then come back one at a time.
+    fn bring_all_back(&mut self) {
+        let members = self.members();
+        for &node in &members {
+            self.machine(node).mounted = self.newest_disk(node).unwrap();
+        }
+        self.restart(&members);
+        self.await_whole();
+        let has_copies = self.sequence.replication_factor > 1 && members.len() == self.machines.len();
+        for node in members.into_iter().filter(|_| has_copies) {
+            let Machine { volume, mounted, .. } = self.machines[&node];
+            let is_of_cluster =
+                (self.site.identity(volume)).is_some_and(|(founding, _)| founding == self.current);
+            if volume != mounted && is_of_cluster {
+                self.bring_back(&[node]);
+                self.await_whole();
+                self.count("old disk rejoins");
+            }
+        }
+    }
+
+    fn finish(&mut self) {
+        self.set_clock(0);
+        let mut missing = self.surviving;
+        if !self.has_lost_disk {
+            self.bring_all_back();
+            missing &= !self.stored.get(&self.current).copied().unwrap_or_default();
+        }
+        self.machines.keys().for_each(|node| self.site.stop(*node));
+        for backup in self.site.backups().iter().rev() {
+            if missing & self.backed_up != 0 {
+                missing &= !self.site.export_backup(backup);
+                self.count("read from a backup");
+            }
+        }
+        assert_eq!(
+            missing & self.backed_up,
+            0,
+            "series that were backed up are in no backup"
+        );
+        for disk in 0..self.disks.len() {
+            if let Some(node) =
+                self.disks[disk].filter(|_| missing != 0 && self.site.identity(disk).is_some())
+            {
+                missing &= !self.site.export_disk(node, disk);
+                self.count("read from a disk");
+            }
+        }
+        assert_eq!(missing, 0, "acknowledged series are on no disk and in no backup");
+    }
+}

@@ -1,0 +1,51 @@
+//! The machines, disks and store on which an operator works.
+
+use quorate_cluster::Founding;
+
+/// A set of series, with one bit for each.
+pub(super) type Series = u128;
+
+/// A data directory, by the order in which they were first mounted.
+pub(super) type Disk = usize;
+
+/// The configuration of a node.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Keys {
+    /// The nodes up to this one have `peers`, and the others `join`.
+    pub(super) founders: u64,
+    pub(super) allows_bootstrap: bool,
+    /// The backup to restore.
+    pub(super) restore: Option<String>,
+}
+
+pub(super) trait Site {
+    /// Starts a node that doesn't run, with the present clock and certificates.
+    fn start(&mut self, node: u64, disk: Disk, keys: &Keys);
+    /// Kills a node if it runs.
+    fn stop(&mut self, node: u64);
+    fn is_running(&mut self, node: u64) -> bool;
+    fn is_ready(&mut self, node: u64) -> bool;
+    /// Waits until all running nodes are ready, or it is clear that some won't be.
+    fn settle(&mut self);
+    /// Waits for a condition, and panics if it doesn't come true.
+    fn await_that(&mut self, what: &str, holds: impl FnMut(&mut Self) -> bool);
+    /// The founding that a disk belongs to, and its replica of the meta group.
+    fn identity(&self, disk: Disk) -> Option<(Founding, u64)>;
+    /// Whether the write was acknowledged.
+    fn write(&mut self, node: u64, series: Series) -> bool;
+    /// `None` if the query fails.
+    fn query(&mut self, node: u64) -> Option<Series>;
+    /// Runs `quorate cluster recover`, and returns whether that has changed anything.
+    fn recover(&mut self, node: u64, lost: &[u64]) -> bool;
+    /// Whether a backup was made.
+    fn back_up(&mut self, node: u64, takes_over: bool) -> bool;
+    /// The backups that aren't thinned, the oldest first.
+    fn backups(&mut self) -> Vec<String>;
+    fn pass_hours(&mut self, hours: i64);
+    /// Issues all certificates by a new CA, for this cluster or for a new one.
+    fn renew_ca(&mut self, cluster_id: Option<&str>);
+    fn set_clock(&mut self, error_years: i64);
+    fn export_backup(&mut self, backup: &str) -> Series;
+    /// Reads a directory as `recover.md` says, while no other node runs.
+    fn export_disk(&mut self, node: u64, disk: Disk) -> Series;
+}
