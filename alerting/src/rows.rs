@@ -74,6 +74,20 @@ impl<K: Ord + Clone, V: PartialEq> Rows<K, V> {
         Some(change(row))
     }
 
+    /// Changes all rows. Only those that differ afterwards count as changed.
+    pub fn change_all(&mut self, mut change: impl FnMut(&mut V))
+    where
+        V: Clone,
+    {
+        for (key, row) in &mut self.rows {
+            let before = row.clone();
+            change(row);
+            if *row != before {
+                self.changed.insert(key.clone());
+            }
+        }
+    }
+
     /// Changes a row without marking it as changed. It is stored with the row's next tracked change, if there is one.
     pub fn change_unsaved<T>(&mut self, key: &K, change: impl FnOnce(&mut V) -> T) -> Option<T> {
         self.rows.get_mut(key).map(change)

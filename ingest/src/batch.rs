@@ -2,6 +2,7 @@
 
 mod append;
 mod copy;
+mod deltas;
 
 use std::ops::Range;
 use std::time::Duration;

@@ -147,6 +147,10 @@ impl Histograms {
         self.entries.len()
     }
 
+    pub(crate) fn timestamp_mut(&mut self, index: usize) -> &mut i64 {
+        &mut self.entries[index].timestamp_ms
+    }
+
     pub(crate) fn clear(&mut self) {
         self.truncate(0);
     }

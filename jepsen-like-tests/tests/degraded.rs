@@ -323,7 +323,7 @@ async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
 }
 
 /// A leader's clock that jumps a year ahead must not stamp one entry: it would hide everything its shards hold
-/// behind the retention, for ever.
+/// behind the retention.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn a_clock_that_jumps_does_not_hide_what_is_stored() -> Result<()> {

@@ -30,3 +30,4 @@ mod snapshots;
 mod spans;
 mod takeover;
 mod traced_services;
+mod wrong_clock;

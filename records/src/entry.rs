@@ -14,6 +14,7 @@ const WRITE: u8 = 1;
 const CUT: u8 = 2;
 const DELETE: u8 = 3;
 const MARK: u8 = 4;
+const SET_BACK: u8 = 5;
 
 const ALL: u8 = 0;
 const ANY: u8 = 1;
@@ -83,6 +84,8 @@ pub enum Command {
     },
     /// Replaces the mark, if it is further.
     Mark(Mark),
+    /// Sets the log's time back to that of the entry. Only from format level 7 on.
+    SetBack,
 }
 
 /// Encodes a command, with the leader's time in milliseconds since the Unix epoch.
@@ -118,6 +121,7 @@ pub fn encode_entry(now_ms: i64, command: &Command) -> Bytes {
             out.push(MARK);
             put_mark(&mut out, mark);
         }
+        Command::SetBack => out.push(SET_BACK),
     }
     seal(out).into()
 }
@@ -128,6 +132,7 @@ pub(crate) enum Decoded<'a> {
     Cut(Option<&'a str>, u64),
     Delete(&'a str, Filter, Window),
     Mark(Mark),
+    SetBack,
 }
 
 pub(crate) fn decode_entry(bytes: &[u8]) -> Option<(i64, Decoded<'_>)> {
@@ -140,6 +145,7 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Option<(i64, Decoded<'_>)> {
                 deletion(reader).map(|(tenant, filter, window)| Decoded::Delete(tenant, filter, window))?
             }
             MARK => Decoded::Mark(mark(reader)?),
+            SET_BACK => Decoded::SetBack,
             _ => return None,
         };
         Some((now_ms, command))
@@ -154,6 +160,7 @@ pub fn describe_entry(bytes: &[u8]) -> Option<String> {
         Decoded::Cut(_, through_index) => format!("expiry of spans through entry {through_index}"),
         Decoded::Delete(..) => "deletion of spans".to_owned(),
         Decoded::Mark(mark) => format!("metrics from spans through entry {}", mark.index),
+        Decoded::SetBack => "correction of the time".to_owned(),
     };
     Some(format!(
         "{what} at {}, {} bytes",

@@ -98,7 +98,7 @@ impl Fingerprints {
     /// Forgets those that are too old, or too many.
     pub(crate) fn expire(&mut self, now_ms: i64, max: usize) {
         while let Some((fingerprint, time_ms)) = self.queue.front()
-            && (self.queue.len() > max || now_ms.saturating_sub(*time_ms) > REMEMBERED_MS)
+            && (self.queue.len() > max || now_ms.saturating_sub(*time_ms).saturating_abs() > REMEMBERED_MS)
         {
             let first = self.validity.numbers.start;
             if let Ok(entry) = self

@@ -9,7 +9,8 @@ impl Store {
         let view = self.view();
         let index = view
             .intervals()
-            .take_while(|interval| interval.last_ms < before_ms)
+            // An interval that a wrong clock has stamped ahead is older than those after it.
+            .filter(|interval| interval.last_ms < before_ms)
             .last()?
             .last_index;
         let mut extents = view

@@ -198,7 +198,11 @@ impl Store {
             self.apply_blank(position);
             return Ok(vec![PartOutcome::Malformed]);
         };
-        let (index, time_ms) = (position.index, time_ms.max(self.now_ms()));
+        let index = position.index;
+        let time_ms = match command {
+            entry::Decoded::SetBack if !quorate_fault::mutant!("span_time_stays_ahead") => time_ms,
+            _ => time_ms.max(self.now_ms()),
+        };
         let parts: Vec<Option<Part>> = match &command {
             entry::Decoded::Write(parts) => parts
                 .iter()
@@ -227,7 +231,7 @@ impl Store {
                 Arc::make_mut(&mut state.masks).deletions.push(Arc::new(deletion));
             }
             entry::Decoded::Mark(mark) if mark.is_after(state.progress.mark) => state.progress.mark = mark,
-            entry::Decoded::Mark(_) => {}
+            entry::Decoded::Mark(_) | entry::Decoded::SetBack => {}
         }
         Ok(parts
             .into_iter()
@@ -262,7 +266,7 @@ impl Store {
         self.state.lock().progress.mark
     }
 
-    /// The time of the log: the latest that an applied entry had, or 0.
+    /// The time of the log: the latest that an applied entry had since it was last set back, or 0.
     pub fn now_ms(&self) -> i64 {
         self.state.lock().progress.now_ms
     }

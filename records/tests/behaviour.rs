@@ -168,6 +168,22 @@ fn services_are_listed_beyond_what_a_summary_holds() {
 }
 
 #[test]
+fn spans_expire_in_time_after_the_clock_was_set_back() {
+    let mut replica = Replica::new(small());
+    for (id, now_ms) in [(1, HOUR_MS), (2, 50_000 * HOUR_MS)] {
+        replica.now_ms = now_ms;
+        replica.write(&[span(id, 1)]);
+    }
+    replica.now_ms = 2 * HOUR_MS;
+    replica.apply(&Command::SetBack);
+    replica.write(&[span(3, 1)]);
+    replica.settle();
+    let replica = replica.reopen();
+    let cuts = [1, 2, 3].map(|hours| replica.store.cut_for_age(None, hours * HOUR_MS));
+    assert_eq!(cuts, [None, Some(1), Some(4)]);
+}
+
+#[test]
 fn cuts_follow_age_and_disk_bytes() {
     let mut replica = Replica::new(small());
     for id in 1..=4 {

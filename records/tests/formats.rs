@@ -148,6 +148,7 @@ fn formats_are_those_of_the_golden_files() {
     for (name, command) in ["write", "cut", "delete", "mark"].iter().zip(commands()) {
         golden::check(&format!("entry-{name}"), &encode_entry(1_000, &command));
     }
+    golden::check("entry-set-back", &encode_entry(1_000, &Command::SetBack));
     let replica = example_replica();
     for (name, magic) in [
         ("generation", "QRGN"),

@@ -31,7 +31,7 @@ pub use disk::rows::{CF_CHUNKS, CF_SERIES, CF_SHARD_META};
 pub use entry::{
     Deletion, Delta, DeltaSeries, EntryError, MAX_DELETION_MATCHERS, PartBuilder, PartInfo, PartOutcome,
     RejectReason, Rejection, check_part, encode_deletion_entry, encode_limits_entry, encode_quota_entry,
-    encode_quota_return_entry, encode_retentions_entry, encode_write_entry,
+    encode_quota_return_entry, encode_retentions_entry, encode_time_entry, encode_write_entry,
 };
 pub use error::StorageError;
 pub use extras::ExtraCounts;
@@ -39,7 +39,7 @@ pub use extras::exemplars::MAX_EXEMPLAR_LABELS_BYTES;
 pub use extras::metadata::MAX_METADATA_BYTES;
 pub use index::activity::ACTIVITY_SPAN_MS;
 pub use limits::Limits;
-pub use limits::clock::RETENTION_GRACE_MS;
+pub use limits::clock::{MAX_CLOCK_LAG_MS, RETENTION_GRACE_MS};
 pub use limits::quota::{HeldQuota, Quota};
 pub use limits::retention::TenantRetentions;
 pub use read::select::{SelectLimits, SelectedSeries};

@@ -51,6 +51,56 @@ fn without_disk(replica: &Replica) -> Vec<SampleColumns> {
 }
 
 #[test]
+fn a_new_sum_begins_with_a_zero_at_its_start() {
+    const HOUR_MS: u32 = 3_600_000;
+    let mut replica = Replica::new();
+    let histogram = Histogram {
+        count: 2.0,
+        zero_count: 2.0,
+        schema: 3,
+        ..Histogram::default()
+    };
+    let deltas = [
+        (0, 0, 2 * HOUR_MS, Delta::Float(1.0)),
+        // A retry and a later delta add no zero.
+        (0, 0, 2 * HOUR_MS, Delta::Float(1.0)),
+        (0, 10, 5, Delta::Float(2.0)),
+        (1, 0, 60_000, Delta::Histogram(&histogram)),
+        (2, 0, u32::MAX, Delta::Float(1.0)),
+        (3, 0, 60_000, Delta::Float(0.0)),
+    ];
+    for (series, after_ms, interval_ms, delta) in deltas {
+        let mut part = PartBuilder::new("acme", 1);
+        let both = [labels(series), delta_companion_labels(labels(series).as_bytes())];
+        let ordinals = both.map(|labels| part.series(labels.as_bytes()));
+        part.delta_over(DeltaSeries::New(ordinals), BASE_MS + after_ms, interval_ms, delta);
+        let outcome = apply(&mut replica, part);
+        assert_eq!(
+            (outcome.stored + outcome.duplicates, outcome.rejections),
+            (1, vec![])
+        );
+    }
+    replica.node.flush();
+    let sums = read(&replica.node, &[]);
+    assert_eq!(
+        sums[0].timestamps,
+        [BASE_MS - 2 * i64::from(HOUR_MS), BASE_MS, BASE_MS + 10]
+    );
+    assert_eq!(sums[0].values, [0.0, 1.0, 3.0]);
+    assert_eq!(sums[1].timestamps, [BASE_MS - 60_000, BASE_MS]);
+    assert!(
+        sums[1]
+            .histograms
+            .iter()
+            .map(|(_, one)| (one.count, one.schema))
+            .eq([(0.0, 3), (2.0, 3)])
+    );
+    assert_eq!(sums[2].timestamps, [replica.node.shard.stats().cut_ms, BASE_MS]);
+    assert_eq!(sums[3].timestamps, [BASE_MS]);
+    assert_eq!(format!("{sums:?}"), format!("{:?}", without_disk(&replica)));
+}
+
+#[test]
 fn a_late_delta_counts_from_after_the_newest_sample() {
     let mut replica = Replica::new();
     for (after_ms, delta) in [(100, 1.0), (300, 2.0), (200, 4.0), (301, 8.0)] {

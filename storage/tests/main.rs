@@ -22,3 +22,4 @@ mod scrub;
 mod start_timestamps;
 mod support;
 mod tenant_retention;
+mod wrong_clock;

@@ -54,6 +54,7 @@ pub(crate) fn place(c: &mut Criterion) {
         hasher: &CacheHasher::new(7),
         described: &DescribedFamilies::new(Instant::now()),
         starts: false,
+        delta_starts: true,
         limits: &DecodeLimits::DEFAULT,
         tenant: TENANT,
     };

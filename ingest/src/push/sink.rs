@@ -79,6 +79,7 @@ impl<'a> Sink<'a> {
             spent_bytes: 0,
         };
         decode(&mut sink).inspect_err(|_| sink.batch.clear())?;
+        sink.batch.combine_deltas(context.limits);
         Ok(sink.decoded)
     }
 

@@ -39,6 +39,48 @@ fn of_metric(metric: &Value, otlp: Translation) -> String {
 }
 
 #[test]
+fn all_deltas_of_one_request_count() {
+    let attribute = |key: &str| json!({"key": key, "value": {"stringValue": "x"}});
+    let scope = |keys: [&str; 2]| {
+        let point = |ms: u64| json!({"startTimeUnixNano": 1_000_000, "timeUnixNano": ms * 1_000_000, "attributes": keys.map(attribute)});
+        let metric = |name: &str, kind: &str, field: &str, times: &[u64]| {
+            let points = times.iter().map(|ms| {
+                let mut point = point(*ms);
+                point[field] = json!(1);
+                point
+            });
+            let points: Vec<Value> = points.collect();
+            json!({"name": name, kind: {"aggregationTemporality": 1, "dataPoints": points}})
+        };
+        json!({"metrics": [
+            metric("sum", "sum", "asInt", &[5, 5, 6]),
+            metric("classic", "histogram", "count", &[5]),
+            metric("native", "exponentialHistogram", "count", &[5, 6]),
+        ]})
+    };
+    let resource = json!({"scopeMetrics": [scope(["a", "b"]), scope(["b", "a"])]});
+    let lines = read(
+        Format::OtlpJson,
+        json!({"resourceMetrics": [resource, resource]}).to_string(),
+    );
+    let of = |name: &str| -> Vec<String> {
+        let lines = lines.iter().filter(|line| line.starts_with(name));
+        let words = lines.flat_map(|line| line.split(' ').filter(|word| word.contains('@')));
+        words.map(str::to_owned).collect()
+    };
+    assert_eq!(of("sum"), ["8@5", "4@6"]);
+    assert_eq!(of("classic"), ["4@5", "4@5"]);
+    assert_eq!(of("native"), Vec::from_iter((5..13).map(|ms| format!("[]@{ms}"))));
+    assert_eq!(lines[0], "sum{a=x b=x} += 8@5 since 1");
+
+    let counts = r#"{"series":[{"metric":"a","type":"count","points":[[1,2],[1,2],[2,1]]},{"metric":"b","points":[[1,7]]}]}"#;
+    assert_eq!(
+        read(Format::DatadogJson, counts),
+        ["a_total{} += 4@1000 1@2000", "b{} 7@1000"]
+    );
+}
+
+#[test]
 fn every_kind_of_point_is_translated() {
     let expected = [
         "sent_bytes_total{…} 5@2 since 1 # 4@1 trace_id=0a0b span_id=0c k=v",

@@ -460,6 +460,76 @@ pub const TESTED: &[Tested] = &[
         "a_node_that_the_members_cannot_reach_says_so",
     ),
     (
+        "removal_by_wall_clock",
+        "node/cluster/src/removal/clock.rs",
+        "a_jump_that_is_corrected_within_a_day_removes_nothing",
+    ),
+    (
+        "removal_held_for_ever",
+        "node/cluster/src/removal/clock.rs",
+        "a_month_of_downtime_counts_after_a_day_of_short_runs",
+    ),
+    (
+        "cut_follows_log_time",
+        "storage/tests/wrong_clock.rs",
+        "nothing_is_lost_to_a_clock_that_was_years_ahead",
+    ),
+    (
+        "log_time_stays_ahead",
+        "storage/tests/wrong_clock.rs",
+        "nothing_is_lost_to_a_clock_that_was_years_ahead",
+    ),
+    (
+        "future_series_stay_open",
+        "storage/tests/wrong_clock.rs",
+        "nothing_is_lost_to_a_clock_that_was_years_ahead",
+    ),
+    (
+        "span_time_stays_ahead",
+        "records/tests/behaviour.rs",
+        "spans_expire_in_time_after_the_clock_was_set_back",
+    ),
+    (
+        "ruler_stays_ahead",
+        "node/ruler/src/tests/clock.rs",
+        "rules_and_notifications_follow_a_clock_that_is_set_back",
+    ),
+    (
+        "pushed_group_stays_ahead",
+        "node/sources/pushgateway/src/tests.rs",
+        "a_group_follows_a_clock_that_is_set_back",
+    ),
+    (
+        "cleaning_stays_ahead",
+        "node/clean/src/tests/deduplication.rs",
+        "a_standby_takes_over_from_a_server_that_was_elected_in_the_future",
+    ),
+    (
+        "equal_deltas_count_once",
+        "ingest/tests/push/otlp.rs",
+        "all_deltas_of_one_request_count",
+    ),
+    (
+        "first_delta_without_zero",
+        "storage/tests/deltas.rs",
+        "a_new_sum_begins_with_a_zero_at_its_start",
+    ),
+    (
+        "malformed_type_accepted",
+        "node/sources/scrape/src/media_type.rs",
+        "only_what_go_parses_names_a_format",
+    ),
+    (
+        "resolved_sent_too_long",
+        "node/alertmanagers/src/tests/due.rs",
+        "an_alert_is_sent_when_it_fires_and_ends_and_then_every_minute",
+    ),
+    (
+        "resolved_sent_while_pending",
+        "node/alertmanagers/src/tests/due.rs",
+        "a_resolved_alert_is_not_repeated_once_its_labels_are_pending_again",
+    ),
+    (
         "first_come_first_served",
         "node/runtime/src/fair_queue/tests.rs",
         "a_flood_delays_another_tenant_by_at_most_one_slow_request",

@@ -101,7 +101,9 @@ impl Deduplication {
             complete_ms: i64::MIN,
             overlap_ms: i64::MIN,
         };
-        let known = known.ok_or_else(first)?;
+        let known = known
+            .filter(|known| !documents::is_from_future(known.renewed_ms, now_ms))
+            .ok_or_else(first)?;
         let takeover_ms = known.renewed_ms + self.failover_timeout_ms;
         match known.replica == replica {
             // A write has to end before a standby can take over and look at what is stored.

@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 use crate::backend::{Backend, Key, Put};
 
 const VERSION: u8 = 1;
+/// The clocks of two nodes that take writes differ by less.
+const MAX_CLOCK_LAG_MS: i64 = 5 * 60_000;
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct File {
@@ -39,6 +41,11 @@ pub(crate) struct Progress {
     pub resumed_ms: i64,
     /// The end of the last window that lacks results, and why.
     pub problem: Option<(i64, String)>,
+}
+
+/// Whether a stored time is so far ahead that the clock must have been set back since.
+pub(crate) fn is_from_future(time_ms: i64, now_ms: i64) -> bool {
+    time_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS && !quorate_fault::mutant!("cleaning_stays_ahead")
 }
 
 pub(crate) fn encode(value: &impl Serialize) -> Arc<[u8]> {

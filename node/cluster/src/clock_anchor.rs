@@ -1,8 +1,8 @@
 //! Whether this node's wall clock may stamp entries (CLK-1).
 //!
-//! The time of a log entry moves its shard's retention cut and its bounds of what is too old and too new, for
-//! ever and on every replica (STO-6). One entry of a clock that jumped a year ahead would hide all that
-//! the shard holds. Comparing clocks with the other nodes every second or two finds a wrong clock that much
+//! The time of a log entry moves its shard's retention cut and its bounds of what is too old and too new, on
+//! every replica (STO-6). One entry of a clock that jumped a year ahead would hide all that the shard holds until
+//! the next. Comparing clocks with the other nodes every second or two finds a wrong clock that much
 //! late, so between comparisons the wall clock is checked against the monotonic one.
 
 use std::time::{Duration, Instant};

@@ -36,6 +36,8 @@ mod peers;
 mod pending_join;
 pub mod planner;
 mod reconcile;
+mod removal;
+mod removal_task;
 mod replacement;
 mod roster;
 mod roster_keeper;
@@ -77,9 +79,12 @@ pub use peers::{
     Peers, Purpose, RelayRoute, Release, STREAM_WINDOW_BYTES, Suspects, answer_within,
 };
 pub use pending_join::PendingJoin;
+pub use quorate_storage::MAX_CLOCK_LAG_MS;
 pub use reconcile::{
     MembershipReconciler, NodeContext, Reconciler, Step, StepContext, StepError, StepOutcome, is_as_wanted,
 };
+pub use removal::{REMOVAL_HOLD_MS, RemovalClock};
+pub use removal_task::store_removal_clock;
 pub use replacement::{check_replacement, groups_at_stake};
 pub use roster::Roster;
 pub use roster_keeper::{follow_members, store_members};

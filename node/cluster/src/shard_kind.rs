@@ -11,7 +11,8 @@ use futures_util::future::BoxFuture;
 use quorate_raft_log::{LogKey, run_blocking};
 use quorate_replica::{RaftLog, ShardMachine, ShardReplica, Shards, Unflushed, flush_replica};
 use quorate_storage::{
-    Limits, Shard, StorageError, Store, encode_limits_entry, encode_retentions_entry, encode_write_entry,
+    Limits, MAX_CLOCK_LAG_MS, Shard, StorageError, Store, encode_limits_entry, encode_retentions_entry,
+    encode_time_entry, encode_write_entry,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -173,8 +174,8 @@ impl OpenShard {
         let lacks_limits = !missing.is_empty();
         if !lacks_limits
             && let Ok(now_ms) = gate.stamp()
-            && is_behind(replica.storage(), now_ms)
-            && let Err(e) = replica.group().propose(encode_write_entry(now_ms, &[])).await
+            && let Some(entry) = missing_time(replica.storage(), &view, now_ms)
+            && let Err(e) = replica.group().propose(entry).await
         {
             tracing::debug!(shard, error = %e, "the time of the shard's log stays behind for now");
         }
@@ -185,6 +186,26 @@ impl OpenShard {
         }
         lacks_limits
     }
+}
+
+/// The entry that a shard needs to follow the clock and the removal time, if any.
+fn missing_time(shard: &Shard, view: &View, now_ms: i64) -> Option<Bytes> {
+    if let Some(removal_ms) = shard.removal_ms()
+        && (view.removal_clock(now_ms).removal_ms().saturating_sub(removal_ms) >= MAX_IDLE_MS
+            || shard.now_ms().saturating_sub(now_ms) > MAX_CLOCK_LAG_MS)
+    {
+        return Some(time_entry(view, now_ms));
+    }
+    is_behind(shard, now_ms).then(|| encode_write_entry(now_ms, &[]))
+}
+
+/// Until the cluster has a removal time, that of the shard stands still.
+fn time_entry(view: &View, now_ms: i64) -> Bytes {
+    let stored = view.stored_clock.as_ref();
+    encode_time_entry(
+        now_ms,
+        stored.map_or(i64::MIN, |stored| stored.at(now_ms).removal_ms()),
+    )
 }
 
 /// Whether a shard needs an entry only to learn the time, by which its samples expire and its series become inactive.
@@ -227,6 +248,11 @@ pub fn missing_limits<E>(
     if !shard.has_retentions(&view.retentions) {
         entries.push(encode_retentions_entry(stamp()?, &view.retentions));
     }
+    if view.level >= crate::level::REMOVAL_TIME && (!entries.is_empty() || shard.removal_ms().is_none()) {
+        // A retention changes at the current removal time. Only a shard with active series can take one.
+        let is_ready = shard.limits().is_some_and(|limits| limits.active_series);
+        entries.insert(usize::from(!is_ready), time_entry(view, stamp()?));
+    }
     Ok(entries)
 }
 
@@ -242,5 +268,61 @@ fn storage_limits(view: &View) -> Limits {
         max_metadata_per_shard: limits.max_metadata_per_shard,
         quota_epoch: view.quota_epoch(),
         active_series: view.level >= crate::level::ACTIVE_SERIES,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_storage::{LogPosition, StoreOptions};
+
+    use super::*;
+    use crate::level;
+    use crate::removal::{RemovalClock, replacement};
+
+    const START_MS: i64 = 1_700_000_000_000;
+    const YEAR_MS: i64 = 365 * 86_400_000;
+
+    fn view(level: u32, removal_ms: i64) -> View {
+        let mut cluster = crate::meta::test_cluster();
+        cluster.level = level;
+        let change = replacement(&cluster.documents, &RemovalClock::new(removal_ms));
+        Arc::make_mut(&mut cluster.documents).change(change);
+        View::new(&cluster).unwrap()
+    }
+
+    /// CLK-2
+    #[test]
+    fn a_shard_follows_the_removal_time_once_the_format_level_allows_it() {
+        let (dir, mut options) = (tempfile::tempdir().unwrap(), rocksdb::Options::default());
+        options.create_if_missing(true);
+        options.create_missing_column_families(true);
+        let db =
+            crate::db::Db::open_cf_descriptors(&options, dir.path().join("db"), Store::column_families());
+        let store = Store::open(
+            Arc::new(db.unwrap()),
+            &dir.path().join("scratch"),
+            StoreOptions::default(),
+        );
+        let (shard, mut index) = (store.unwrap().open_shard(1, 1).unwrap(), 0);
+        let mut reconcile = |view: View, now_ms: i64| {
+            let limits = missing_limits(&shard, &view, || Ok::<_, ()>(now_ms)).unwrap();
+            let time = missing_time(&shard, &view, now_ms).filter(|_| limits.is_empty());
+            for entry in limits.into_iter().chain(time) {
+                index += 1;
+                shard.apply(LogPosition { term: 1, index }, &entry).unwrap();
+            }
+            shard.removal_ms().map(|removal_ms| removal_ms - START_MS)
+        };
+        assert_eq!(reconcile(view(level::REMOVAL_TIME - 1, START_MS), START_MS), None);
+        let at = |after_ms| view(level::REMOVAL_TIME, START_MS + after_ms);
+        assert_eq!(reconcile(at(0), START_MS + YEAR_MS), Some(0));
+        assert_eq!(reconcile(at(MAX_IDLE_MS - 1), START_MS + YEAR_MS), Some(0));
+        assert_eq!(reconcile(at(MAX_IDLE_MS), START_MS + YEAR_MS), Some(MAX_IDLE_MS));
+        // An idle shard learns of the correction too, or it would go on hiding its samples.
+        assert_eq!(
+            reconcile(at(MAX_IDLE_MS), START_MS + MAX_IDLE_MS),
+            Some(MAX_IDLE_MS)
+        );
+        assert_eq!(shard.now_ms(), START_MS + MAX_IDLE_MS);
     }
 }

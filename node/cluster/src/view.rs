@@ -17,6 +17,7 @@ use super::meta::{
     Access, Cluster, ClusterLimits, DocumentKind, Documents, GroupInfo, Members, NodeInfo, ScrapeTexts,
     Tenants, is_shard,
 };
+use super::removal::{RemovalClock, StoredClock};
 
 /// The name of the document that makes a cluster [quiet](View::is_quiet).
 pub const QUIET_DOCUMENT: &str = "quiet";
@@ -50,6 +51,7 @@ pub struct View {
     pub scraping: Arc<ScrapeTexts>,
     /// Small documents of tenants.
     pub documents: Arc<Documents>,
+    pub(crate) stored_clock: Option<StoredClock>,
 }
 
 impl View {
@@ -69,6 +71,7 @@ impl View {
             access: cluster.access.clone(),
             scraping: cluster.scraping.clone(),
             documents: cluster.documents.clone(),
+            stored_clock: StoredClock::read(&cluster.documents),
         })
     }
 
@@ -94,6 +97,21 @@ impl View {
         self.documents
             .get(DocumentKind::Backups, "", QUIET_DOCUMENT)
             .is_some()
+    }
+
+    /// What may be removed now, when the wall clock shows `wall_ms`. Below [`REMOVAL_TIME`](crate::level::REMOVAL_TIME),
+    /// the wall clock alone decides.
+    pub fn removal_clock(&self, wall_ms: i64) -> RemovalClock {
+        let stored = self.stored_clock.as_ref();
+        stored.map_or_else(|| RemovalClock::new(wall_ms), |stored| stored.at(wall_ms))
+    }
+
+    /// Whether a clock is far behind what the cluster has last stored. A clock that was set back on most nodes is so
+    /// only for a moment.
+    pub fn is_ahead_of(&self, wall_ms: i64) -> bool {
+        self.stored_clock
+            .as_ref()
+            .is_some_and(|stored| stored.is_ahead_of(wall_ms))
     }
 
     /// Every shard, in order.
@@ -150,6 +168,12 @@ impl CurrentView {
         }
     }
 
+    /// [`View::removal_clock`], or the wall clock while the cluster is forming.
+    pub fn removal_clock(&self, wall_ms: i64) -> RemovalClock {
+        let view = self.get();
+        view.map_or_else(|| RemovalClock::new(wall_ms), |view| view.removal_clock(wall_ms))
+    }
+
     /// Notifies whenever the view was replaced.
     pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
@@ -157,6 +181,9 @@ impl CurrentView {
 
     /// Replaces the view.
     pub fn set(&self, view: Arc<View>) {
+        if let Some(clock) = &view.stored_clock {
+            clock.follow(self.get().as_ref().and_then(|old| old.stored_clock.as_ref()));
+        }
         self.view.store(Some(view));
         self.changes.send_replace(());
     }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use quorate_api::ApiError;
 use quorate_api::limits::SPAN_RETENTION;
 use quorate_cluster::groups::{Replica, flush_blocking};
+use quorate_cluster::{MAX_CLOCK_LAG_MS, level};
 use quorate_raft_log::ReplicaId;
 use quorate_records::{Command, Store};
 use quorate_replica::purge_after_flush;
@@ -151,6 +152,7 @@ async fn cut_by_bytes(
     };
     propose(
         &node.parts.gate,
+        &node.parts.view,
         replica,
         &Command::Cut {
             tenant: None,
@@ -169,6 +171,13 @@ async fn cut_by_bytes(
 
 async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(), ApiError> {
     let (view, now_ms) = (node.parts.view.known()?, node.parts.gate.stamp()?);
+    let clock = view.removal_clock(now_ms);
+    // New spans would otherwise arrive in the future, and stay until then.
+    if view.level >= level::REMOVAL_TIME
+        && store.now_ms().saturating_sub(clock.arrival_ms()) > MAX_CLOCK_LAG_MS
+    {
+        propose(&node.parts.gate, &node.parts.view, replica, &Command::SetBack).await?;
+    }
     // An old backup may have been restored for the very spans that have expired since.
     if view.is_quiet() {
         return Ok(());
@@ -182,10 +191,11 @@ async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(),
     retentions.retain(|(ms, _)| *ms < longest_ms);
     retentions.insert(0, (longest_ms, None));
     for (retention_ms, tenant) in retentions {
-        let before_ms = now_ms.saturating_sub_unsigned(retention_ms);
+        let before_ms = clock.removal_ms().saturating_sub_unsigned(retention_ms);
         if let Some(through_index) = store.cut_for_age(tenant.as_deref(), before_ms) {
             propose(
                 &node.parts.gate,
+                &node.parts.view,
                 replica,
                 &Command::Cut {
                     tenant,

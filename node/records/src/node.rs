@@ -111,15 +111,19 @@ impl Node {
     }
 }
 
-/// Commits a command at a replica that leads, with the time of `gate`.
+/// Commits a command at a replica that leads, with the time of arrival by the clock of `gate`.
 pub(crate) async fn propose(
     gate: &Gate,
+    view: &CurrentView,
     replica: &Replica,
     command: &Command,
 ) -> Result<Committed, ApiError> {
     let committed = replica
         .group()
-        .propose(encode_entry(gate.stamp()?, command))
+        .propose(encode_entry(
+            view.removal_clock(gate.stamp()?).arrival_ms(),
+            command,
+        ))
         .await;
     committed.map_err(|error| propose_error(&error))
 }

@@ -11,7 +11,7 @@ use quorate_api::limits::MAX_SPANS_PER_SECOND;
 use quorate_api::{ApiError, Caller};
 use quorate_cluster::groups::{BatchLimits, Batchers, Proposer, Replica};
 use quorate_cluster::table::Blob;
-use quorate_cluster::{Gate, Leader, level};
+use quorate_cluster::{CurrentView, Gate, Leader, level};
 use quorate_fault::mutant;
 use quorate_ingest::spans::DecodedSpans;
 use quorate_proto::ErrorCode;
@@ -58,7 +58,10 @@ impl Writer {
             queue: QUEUED_PARTS,
         };
         Writer {
-            batchers: Batchers::new(limits, WriteEntries(node.parts.gate.clone())),
+            batchers: Batchers::new(
+                limits,
+                WriteEntries(node.parts.gate.clone(), node.parts.view.clone()),
+            ),
             rates: RateLimits::default(),
             node,
         }
@@ -201,6 +204,7 @@ impl Writer {
                 }
                 propose(
                     gate,
+                    &self.node.parts.view,
                     replica,
                     &Command::Delete {
                         tenant,
@@ -276,14 +280,16 @@ pub(crate) fn split<'a>(
     parts
 }
 
-struct WriteEntries(Arc<Gate>);
+struct WriteEntries(Arc<Gate>, Arc<CurrentView>);
 
 impl Proposer for WriteEntries {
     type Outcome = Result<(), ApiError>;
 
     async fn propose(&self, replica: &Replica, parts: Vec<Bytes>) -> Result<Vec<Self::Outcome>, ApiError> {
         let count = parts.len();
-        let reply = propose(&self.0, replica, &Command::Write(parts)).await?.reply;
+        let reply = propose(&self.0, &self.1, replica, &Command::Write(parts))
+            .await?
+            .reply;
         let outcome = |at: usize| match reply.get(at) {
             Some(&STORED) => Ok(()),
             _ => Err(ApiError::new(

@@ -17,6 +17,8 @@ use crate::tenant::{GroupName, Tenant};
 
 /// Missed ticks are evaluated late, as far back as this.
 const MAX_BEHIND_MS: i64 = 30 * 60_000;
+/// After a longer gap, such as a jump of the clock, no ticks are caught up: they would only delay the current one.
+const MAX_GAP_MS: i64 = 24 * 3_600_000;
 /// A group leaves out ticks once slow evaluations have set it back by this many intervals. Each counts for at most one, so
 /// a failover alone skips none.
 const MAX_LOST_INTERVALS: i64 = 3;
@@ -174,7 +176,9 @@ impl Schedule {
                 continue;
             }
             // The newest tick is never left out, however long the interval is.
-            let oldest_ms = now_ms - MAX_BEHIND_MS.max(group.version.interval_ms);
+            let has_jumped = now_ms.saturating_sub(group.next_tick_ms) > MAX_GAP_MS;
+            let behind_ms = if has_jumped { 0 } else { MAX_BEHIND_MS };
+            let oldest_ms = now_ms - behind_ms.max(group.version.interval_ms);
             ruler.metrics.missed_ticks.inc_by(group.skip_to(oldest_ms));
             (group.is_busy, group.began_ms) = (true, now_ms);
             let job = group.job(tenant);

@@ -68,6 +68,33 @@ impl Tenant {
         let (source, nonce) = (self.source.get(&())?, self.source_nonce.get(&()).copied());
         Some(config_revision(&source.text, &source.templates, nonce))
     }
+
+    /// Replaces by `now_ms` each time of an evaluation that is later than `latest_ms`, because the clock was set back.
+    pub(crate) fn set_rules_back(&mut self, now_ms: i64, latest_ms: i64) {
+        let set_back = |time_ms: &mut i64| {
+            if *time_ms > latest_ms {
+                *time_ms = now_ms;
+            }
+        };
+        self.progress
+            .change_all(|progress| set_back(&mut progress.last_tick_ms));
+        let is_later = |alert: &ActiveAlert| {
+            alert
+                .active_at_ms
+                .max(alert.fired_at_ms)
+                .max(alert.keep_firing_since_ms)
+                > latest_ms
+        };
+        self.active.change_all(|alerts| {
+            if alerts.iter().any(is_later) {
+                for alert in Arc::make_mut(alerts) {
+                    set_back(&mut alert.active_at_ms);
+                    set_back(&mut alert.fired_at_ms);
+                    set_back(&mut alert.keep_firing_since_ms);
+                }
+            }
+        });
+    }
 }
 
 /// The configuration in force.

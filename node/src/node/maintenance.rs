@@ -78,6 +78,9 @@ impl Maintenance {
         tasks.essential("announcements", announcements);
         let level = Arc::new(LevelKeeper::new(view.clone(), peers.clone(), meta.clone()));
         tasks.essential("format level", level.clone().run(config.finalize_after, stop()));
+        let removal =
+            cluster::store_removal_clock(view.clone(), groups.documents(), meta.clone(), gate.clone());
+        tasks.essential("removal time", removal);
 
         tasks.essential("memory monitor", monitor_memory(groups.memory.clone(), stop()));
         let (dir, reserve) = (config.data_dir.clone(), config.disk_reserve_bytes.0);

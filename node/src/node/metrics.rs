@@ -185,7 +185,7 @@ fn limited_tenants(node: &Node) -> Vec<TenantMetrics> {
     tenants
 }
 
-fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64); 12] {
+fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64); 13] {
     let max_series = node
         .groups
         .view
@@ -236,6 +236,11 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
             "quorate_clock_skew_seconds",
             "How far this node's clock is ahead of the cluster's median",
             node.groups.gate.skew_ms() as f64 / 1e3,
+        ),
+        (
+            "quorate_removal_delay_seconds",
+            "How far the removal of expired data is held behind the clock, after a jump of the clock or a downtime",
+            (node.groups.view.removal_clock(SystemClock.now_ms()).delay_ms() / 1_000) as f64,
         ),
         (
             "quorate_disk_stalled",

@@ -198,7 +198,10 @@ fn await_failing_source(cluster: &Cluster, is_failing: bool) {
 /// The node never learns of a partition, so no fetch is refused.
 #[test]
 fn a_topic_that_may_not_be_described_counts_as_a_failing_source() {
-    let (dir, brokers) = (tempfile::tempdir().unwrap(), Brokers::start(1, Protocol::TopicIds));
+    let (dir, brokers) = (
+        tempfile::tempdir().unwrap(),
+        Brokers::start(1, Protocol::TopicIds),
+    );
     brokers.get(0).denies_all = true;
     let cluster = start(dir.path(), &brokers);
     await_failing_source(&cluster, true);

@@ -61,7 +61,7 @@ def telegraf_2(url: str, second: int) -> None:
 
 
 def fluentd(url: str, second: int) -> None:
-    """`out_http` with `<inject> time_key time </inject>`."""
+    """`out_http` behind the filter `record_transformer` with `time ${time.to_f}`."""
     events = [{"host": host, "message": "done", "sent": 1, "time": second + 0.25} for host in "hi"]
     body = "".join(json.dumps(event) + "\n" for event in events)
     url = f"{url}/api/v1/import/events?name=fluentd&labels=host"

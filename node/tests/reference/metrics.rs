@@ -47,6 +47,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
             "log_lines_",
             "own_metrics_",
             "clock_",
+            "removal_",
         ],
     ),
     (

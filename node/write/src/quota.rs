@@ -61,6 +61,10 @@ pub struct Quotas {
 }
 
 impl Quotas {
+    pub(crate) fn view(&self) -> &CurrentView {
+        &self.view
+    }
+
     /// Asks the meta group through `meta` or through peers.
     pub fn new(view: Arc<CurrentView>, meta: MetaReplica, peers: Arc<Peers>, gate: Arc<Gate>) -> Quotas {
         Quotas {

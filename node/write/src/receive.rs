@@ -163,6 +163,7 @@ impl WritePath {
             hasher: &self.hasher,
             described: &self.described,
             starts: self.starts,
+            delta_starts: view.level >= quorate_cluster::level::DELTA_STARTS,
             limits: &limits,
             tenant,
         };

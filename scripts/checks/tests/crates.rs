@@ -25,7 +25,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
     ("records", &["fault", "packing", "series", "span"]),
     ("search", &["series", "span"]),
     ("storage", &["fault", "packing", "series"]),
-    ("ingest", &["span"]),
+    ("ingest", &["fault", "span"]),
     ("statistics", &[]),
     ("dashboard-format", &[]),
     ("query", &["statistics", "series"]),
@@ -134,6 +134,7 @@ pub(crate) const IMPORTS: &[(&str, &[&str])] = &[
         "alertmanagers",
         &[
             "backoff",
+            "fault",
             "series",
             "relabel",
             "alerting",

@@ -17,9 +17,10 @@ use crate::limits::quota::Quotas;
 use crate::limits::retention::Retentions;
 
 const MAGIC: [u8; 3] = *b"QSM";
-/// The versions: before format level 6, and with what that adds at the end.
+/// The versions: before format level 6, and with what that and level 7 add at the end.
 const VERSION: u8 = 9;
 const VERSION_WITH_ENDED: u8 = 10;
+const VERSION_WITH_REMOVAL: u8 = 11;
 
 /// A place in a shard's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -67,7 +68,11 @@ impl ShardMeta {
         let mut out = Vec::with_capacity(128 + self.generations.len() * 40);
         out.extend_from_slice(&MAGIC);
         let with_ended = self.clock.limits().active_series;
-        out.push(if with_ended { VERSION_WITH_ENDED } else { VERSION });
+        out.push(match self.clock.removal_ms {
+            Some(_) => VERSION_WITH_REMOVAL,
+            None if with_ended => VERSION_WITH_ENDED,
+            None => VERSION,
+        });
         put_u64(&mut out, self.position.term);
         put_u64(&mut out, self.position.index);
         out.push(u8::from(self.membership.is_some()));
@@ -115,6 +120,9 @@ impl ShardMeta {
             self.retentions.encode_holds(&mut out);
             self.ended.encode(&mut out);
         }
+        if let Some(removal_ms) = self.clock.removal_ms {
+            put_i64(&mut out, removal_ms);
+        }
         seal(&mut out);
         out
     }
@@ -125,15 +133,18 @@ impl ShardMeta {
         if reader.array() != Some(MAGIC) {
             return Err("it does not begin with QSM");
         }
-        let Some(version @ (VERSION | VERSION_WITH_ENDED)) = reader.u8() else {
+        let Some(version @ VERSION..=VERSION_WITH_REMOVAL) = reader.u8() else {
             return Err("its version is unknown to this program");
         };
         let mut meta = Self::decode_fields(&mut reader).ok_or("its fields are malformed")?;
-        if meta.clock.limits().active_series != (version == VERSION_WITH_ENDED) {
+        if meta.clock.limits().active_series != (version >= VERSION_WITH_ENDED) {
             return Err("its version is not that of its limits");
         }
-        if version == VERSION_WITH_ENDED {
+        if version >= VERSION_WITH_ENDED {
             meta.decode_ended(&mut reader).ok_or("its fields are malformed")?;
+        }
+        if version == VERSION_WITH_REMOVAL {
+            meta.clock.removal_ms = Some(reader.varint_i64().ok_or("its fields are malformed")?);
         }
         if !reader.is_empty() {
             return Err("bytes follow its end");
@@ -330,6 +341,10 @@ mod tests {
         let bytes = meta_with_ended().encode();
         crate::golden::check("meta-v10", &bytes);
         assert_eq!(ShardMeta::decode(&bytes), Ok(meta_with_ended()));
+        let mut with_removal = meta_with_ended();
+        with_removal.clock.removal_ms = Some(1_700_000_600_000);
+        crate::golden::check("meta-v11", &with_removal.encode());
+        assert_eq!(ShardMeta::decode(&with_removal.encode()), Ok(with_removal));
         let empty = ShardMeta {
             membership: None,
             clock: Clock::START,

@@ -1,7 +1,8 @@
 //! The deltas of a part, at its end: amounts that apply adds to the newest value of a series.
 //!
 //! Their number, and for each: series and companion as `id or ordinal << 1 | ordinal`, the signed difference of its
-//! timestamp from that of the one before, and a native histogram with its length, or 0 and the 8 bytes of a float.
+//! timestamp from that of the one before, and a native histogram with its length, or 0 and the 8 bytes of a float. In the
+//! next version, the length of each delta's interval follows them all.
 
 use quorate_series::Histogram;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
@@ -31,11 +32,25 @@ pub enum Delta<'a> {
 pub(super) struct DeltaRows {
     pub(super) count: u64,
     pub(super) bytes: Vec<u8>,
+    /// The length of each delta's interval, or 0. It is empty while all are 0.
+    pub(super) intervals: Vec<u8>,
     last_ms: i64,
 }
 
 impl DeltaRows {
-    pub(super) fn push(&mut self, series: DeltaSeries, timestamp_ms: i64, delta: Delta<'_>) {
+    pub(super) fn push(
+        &mut self,
+        series: DeltaSeries,
+        timestamp_ms: i64,
+        interval_ms: u32,
+        delta: Delta<'_>,
+    ) {
+        if interval_ms > 0 && self.intervals.is_empty() {
+            self.intervals.resize(self.count as usize, 0);
+        }
+        if interval_ms > 0 || !self.intervals.is_empty() {
+            put_u64(&mut self.intervals, interval_ms.into());
+        }
         let references = match series {
             DeltaSeries::Known(ids) => ids.map(|id| id << 1),
             DeltaSeries::New(ordinals) => ordinals.map(|ordinal| u64::from(ordinal) << 1 | 1),
@@ -66,6 +81,8 @@ pub(crate) struct DeltaRow<'a> {
     pub(crate) series: u64,
     pub(crate) companion: u64,
     pub(crate) timestamp_ms: i64,
+    /// How long before its timestamp the delta began to count. With 0, a new sum begins without a zero.
+    pub(crate) interval_ms: u32,
     pub(crate) value: Value<'a>,
 }
 
@@ -97,10 +114,21 @@ pub(super) fn decode<'a>(reader: &mut Reader<'a>, ordinals: u64) -> Result<Vec<D
             series,
             companion,
             timestamp_ms,
+            interval_ms: 0,
             value,
         });
     }
     Ok(rows)
+}
+
+/// Reads the intervals that follow `rows`.
+pub(super) fn decode_intervals(reader: &mut Reader<'_>, rows: &mut [DeltaRow<'_>]) -> Result<(), EntryError> {
+    for row in rows {
+        let interval_ms = reader.varint().and_then(|ms| u32::try_from(ms).ok());
+        row.interval_ms =
+            interval_ms.ok_or_else(|| malformed("part", "the intervals of its deltas are cut"))?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -136,6 +164,29 @@ mod tests {
         crate::golden::check(
             "entry-write-deltas-v4",
             &encode_write_entry(1_700_000_020_000, &[part]),
+        );
+    }
+
+    #[test]
+    fn golden_write_entry_with_intervals() {
+        let mut part = PartBuilder::new("acme", 7);
+        for interval_ms in [0, 60_000, 0] {
+            part.delta_over(
+                DeltaSeries::Known([3, 4]),
+                1_700_000_000_000,
+                interval_ms,
+                Delta::Float(2.5),
+            );
+        }
+        let part = part.finish();
+        let view = crate::entry::PartView::decode(&part, &mut Default::default()).unwrap();
+        assert!(view.deltas.iter().map(|row| row.interval_ms).eq([0, 60_000, 0]));
+        for at in 0..part.len() {
+            assert!(check_part(&part[..at]).is_err(), "cut at {at}");
+        }
+        crate::golden::check(
+            "entry-write-deltas-v5",
+            &encode_write_entry(1_700_000_020_000, &[part.clone()]),
         );
     }
 }

@@ -1,5 +1,5 @@
 //! The commands of a shard's log: batches of samples built by receiving nodes, changes of limits and
-//! retentions, deletions and quotas.
+//! retentions, deletions, quotas and the removal time.
 //!
 //! Entry: `"QE" version kind zigzag(now_ms) body crc32c`. A write's body is a sequence of parts, each
 //! with its length before it; the leader concatenates parts without looking into them.
@@ -43,6 +43,7 @@ const KIND_DELETION: u8 = 3;
 const KIND_QUOTA: u8 = 4;
 const KIND_RETENTIONS: u8 = 5;
 const KIND_QUOTA_RETURN: u8 = 6;
+const KIND_TIME: u8 = 7;
 
 /// Why bytes are not an entry, a part or an outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -119,6 +120,15 @@ pub fn encode_retentions_entry(now_ms: i64, retentions: &TenantRetentions) -> By
     seal(out)
 }
 
+/// An entry that lets the shard remove what has expired by `removal_ms`. From the first one on, the time of entries only
+/// hides samples, and can go back. Only from format level 7 on, and for shards with [`Limits::active_series`]. `now_ms` is
+/// the leader's clock. Both are Unix milliseconds.
+pub fn encode_time_entry(now_ms: i64, removal_ms: i64) -> Bytes {
+    let mut out = header(KIND_TIME, now_ms, 32);
+    put_i64(&mut out, removal_ms);
+    seal(out)
+}
+
 fn decode_quota<'a>(kind: u8, reader: &mut Reader<'a>) -> Option<Command<'a>> {
     let tenant = std::str::from_utf8(reader.bytes()?).ok()?;
     let epoch = reader.varint()?;
@@ -165,6 +175,8 @@ pub(crate) enum Command<'a> {
     /// The tenant and the epoch.
     QuotaReturn(&'a str, u64),
     Retentions(TenantRetentions),
+    /// The removal time.
+    Time(i64),
 }
 
 /// Checks the frame of an entry and splits it into parts.
@@ -210,6 +222,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Entry<'_>, EntryError> {
             let retentions = take_retentions(&mut reader);
             Command::Retentions(retentions.ok_or_else(|| malformed("retentions", "its fields do not fit"))?)
         }
+        KIND_TIME => Command::Time(reader.varint_i64().ok_or_else(cut)?),
         KIND_DELETION => Command::Delete(deletion::decode(&mut reader)?),
         found => return Err(EntryError::Unknown { what: "entry", found }),
     };

@@ -27,6 +27,7 @@ const VERSION: u8 = 1;
 const VERSION_WITH_HISTOGRAMS: u8 = 2;
 const VERSION_WITH_EXTRAS: u8 = 3;
 const VERSION_WITH_DELTAS: u8 = 4;
+const VERSION_WITH_INTERVALS: u8 = 5;
 const BACKFILL_BIT: u8 = 0x80;
 
 const FLAG_ORDINAL: u64 = 1;
@@ -45,8 +46,9 @@ struct Run {
 }
 
 /// The lowest version that can hold this many.
-fn version_of(histograms: u64, extras: u64, deltas: u64) -> u8 {
+fn version_of(histograms: u64, extras: u64, deltas: u64, has_intervals: bool) -> u8 {
     match (extras, histograms) {
+        _ if has_intervals => VERSION_WITH_INTERVALS,
         _ if deltas > 0 => VERSION_WITH_DELTAS,
         (0, 0) => VERSION,
         (0, _) => VERSION_WITH_HISTOGRAMS,
@@ -163,7 +165,13 @@ impl PartBuilder {
 
     /// Adds a delta. Only from format level 4 on.
     pub fn delta(&mut self, series: DeltaSeries, timestamp_ms: i64, delta: Delta<'_>) {
-        self.deltas.push(series, timestamp_ms, delta);
+        self.delta_over(series, timestamp_ms, 0, delta);
+    }
+
+    /// Adds a delta that began to count `interval_ms` before its timestamp. If its sum is new, it gets a zero there. Only
+    /// from format level 7 on, unless the interval is 0.
+    pub fn delta_over(&mut self, series: DeltaSeries, timestamp_ms: i64, interval_ms: u32, delta: Delta<'_>) {
+        self.deltas.push(series, timestamp_ms, interval_ms, delta);
     }
 
     /// Whether there is nothing in the part.
@@ -179,14 +187,22 @@ impl PartBuilder {
     /// About how many bytes the finished part will have.
     pub fn size_estimate(&self) -> usize {
         let floats = self.values.len() + 4 * self.runs.len() + 3 * self.timestamps.len();
-        let others = self.histograms.size_estimate() + self.extras.size_estimate() + self.deltas.bytes.len();
+        let others = self.histograms.size_estimate()
+            + self.extras.size_estimate()
+            + self.deltas.bytes.len()
+            + self.deltas.intervals.len();
         self.series.len() + floats + others + 32
     }
 
     /// The encoded part.
     pub fn finish(self) -> Bytes {
         let mut out = Vec::with_capacity(self.size_estimate() + self.tenant.len() + 4 * self.runs.len());
-        let version = version_of(self.histograms.len(), self.extras.len(), self.deltas.count);
+        let version = version_of(
+            self.histograms.len(),
+            self.extras.len(),
+            self.deltas.count,
+            !self.deltas.intervals.is_empty(),
+        );
         out.push(version | (u8::from(self.backfill) * BACKFILL_BIT));
         put_bytes(&mut out, self.tenant.as_bytes());
         put_u64(&mut out, self.ring_epoch);
@@ -224,6 +240,7 @@ impl PartBuilder {
         if version >= VERSION_WITH_DELTAS {
             put_u64(&mut out, self.deltas.count);
             out.extend_from_slice(&self.deltas.bytes);
+            out.extend_from_slice(&self.deltas.intervals);
         }
         out.into()
     }
@@ -391,7 +408,7 @@ impl<'a> PartView<'a> {
         let mut reader = Reader::new(bytes);
         let found = reader.u8().ok_or_else(|| malformed("part", "it is empty"))?;
         let version = found & !BACKFILL_BIT;
-        if !(VERSION..=VERSION_WITH_DELTAS).contains(&version) {
+        if !(VERSION..=VERSION_WITH_INTERVALS).contains(&version) {
             return Err(EntryError::Unknown { what: "part", found });
         }
         let mut view = decode_header(&mut reader)?;
@@ -411,11 +428,15 @@ impl<'a> PartView<'a> {
         if version >= VERSION_WITH_DELTAS {
             view.deltas = deltas::decode(&mut reader, ordinals)?;
         }
+        if version >= VERSION_WITH_INTERVALS {
+            deltas::decode_intervals(&mut reader, &mut view.deltas)?;
+        }
         let extras = view.exemplars.len() + view.metadata.len();
         if version_of(
             view.histograms.len() as u64,
             extras as u64,
             view.deltas.len() as u64,
+            view.deltas.iter().any(|row| row.interval_ms > 0),
         ) != version
         {
             return Err(malformed("part", "it has not the version of what is in it"));

@@ -71,6 +71,16 @@ fn part_with_histograms() -> Bytes {
 }
 
 #[test]
+fn golden_time_entry() {
+    let entry = encode_time_entry(1_700_000_020_000, 1_700_000_000_000);
+    crate::golden::check("entry-time-v1", &entry);
+    assert!(matches!(
+        decode(&entry).unwrap().command,
+        Command::Time(1_700_000_000_000)
+    ));
+}
+
+#[test]
 fn golden_write_entry_with_histograms() {
     let entry = encode_write_entry(1_700_000_020_000, &[part_with_histograms()]);
     crate::golden::check("entry-write-histograms-v2", &entry);
@@ -163,7 +173,7 @@ fn golden_write_entry_with_a_backfill() {
         let view = PartView::decode(part, &mut Columns::default()).unwrap();
         assert_eq!((view.backfill, view.histograms.len()), expected);
     }
-    for found in [0x80, 0x85] {
+    for found in [0x80, 0x86] {
         let unknown = EntryError::Unknown { what: "part", found };
         assert_eq!(check_part(&[found]), Err(unknown));
     }

@@ -159,6 +159,12 @@ impl Exemplars {
             .flat_map(|(tenant, ring)| ring.exemplars.iter().map(|exemplar| (&**tenant, exemplar)))
     }
 
+    /// The series that have any.
+    pub(crate) fn series(&self) -> roaring::RoaringBitmap {
+        // Ids fit in 32 bits, see `SERIES_MAX`.
+        self.iter().map(|(_, exemplar)| exemplar.series as u32).collect()
+    }
+
     /// How many there are, of all tenants.
     pub(crate) fn len(&self) -> u64 {
         self.tenants

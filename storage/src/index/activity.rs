@@ -105,6 +105,11 @@ impl Activity {
         true
     }
 
+    /// Stops counting ended series. They are in current spans only after the log's time was set back.
+    pub(crate) fn deactivate(&mut self, ended: &RoaringBitmap) {
+        self.active -= ended;
+    }
+
     /// Whether a sample of this time makes its series count for the limits.
     #[inline]
     pub(crate) fn is_current(&self, ms: i64) -> bool {

@@ -6,15 +6,24 @@ use crate::limits::Limits;
 
 /// For how long a shorter retention only hides samples, so that a mistake can be corrected. From format level 6 on.
 pub const RETENTION_GRACE_MS: i64 = 3_600_000;
+/// An entry that is further behind the log's time sets it back. The clocks of two leaders differ by less. From format
+/// level 7 on.
+pub const MAX_CLOCK_LAG_MS: i64 = 5 * 60_000;
+/// If the log's time is further ahead of the removal time, it may be wrong.
+const MAX_NORMAL_DELAY_MS: i64 = 3_600_000;
+/// The longest hold of a cut, which is that after a restore.
+const MAX_HOLD_MS: i64 = 24 * 3_600_000;
 
 /// What apply needs besides series: replicated clocks and limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock {
-    /// The highest "now" of all entries, Unix milliseconds.
+    /// The highest "now" of all entries since the last [`Self::set_back`], Unix milliseconds.
     pub(crate) now_ms: i64,
-    /// Samples before it are gone. Only [`Self::set_limits`] moves it back.
+    /// The time by which samples are removed, at most `now_ms`. `None` until an entry of format level 7 sets it.
+    pub(crate) removal_ms: Option<i64>,
+    /// Samples before it are gone. Only [`Self::set_limits`] and [`Self::set_back`] move it back.
     pub(crate) cut_ms: i64,
-    /// The cut does not advance until then, because the retention was shortened.
+    /// The cut does not advance until [`Self::expiry_ms`] is there, because the retention was shortened.
     pub(crate) held_until_ms: i64,
     /// `None` until an entry set them.
     pub(crate) limits: Option<Limits>,
@@ -23,6 +32,7 @@ pub(crate) struct Clock {
 impl Clock {
     pub(crate) const START: Self = Self {
         now_ms: i64::MIN,
+        removal_ms: None,
         cut_ms: i64::MIN,
         held_until_ms: i64::MIN,
         limits: None,
@@ -30,6 +40,52 @@ impl Clock {
 
     pub(crate) fn limits(&self) -> Limits {
         self.limits.unwrap_or_default()
+    }
+
+    /// The time that cuts follow.
+    pub(crate) fn expiry_ms(&self) -> i64 {
+        self.removal_ms
+            .filter(|_| !mutant!("cut_follows_log_time"))
+            .unwrap_or(self.now_ms)
+    }
+
+    /// The time by which samples are refused as too old. While the log's time may be wrong, senders may be right.
+    pub(crate) fn admission_ms(&self) -> i64 {
+        if self.now_ms.saturating_sub(self.expiry_ms()) > MAX_NORMAL_DELAY_MS {
+            return self.expiry_ms();
+        }
+        self.now_ms
+    }
+
+    /// Advances the removal time. Only for shards with active series.
+    pub(crate) fn allow_removal(&mut self, removal_ms: i64) {
+        if self.limits().active_series {
+            self.removal_ms = Some(self.expiry_ms().max(removal_ms.min(self.now_ms)));
+            self.advance(self.now_ms);
+        }
+    }
+
+    /// Whether an entry of this time shows that the leaders' clocks were set back.
+    pub(crate) fn is_set_back_by(&self, now_ms: i64) -> bool {
+        self.removal_ms.is_some()
+            && self.now_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS
+            && !mutant!("log_time_stays_ahead")
+    }
+
+    /// Goes back to an earlier time. If the cut goes back too, the caller deletes what lies before the old one.
+    pub(crate) fn set_back(&mut self, now_ms: i64) {
+        self.removal_ms = Some(self.expiry_ms().min(now_ms));
+        self.now_ms = now_ms;
+        self.held_until_ms = self.held_until_ms.min(self.latest_hold_ms());
+        let cut_ms = self
+            .expiry_ms()
+            .saturating_sub_unsigned(self.limits().retention_ms);
+        self.cut_ms = self.cut_ms.min(cut_ms);
+    }
+
+    /// A hold that ends later was set by a wrong clock.
+    pub(crate) fn latest_hold_ms(&self) -> i64 {
+        self.now_ms.saturating_add(MAX_HOLD_MS)
     }
 
     /// Takes up new limits. If the cut goes back, the caller deletes what lies before the old one.
@@ -43,7 +99,7 @@ impl Clock {
             }
             self.cut_ms = self
                 .cut_ms
-                .min(self.now_ms.saturating_sub_unsigned(limits.retention_ms));
+                .min(self.expiry_ms().saturating_sub_unsigned(limits.retention_ms));
         }
         self.limits = Some(limits);
         self.advance(self.now_ms);
@@ -52,12 +108,12 @@ impl Clock {
     /// When the grace period ends for a retention that is shortened now.
     pub(crate) fn grace_ends_ms(&self) -> i64 {
         if mutant!("shorter_retention_drops_at_once") {
-            return self.now_ms;
+            return self.expiry_ms();
         }
-        self.now_ms.saturating_add(RETENTION_GRACE_MS)
+        self.expiry_ms().saturating_add(RETENTION_GRACE_MS)
     }
 
-    /// Samples before this time are neither read nor accepted, though they may still be stored.
+    /// Samples before this time are not read, though they may still be stored.
     pub(crate) fn visible_ms(&self) -> i64 {
         self.cut_ms
             .max(self.now_ms.saturating_sub_unsigned(self.limits().retention_ms))
@@ -66,12 +122,12 @@ impl Clock {
     /// Takes an entry's time; both clocks only move forward.
     pub(crate) fn advance(&mut self, now_ms: i64) {
         self.now_ms = self.now_ms.max(now_ms);
-        if self.now_ms < self.held_until_ms {
+        if self.expiry_ms() < self.held_until_ms {
             return;
         }
         let now_ms = match mutant!("retention_by_local_clock") {
             true => quorate_fault::local_now_ms(),
-            false => self.now_ms,
+            false => self.expiry_ms(),
         };
         self.cut_ms = self
             .cut_ms

@@ -49,8 +49,8 @@ impl Own {
         Self {
             retention_ms: Some(retention_ms),
             floor_ms: self
-                .cut_ms(clock.now_ms)
-                .min(clock.now_ms.saturating_sub_unsigned(retention_ms)),
+                .cut_ms(clock.expiry_ms())
+                .min(clock.expiry_ms().saturating_sub_unsigned(retention_ms)),
             held_until_ms: if is_shorter {
                 clock.grace_ends_ms()
             } else {
@@ -72,10 +72,10 @@ impl Retentions {
         let own = self.by_tenant.get(tenant);
         clock
             .cut_ms
-            .max(own.map_or(i64::MIN, |own| own.cut_ms(clock.now_ms)))
+            .max(own.map_or(i64::MIN, |own| own.cut_ms(clock.expiry_ms())))
     }
 
-    /// A tenant's samples before this time are neither read nor accepted, though they may still be stored.
+    /// A tenant's samples before this time are not read, though they may still be stored.
     pub(crate) fn visible_ms(&self, tenant: &str, clock: &Clock) -> i64 {
         let own = self.by_tenant.get(tenant);
         clock
@@ -83,10 +83,26 @@ impl Retentions {
             .max(own.map_or(i64::MIN, |own| own.visible_ms(clock.now_ms)))
     }
 
+    /// A tenant's samples before this time are refused.
+    pub(crate) fn accepted_ms(&self, tenant: &str, clock: &Clock) -> i64 {
+        let now_ms = clock.admission_ms();
+        self.visible_ms(tenant, &Clock { now_ms, ..*clock })
+    }
+
+    /// Follows [`Clock::set_back`].
+    pub(crate) fn set_back(&mut self, clock: &Clock) {
+        for own in self.by_tenant.values_mut() {
+            own.held_until_ms = own.held_until_ms.min(clock.latest_hold_ms());
+            if let Some(retention_ms) = own.retention_ms {
+                *own = own.changed_to(retention_ms, clock);
+            }
+        }
+    }
+
     /// The tenants whose samples may begin later than those of others, with the cut.
     pub(crate) fn cuts(&self, clock: &Clock) -> impl Iterator<Item = (&str, i64)> {
         let own = self.by_tenant.iter();
-        own.map(move |(tenant, own)| (tenant.as_str(), clock.cut_ms.max(own.cut_ms(clock.now_ms))))
+        own.map(move |(tenant, own)| (tenant.as_str(), clock.cut_ms.max(own.cut_ms(clock.expiry_ms()))))
     }
 
     /// The latest cut of any tenant.
@@ -97,7 +113,7 @@ impl Retentions {
             .unwrap_or(clock.cut_ms)
     }
 
-    /// The log's time at which a tenant's cut that is now `cut_ms` reaches another time.
+    /// The [`Clock::expiry_ms`] at which a tenant's cut reaches a time.
     pub(crate) fn reaches(&self, tenant: &str, time_ms: i64) -> i64 {
         let own = self.by_tenant.get(tenant).unwrap_or(&Own::NONE);
         let reached_ms = own.retention_ms.map(|ms| time_ms.saturating_add_unsigned(ms));
@@ -119,7 +135,7 @@ impl Retentions {
             return;
         }
         self.by_tenant.retain(|_, own| {
-            own.floor_ms = own.cut_ms(clock.now_ms);
+            own.floor_ms = own.cut_ms(clock.expiry_ms());
             own.retention_ms = None;
             own.floor_ms > clock.cut_ms
         });
@@ -131,7 +147,7 @@ impl Retentions {
     /// Keeps the cuts of all tenants where they are until `until_ms`.
     pub(crate) fn hold(&mut self, until_ms: i64, clock: &Clock) {
         for own in self.by_tenant.values_mut() {
-            own.floor_ms = own.cut_ms(clock.now_ms);
+            own.floor_ms = own.cut_ms(clock.expiry_ms());
             own.held_until_ms = own.held_until_ms.max(until_ms);
         }
     }

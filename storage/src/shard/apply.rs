@@ -117,8 +117,15 @@ impl Shard {
         } else {
             entry.now_ms
         };
-        state.clock.advance(now_ms);
         state.changes.begin(position.index);
+        if matches!(entry.command, Command::Time(_)) {
+            // The first of these entries must not move the cut by its own time.
+            state.clock.allow_removal(i64::MIN);
+        }
+        if state.clock.is_set_back_by(now_ms) {
+            self.set_time_back(state, now_ms)?;
+        }
+        state.clock.advance(now_ms);
         self.apply_cut(state)?;
         let parts = match entry.command {
             Command::Limits(limits) => return self.apply_limits(state, limits).map(|()| Vec::new()),
@@ -135,6 +142,10 @@ impl Shard {
                 return Ok(Vec::new());
             }
             Command::Retentions(wanted) => return self.apply_retentions(state, wanted).map(|()| Vec::new()),
+            Command::Time(removal_ms) => {
+                state.clock.allow_removal(removal_ms);
+                return self.apply_cut(state).map(|()| Vec::new());
+            }
             Command::Delete(deletion) => {
                 state.changes.mark_all(&deletion.tenant);
                 self.apply_deletion(state, &deletion)?;
@@ -264,13 +275,15 @@ struct Rules {
     ooo_window_ms: u64,
     /// No ended series of the tenant has a later sample.
     ended_ms: i64,
+    /// The log's time.
+    now_ms: i64,
 }
 
 impl Rules {
     fn new(state: &State, part: &PartView<'_>) -> Self {
         let limits = state.clock.limits();
         Self {
-            cut_ms: state.cut_ms(part.tenant),
+            cut_ms: state.accepted_ms(part.tenant),
             ahead_ms: state.clock.now_ms.saturating_add_unsigned(limits.max_ahead_ms),
             ooo_window_ms: if part.backfill {
                 u64::MAX
@@ -278,6 +291,7 @@ impl Rules {
                 limits.ooo_window_ms
             },
             ended_ms: state.ended_ms(part.tenant),
+            now_ms: state.clock.now_ms,
         }
     }
 

@@ -40,7 +40,11 @@ impl Shard {
         self.change_cuts(state, |state| state.retentions.replace(wanted, &state.clock))
     }
 
-    fn change_cuts(&self, state: &mut State, change: impl FnOnce(&mut State)) -> Result<(), StorageError> {
+    pub(super) fn change_cuts(
+        &self,
+        state: &mut State,
+        change: impl FnOnce(&mut State),
+    ) -> Result<(), StorageError> {
         let (clock, retentions) = (state.clock, state.retentions.clone());
         change(state);
         state.tenant_cuts_due_ms = i64::MIN;

@@ -23,6 +23,9 @@ impl Shard {
             return Ok(());
         }
         let is_new_span = state.activity.count_active_at(state.clock.now_ms);
+        if is_new_span {
+            state.activity.deactivate(state.table.ended());
+        }
         let open = state.table.open_series();
         let registered = state
             .table
@@ -35,8 +38,7 @@ impl Shard {
         }
         let written = state.activity.take_written(state.table.next_id());
         // Exemplars name their series by id, and there are few.
-        let exemplars = state.extras.exemplars.iter();
-        let mut stay: RoaringBitmap = exemplars.map(|(_, exemplar)| exemplar.series as u32).collect();
+        let mut stay = state.extras.exemplars.series();
         stay |= state.activity.active();
         let (mut ended, mut empty) = (RoaringBitmap::new(), RoaringBitmap::new());
         for (id, newest_ms) in state.table.newest_of_open().filter(|(id, _)| !stay.contains(*id)) {

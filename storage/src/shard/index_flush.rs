@@ -64,8 +64,9 @@ impl Moved {
     pub(super) fn of(state: &State) -> Self {
         let (mut moved, mut bytes) = (Self::default(), 0);
         let table = &state.table;
-        for id in table
-            .ended()
+        // Exemplars name their series by id. Such a series ends only when the log's time is set back.
+        let movable = table.ended() - state.extras.exemplars.series();
+        for id in movable
             .iter()
             .take((BLOCKS_PER_FLUSH * BLOCK_SERIES_MAX) as usize)
         {

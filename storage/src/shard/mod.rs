@@ -10,6 +10,7 @@ pub(crate) mod flush;
 mod index_flush;
 pub(crate) mod open;
 pub(crate) mod retire;
+mod set_back;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -156,7 +157,7 @@ pub(crate) struct State {
     pub(crate) vacant: RoaringBitmap,
     pub(crate) quotas: Quotas,
     pub(crate) retentions: Retentions,
-    /// The log's time from which a tenant's own cut may have passed a span's end.
+    /// The [`Clock::expiry_ms`] from which a tenant's own cut may have passed a span's end.
     pub(crate) tenant_cuts_due_ms: i64,
     /// Series retired since the last flush: their label rows are still there.
     pub(crate) retired: RoaringBitmap,
@@ -166,9 +167,14 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// A tenant's samples before this time are neither read nor accepted.
+    /// A tenant's samples before this time are not read.
     pub(crate) fn cut_ms(&self, tenant: &str) -> i64 {
         self.retentions.visible_ms(tenant, &self.clock)
+    }
+
+    /// A tenant's samples before this time are refused.
+    pub(crate) fn accepted_ms(&self, tenant: &str) -> i64 {
+        self.retentions.accepted_ms(tenant, &self.clock)
     }
 
     /// How many series count for the shard's limit.
@@ -330,9 +336,14 @@ impl Shard {
         self.state.read().quotas.held(tenant, epoch)
     }
 
-    /// The log's time: the highest "now" applied, Unix milliseconds.
+    /// The log's time, Unix milliseconds.
     pub fn now_ms(&self) -> i64 {
         self.state.read().clock.now_ms
+    }
+
+    /// The time by which samples are removed, Unix milliseconds. `None` while that is the log's time.
+    pub fn removal_ms(&self) -> Option<i64> {
+        self.state.read().clock.removal_ms
     }
 
     /// Tenant and labels of a series.

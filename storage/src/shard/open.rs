@@ -96,6 +96,7 @@ pub(crate) fn load(db: &Db, key: ReplicaKey, meta: ShardMeta) -> Result<State, S
     load_states(db, key, &meta, &live, &mut table)?;
     // Once more, now that their newest samples are known.
     table.end(&meta.ended.waiting);
+    activity.deactivate(table.ended());
     Ok(State {
         applied: Some(meta.position),
         changes: Changes::after(meta.position.index),

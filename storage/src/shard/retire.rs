@@ -61,7 +61,7 @@ impl Shard {
     /// series.
     pub(crate) fn apply_cut(&self, state: &mut State) -> Result<(), StorageError> {
         let mut gone = state.activity.drop_before(state.clock.cut_ms).unwrap_or_default();
-        if state.clock.now_ms >= state.tenant_cuts_due_ms {
+        if state.clock.expiry_ms() >= state.tenant_cuts_due_ms {
             gone |= drop_of_tenants(state);
         }
         self.retire_series(state, &gone)?;

@@ -9,6 +9,7 @@ mod flush;
 mod grouping;
 mod outcomes;
 mod posts;
+mod set_back;
 mod status;
 mod takeover;
 

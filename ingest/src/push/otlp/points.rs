@@ -180,7 +180,8 @@ impl Point<'_, '_> {
         self.sink.series(&[self.metric.name, suffix], self.labels)?;
         if self.metric.is_delta {
             self.sink.mark_deltas();
-        } else if !matches!(self.metric.kind, Kind::Gauge | Kind::UpDownCounter) {
+        }
+        if self.metric.is_delta || !matches!(self.metric.kind, Kind::Gauge | Kind::UpDownCounter) {
             self.sink.start(self.timestamp_ms, self.start_ms);
         }
         Ok(())

@@ -24,6 +24,7 @@ use crate::stored::{self, Sample};
 const PROTOCOL: &str = "aggregation";
 /// The pause after a failure, or after another node has changed the progress first.
 const PAUSE_MS: i64 = 1_000;
+const MAX_WAIT_MS: i64 = 60_000;
 /// The timeout of one read or write.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const RESULTS_PER_WRITE: usize = 5_000;
@@ -77,6 +78,14 @@ impl Aggregator<'_> {
             };
             return self.advance(0, &first).await;
         };
+        if documents::is_from_future(progress.done_ms, now_ms) {
+            let resumed = Progress {
+                done_ms: now_ms - aggregation.delay_ms,
+                resumed_ms: now_ms,
+                problem: None,
+            };
+            return self.advance(revision, &resumed).await;
+        }
         if progress.done_ms < now_ms - aggregation.input_retention_ms / 2 {
             progress.resumed_ms = now_ms;
         }
@@ -93,13 +102,17 @@ impl Aggregator<'_> {
             .map(|rule| (progress.done_ms.div_euclid(rule.interval_ms) + 1) * rule.interval_ms);
         let end_ms = ends.min().unwrap_or(now_ms);
         if now_ms < aggregation.due_ms(end_ms) {
-            return Ok(aggregation.due_ms(end_ms) - now_ms);
+            // The clock may jump during a longer wait.
+            return Ok((aggregation.due_ms(end_ms) - now_ms).min(MAX_WAIT_MS));
         }
         if !backend.owns_aggregation(tenant) {
             // The owner makes progress meanwhile, so the step begins again.
             backend.aggregation_acquired(tenant).await;
             return Ok(0);
         }
+        let applied_ms = Some(self.applied_ms)
+            .filter(|ms| !documents::is_from_future(*ms, now_ms))
+            .unwrap_or(0);
         let _permit = self.permits.acquire().await;
         progress.done_ms = end_ms;
         if mutant!("window_closed_before_stored") {
@@ -110,7 +123,7 @@ impl Aggregator<'_> {
                 continue;
             }
             match self
-                .aggregate(rule, end_ms, progress.resumed_ms.max(self.applied_ms))
+                .aggregate(rule, end_ms, progress.resumed_ms.max(applied_ms))
                 .await
             {
                 Ok(()) => {}

@@ -145,6 +145,20 @@ async fn a_node_catches_up_at_the_moment_that_it_becomes_the_owner() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn aggregation_follows_a_clock_that_is_set_back() {
+    let world = World::with("- {interval: 1m, outputs: [max]}").await;
+    let node = world.node();
+    tokio::spawn(node.clone().run());
+    world.clock_error_ms.send_replace(1 << 37);
+    world.at(120_000).await;
+    world.clock_error_ms.send_replace(0);
+    let outcome = send(&node, &[("m", 120_001, 2.0)]).await;
+    assert!(outcome.report.rejections.is_empty());
+    world.at(360_000).await;
+    assert_eq!(world.samples("m:1m_max"), [(180_000, 2.0)]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn what_misses_its_window_is_not_acknowledged() {
     for write_ms in [0, 900, 1_500, 5_000] {
         let world = World::with("- {interval: 1m, outputs: [last]}").await;

@@ -162,6 +162,20 @@ async fn a_sample_from_the_future_does_not_hold_a_standby_up() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_standby_takes_over_from_a_server_that_was_elected_in_the_future() {
+    let world = World::with("pairs:").await;
+    let (node, wrong_ms) = (world.node(), 1 << 37);
+    world.clock_error_ms.send_replace(wrong_ms);
+    for time_ms in [wrong_ms, wrong_ms + INTERVAL_MS] {
+        send(&node, &[(A, time_ms, 1.0)]).await;
+    }
+    world.clock_error_ms.send_replace(0);
+    world.at(60_000).await;
+    send(&node, &[(B, 60_000, 2.0)]).await;
+    assert_eq!(world.samples("m{cluster='eu'}")[0], (60_000, 2.0));
+}
+
+#[tokio::test(start_paused = true)]
 async fn old_samples_fill_gaps_also_after_a_takeover() {
     let world = World::with("pairs:").await;
     let node = world.node();

@@ -43,6 +43,8 @@ pub(super) struct World {
     frozen: Option<Documents>,
     /// How long it takes to store each series.
     write_ms: u64,
+    /// How far the clocks are ahead.
+    pub(super) clock_error_ms: watch::Sender<i64>,
     /// Whether the nodes own the aggregation.
     pub(super) is_owner: watch::Sender<bool>,
 }
@@ -55,6 +57,7 @@ impl World {
             samples: Arc::default(),
             frozen: None,
             write_ms: 0,
+            clock_error_ms: watch::Sender::new(0),
             is_owner: watch::Sender::new(true),
         };
         world.apply(yaml).await.unwrap();
@@ -144,7 +147,7 @@ impl Backend for World {
     }
 
     fn now_ms(&self) -> i64 {
-        self.began.elapsed().as_millis() as i64
+        self.began.elapsed().as_millis() as i64 + *self.clock_error_ms.borrow()
     }
 
     fn revision(&self) -> u64 {

@@ -67,6 +67,11 @@ impl DocumentStore {
         Ok(all / view.nodes.len().max(1) as u64)
     }
 
+    /// What may be removed now, when the wall clock shows `wall_ms`.
+    pub fn removal_clock(&self, wall_ms: i64) -> crate::removal::RemovalClock {
+        self.view.removal_clock(wall_ms)
+    }
+
     /// Reads one document locally. Fails while the cluster is forming.
     pub fn get(&self, kind: DocumentKind, tenant: &str, name: &str) -> Result<Option<Document>, ApiError> {
         Ok(self.view.known()?.documents.get(kind, tenant, name).cloned())

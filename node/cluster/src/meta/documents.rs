@@ -24,6 +24,8 @@ pub enum DocumentKind {
     Backups,
     /// The number of the groups that store spans. It belongs to no tenant.
     Records,
+    /// The time by which data is removed. It belongs to no tenant.
+    Clock,
 }
 
 impl DocumentKind {
@@ -37,6 +39,7 @@ impl DocumentKind {
             DocumentKind::PushGroup => ("pushed groups", [512 << 10, 4 << 20, 16 << 20]),
             DocumentKind::Backups => ("the state of backups", [1 << 20, 2 << 20, 2 << 20]),
             DocumentKind::Records => ("the placement of spans", [4 << 10, 16 << 10, 16 << 10]),
+            DocumentKind::Clock => ("the removal time", [4 << 10, 4 << 10, 4 << 10]),
         }
     }
 }

@@ -47,7 +47,8 @@ impl Active {
 
     /// Forgets the subjects that are no longer active, and returns those of the others that were not counted since `since_ms`.
     pub(super) fn idle(&mut self, since_ms: i64) -> Vec<Subject> {
-        self.0.retain(|_, counted_ms| since_ms - *counted_ms < ACTIVE_MS);
+        self.0
+            .retain(|_, counted_ms| (since_ms - *counted_ms).abs() < ACTIVE_MS);
         let idle = self.0.iter().filter(|(_, counted_ms)| **counted_ms < since_ms);
         idle.map(|(subject, _)| subject.clone()).collect()
     }

@@ -15,6 +15,7 @@ use std::time::Instant;
 use futures_util::future::join_all;
 use quorate_api::limits::MAX_SPAN_OPERATIONS;
 use quorate_api::{ApiError, Caller};
+use quorate_cluster::MAX_CLOCK_LAG_MS;
 use quorate_cluster::groups::Replica;
 use quorate_cluster::meta::SPAN_GROUPS;
 use quorate_fault::{crash_point, mutant};
@@ -101,14 +102,21 @@ impl Round<'_> {
     async fn count_after(&mut self, after_index: u64) -> Result<u64, ApiError> {
         let (mark, view) = (self.store.mark(), self.node.parts.view.known()?);
         let now_ms = self.node.parts.gate.stamp()?;
+        // After the clock was set back, counts at the time of the mark would be refused.
+        let is_set_back = mark.time_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS;
+        let next_ms = if is_set_back {
+            now_ms
+        } else {
+            now_ms.max(mark.time_ms + PERIOD_MS)
+        };
         let (through_index, time_ms) = match mark.pending {
             Some((through_index, _)) if mutant!("span_metrics_repeated_at_new_time") => {
-                (through_index, self.own_time(now_ms.max(mark.time_ms + PERIOD_MS)))
+                (through_index, self.own_time(next_ms))
             }
             Some(pending) => pending,
             None => (
                 self.store.arrivals(after_index, RANGE_SPANS),
-                self.own_time(now_ms.max(mark.time_ms + PERIOD_MS)),
+                self.own_time(next_ms),
             ),
         };
         let store = self.store.clone();
@@ -156,7 +164,13 @@ impl Round<'_> {
 
     /// The store ignores a mark that doesn't advance, such as that of a leader that was replaced meanwhile.
     async fn commit(&self, mark: Mark) -> Result<(), ApiError> {
-        propose(&self.node.parts.gate, self.replica, &Command::Mark(mark)).await?;
+        propose(
+            &self.node.parts.gate,
+            &self.node.parts.view,
+            self.replica,
+            &Command::Mark(mark),
+        )
+        .await?;
         match self.store.mark() == mark {
             true => Ok(()),
             false => Err(ApiError::new(

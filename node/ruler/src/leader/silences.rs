@@ -131,6 +131,7 @@ impl Worker {
     /// Forgets old silences, and at a limit the expired ones, so that only those in force can keep one out.
     fn make_room(&mut self, count: usize, bytes: usize) -> Result<(), ApiError> {
         let (now_ms, max_silences) = (self.now_ms(), self.leadership.ruler.options.max_silences);
+        let removal_ms = self.leadership.ruler.view.removal_clock(now_ms).removal_ms();
         let silences = &mut self.tenant.notifications.silences;
         let is_full = |silences: &Silences| silences.rows().len() + count > max_silences;
         let is_large = |silences: &Silences| silences.bytes() + bytes > MAX_BYTES;
@@ -140,7 +141,7 @@ impl Worker {
             let mut ended: Vec<(i64, String)> = ended.map(|(id, old)| (old.ends_at_ms, id.clone())).collect();
             ended.sort_unstable();
             for (ends_at_ms, id) in ended {
-                if ends_at_ms < now_ms - KEEP_MS || is_full(silences) || is_large(silences) {
+                if ends_at_ms < removal_ms - KEEP_MS || is_full(silences) || is_large(silences) {
                     silences.remove(&id);
                 }
             }

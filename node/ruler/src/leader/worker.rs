@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate_alerting::notify::{Context, Notifications};
 use quorate_api::ApiError;
+use quorate_cluster::MAX_CLOCK_LAG_MS;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_ruler_api::{AlertLabeling, RuleAlerts, RulerResponse};
@@ -48,6 +49,8 @@ pub(super) struct Worker {
     pub(super) uncommitted: Uncommitted,
     /// Answers to acknowledgements of alerts that the previous leader may be about to escalate (ALR-7).
     after_handover: Vec<(oneshot::Sender<Answer>, Answer)>,
+    /// The latest reading of the clock that the state may hold.
+    latest_ms: i64,
     pub(super) silences_swept_ms: i64,
     /// How many alerts the next slice has.
     slice: usize,
@@ -92,6 +95,7 @@ impl Worker {
         loop {
             worker.step().await?;
             let mut input = worker.wait(&mut calls).await;
+            worker.follow_clock()?;
             if input.is_none() && worker.is_unused() {
                 // A caller that races with this retries, and gets a new worker.
                 return Ok(());
@@ -120,16 +124,45 @@ impl Worker {
             outbox: Outbox::new(tenant.notifications.hold_open_intents()),
             uncommitted: Uncommitted::default(),
             after_handover: Vec::new(),
+            latest_ms: i64::MAX,
             silences_swept_ms: 0,
             slice: FEW,
             leadership,
             name,
             tenant,
         };
-        worker.with_notifications(Notifications::regroup);
+        let now_ms = worker.now_ms();
+        if worker.may_set_back(now_ms) {
+            let latest_ms = now_ms.saturating_add(MAX_CLOCK_LAG_MS);
+            worker.tenant.set_rules_back(now_ms, latest_ms);
+            worker.with_notifications(|notifications, context| notifications.set_back(latest_ms, context));
+            worker.latest_ms = now_ms;
+        } else {
+            worker.with_notifications(Notifications::regroup);
+        }
         worker.schedule_all();
         worker.reconcile();
         Ok(worker)
+    }
+
+    /// A node whose clock alone is behind must leave the stored times as they are for the next leader.
+    fn may_set_back(&self, now_ms: i64) -> bool {
+        let view = self.leadership.ruler.view.get();
+        !view.is_some_and(|view| view.is_ahead_of(now_ms)) && !mutant!("ruler_stays_ahead")
+    }
+
+    /// Fails if the clock was set back, so that the leader restarts with new timers (CLK-3).
+    fn follow_clock(&mut self) -> Result<(), ApiError> {
+        let now_ms = self.now_ms();
+        if self.latest_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS && self.may_set_back(now_ms) {
+            return Err(ApiError::new(ErrorCode::ClockSkew, "the clock was set back"));
+        }
+        if now_ms.saturating_sub(self.latest_ms) > MAX_CLOCK_LAG_MS {
+            // As after a time without a leader, an acknowledged alert has not ended just because it has timed out.
+            self.tenant.notifications.take_over(now_ms);
+        }
+        self.latest_ms = self.latest_ms.max(now_ms);
+        Ok(())
     }
 
     /// Applies the rules and the configuration that a new cluster starts with.

@@ -2,6 +2,7 @@
 //! and sending are those of a node; the log, the network, the stored series and the receiver are simulated
 //! (ALR-1, ALR-2, ALR-3).
 
+mod clock;
 mod dashboards;
 mod escalation;
 mod limits;

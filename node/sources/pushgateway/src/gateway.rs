@@ -8,8 +8,8 @@ use futures_util::future::BoxFuture;
 use quorate_api::{
     ApiError, Caller, GroupPush, GroupingKey, PushedGroup, PushgatewayApi, WriteApi, WriteReport, hold,
 };
-use quorate_cluster::DocumentStore;
 use quorate_cluster::meta::{Document, DocumentChange, DocumentKind, DocumentOutcome};
+use quorate_cluster::{DocumentStore, MAX_CLOCK_LAG_MS};
 use quorate_context::Context;
 use quorate_fault::mutant;
 use quorate_ingest::Batch;
@@ -58,7 +58,14 @@ impl Pushgateway {
     }
 
     pub(crate) fn has_expired(&self, group: &Group) -> bool {
-        group.has_expired(self.ttl_ms, self.clock.now_ms())
+        let clock = self.documents.removal_clock(self.clock.now_ms());
+        group.has_expired(self.ttl_ms, clock.now_for(group.since_ms()))
+    }
+
+    /// Whether a group was pushed while the clock was wrong, so that its time to live has not begun.
+    pub(crate) fn is_from_future(&self, group: &Group) -> bool {
+        let clock = self.documents.removal_clock(self.clock.now_ms());
+        group.since_ms() > clock.arrival_ms() + MAX_CLOCK_LAG_MS
     }
 
     async fn push_or_delete(

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_api::{ApiError, GroupingKey};
-use quorate_cluster::framed;
 use quorate_cluster::meta::DocumentBody;
+use quorate_cluster::{MAX_CLOCK_LAG_MS, framed};
 use quorate_ingest::{Batch, DecodeError, DecodeLimits, MAX_REQUEST_BYTES, METRIC_NAME_LABEL};
 use quorate_proto::ErrorCode;
 use quorate_series::STALE_NAN_BITS;
@@ -88,7 +88,11 @@ impl Group {
 
     /// Applies a change. Fails with [`ErrorCode::Rejected`] if the group would have a series twice.
     pub(crate) fn after(mut self, change: Change<'_>, now_ms: i64) -> Result<Group, ApiError> {
-        self.time_ms = now_ms.max(self.time_ms + 1);
+        self.time_ms = if self.is_ahead_of(now_ms) {
+            now_ms
+        } else {
+            now_ms.max(self.time_ms + 1)
+        };
         let mut ended = std::mem::take(&mut self.ended);
         ended.extend(self.samples().map(|(series, _)| series.clone()));
         let [pushed_ms, failed_ms] = self.push_times_ms();
@@ -136,11 +140,28 @@ impl Group {
     }
 
     /// The time to live runs from the last successful push, or from the last failure if no push succeeded.
-    pub(crate) fn has_expired(&self, default_ttl_ms: i64, now_ms: i64) -> bool {
+    pub(crate) fn since_ms(&self) -> i64 {
         let [pushed_ms, failed_ms] = self.push_times_ms();
-        let since_ms = if pushed_ms > 0 { pushed_ms } else { failed_ms };
+        if pushed_ms > 0 { pushed_ms } else { failed_ms }
+    }
+
+    /// Whether the clock was set back since the group last changed.
+    pub(crate) fn is_ahead_of(&self, now_ms: i64) -> bool {
+        self.time_ms > now_ms + MAX_CLOCK_LAG_MS && !quorate_fault::mutant!("pushed_group_stays_ahead")
+    }
+
+    /// Replaces the times that are later than `now_ms`.
+    pub(crate) fn set_back(&mut self, now_ms: i64) {
+        self.time_ms = now_ms;
+        self.set_push_times(self.push_times_ms().map(|time_ms| time_ms.min(now_ms)));
+        for family in self.families.values_mut() {
+            family.pushed_ms = family.pushed_ms.min(now_ms);
+        }
+    }
+
+    pub(crate) fn has_expired(&self, default_ttl_ms: i64, now_ms: i64) -> bool {
         let ttl_ms = self.ttl_ms.unwrap_or(default_ttl_ms);
-        !self.families.is_empty() && ttl_ms > 0 && now_ms - since_ms >= ttl_ms
+        !self.families.is_empty() && ttl_ms > 0 && now_ms - self.since_ms() >= ttl_ms
     }
 
     fn set_push_times(&mut self, times_ms: [i64; 2]) {

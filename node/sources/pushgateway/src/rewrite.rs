@@ -112,7 +112,7 @@ impl Rewriter {
             let group = off_worker(document.body.0.len() > LARGE_BYTES, || {
                 Group::decode(&document.body)
             })?;
-            if group.time_ms >= slot_ms {
+            if group.time_ms >= slot_ms && !group.is_ahead_of(self.gateway.clock.now_ms()) {
                 continue;
             }
             if let Err(error) = group.fill(&mut one, slot_ms, &limits) {
@@ -123,7 +123,11 @@ impl Rewriter {
                 }
                 continue;
             }
-            if self.gateway.has_expired(&group) || group.families.is_empty() || !group.ended.is_empty() {
+            if self.gateway.has_expired(&group)
+                || group.families.is_empty()
+                || !group.ended.is_empty()
+                || self.gateway.is_from_future(&group)
+            {
                 unfinished.push(document);
             }
             while !batch.append(&one) {
@@ -145,13 +149,16 @@ impl Rewriter {
 
     /// Removes, expires or tidies a group whose stale markers are stored. A push that came meanwhile wins.
     async fn finish(&self, caller: &Caller, document: &Document, batch: &mut Batch) -> Result<(), ApiError> {
-        let group = Group::decode(&document.body)?;
+        let mut group = Group::decode(&document.body)?;
         if group.families.is_empty() {
             // It stayed until now so that a push right after the deletion got a later time.
             self.gateway
                 .documents
                 .compare_and_set(removal(caller, &group, document.revision), None)
                 .await?;
+        } else if self.gateway.is_from_future(&group) {
+            group.set_back(self.gateway.clock.now_ms());
+            self.gateway.replace(caller, &group, document.revision).await?;
         } else if self.gateway.has_expired(&group) {
             let group = group.after(Change::Delete, self.gateway.clock.now_ms())?;
             group.fill(

@@ -135,6 +135,21 @@ fn a_refused_push_doesnt_renew_a_group() {
     }
 }
 
+#[test]
+fn a_group_follows_a_clock_that_is_set_back() {
+    let mut pushed = post(empty(), "m 1\n")
+        .unwrap()
+        .after(Change::Failure, 1 << 40)
+        .unwrap();
+    pushed
+        .families
+        .values_mut()
+        .for_each(|family| family.pushed_ms = 1 << 40);
+    assert_eq!(post(pushed.clone(), "m 2\n").unwrap().time_ms, 1_000);
+    pushed.set_back(2_000);
+    assert!(!pushed.has_expired(0, 2_008) && pushed.has_expired(0, 2_009));
+}
+
 proptest! {
     /// Even if no stale marker was stored in between. And a deletion needs no room, so a full table takes it.
     #[test]

@@ -19,6 +19,7 @@ use super::{ShardCommands, late};
 /// How long a shard may take to commit an entry, and a replica to apply it.
 const ENTRY_WAIT: Duration = Duration::from_secs(10);
 const OLDER: &str = "it runs an older version; upgrade it";
+const HELD: &str = "samples that have expired only by a jump of the clock or a downtime stay on disk until the cluster has run for a day";
 
 impl ShardCommands {
     /// Removes deleted samples, and those that the retention of `tenant` hides, from the disks of all nodes. Returns
@@ -31,6 +32,13 @@ impl ShardCommands {
     ) -> Result<Vec<String>, ApiError> {
         let view = current.known()?;
         let (mut request, mut warnings) = (CleanTombstonesRequest::default(), Vec::new());
+        if self
+            .gate
+            .stamp()
+            .is_ok_and(|now_ms| view.removal_clock(now_ms).is_holding())
+        {
+            warnings.push(HELD.to_owned());
+        }
         let entry_deadline = deadline.min(Instant::now() + ENTRY_WAIT);
         let deletions = view
             .shards()
@@ -155,7 +163,11 @@ impl ShardCommands {
             ));
         }
         let now_ms = self.gate.stamp()?;
-        let entry = match replica.storage().expired_before(&tenant, retention_ms, now_ms) {
+        let removal_ms = self.quotas.view().removal_clock(now_ms).removal_ms();
+        let entry = match replica
+            .storage()
+            .expired_before(&tenant, retention_ms, removal_ms)
+        {
             Some(cut_ms) => {
                 let deletion = Deletion {
                     tenant,

@@ -57,16 +57,38 @@ impl Placer<'_> {
             }
         };
         for (timestamp_ms, value) in source.content.numbers() {
-            part.builder.delta(both, timestamp_ms, Delta::Float(value));
+            part.builder.delta_over(
+                both,
+                timestamp_ms,
+                self.interval_ms(source, timestamp_ms),
+                Delta::Float(value),
+            );
         }
         for (timestamp_ms, histogram) in &source.content.histograms {
-            part.builder
-                .delta(both, *timestamp_ms, Delta::Histogram(histogram));
+            part.builder.delta_over(
+                both,
+                *timestamp_ms,
+                self.interval_ms(source, *timestamp_ms),
+                Delta::Histogram(histogram),
+            );
         }
         add_exemplars(&source.content.exemplars, names[0], &mut part.builder);
         part.series.push(source.placed(source.key, names[0]));
         part.series.push(source.placed(source.key ^ COMPANION, names[1]));
         Ok(())
+    }
+
+    /// How long a delta has counted. Without a usable start time, the zero of a new sum comes right before it. A series
+    /// of a request has at most one start, because OpenTelemetry gives each point its own series.
+    fn interval_ms(&self, source: &Source<'_>, timestamp_ms: i64) -> u32 {
+        if !self.delta_starts {
+            return 0;
+        }
+        let interval_ms = source
+            .starts
+            .first()
+            .map_or(0, |start| timestamp_ms.saturating_sub(start.start_ms));
+        u32::try_from(interval_ms.max(1)).unwrap_or(u32::MAX)
     }
 }
 
@@ -121,6 +143,19 @@ mod tests {
             placer.place(&count("__delta__:x")).refused[0].reason,
             "duplicate_label_name"
         );
+    }
+
+    #[test]
+    fn start_times_wait_for_their_format_level() {
+        let (bench, batch) = (Bench::new(), count("b:c"));
+        let version = |delta_starts| {
+            let placer = Placer {
+                delta_starts,
+                ..bench.placer("t")
+            };
+            placer.place(&batch).parts.remove(0).builder.finish()[0]
+        };
+        assert_eq!([false, true].map(version), [4, 5]);
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::time::Instant;
 
 use quorate_api::Refused;
 use quorate_ingest::{
-    Batch, CacheHasher, CanonicalLabels, DecodeLimits, MetadataRef, SeriesError, SeriesRef,
+    Batch, CacheHasher, CanonicalLabels, DecodeLimits, MetadataRef, SeriesError, SeriesRef, Start,
 };
 use quorate_replica::Shards;
 use quorate_ring::{Ring, shard_key};
@@ -40,6 +40,8 @@ pub struct Placer<'a> {
     pub described: &'a DescribedFamilies,
     /// Whether start timestamps are stored.
     pub starts: bool,
+    /// Whether the format level allows deltas to have their start times.
+    pub delta_starts: bool,
     /// Limits of one series.
     pub limits: &'a DecodeLimits,
     /// The request's tenant.
@@ -101,6 +103,7 @@ struct Source<'a> {
     key: u128,
     series: SeriesRef<'a>,
     is_delta: bool,
+    starts: &'a [Start],
     piece: Piece,
     content: Content<'a>,
 }
@@ -153,6 +156,7 @@ impl Placer<'_> {
                     key,
                     series,
                     is_delta: batch.is_delta(position),
+                    starts: batch.starts_of(position),
                     piece,
                     content: Content::of(&series, piece, &mut request),
                 };
@@ -250,6 +254,7 @@ impl Placer<'_> {
                 key: self.hasher.hash(series.raw_labels()) ^ self.hasher.hash(self.tenant.as_bytes()),
                 series,
                 is_delta: batch.is_delta(position),
+                starts: batch.starts_of(position),
                 piece,
                 content: Content::of(&series, piece, &mut uncounted),
             };

@@ -82,8 +82,9 @@ impl Placer<'_> {
 /// The series that have start timestamps, with those.
 fn with_series(batch: &Batch) -> impl Iterator<Item = (SeriesRef<'_>, &[Start])> {
     batch.starts().filter_map(|starts| {
-        let series = batch.get(starts.first()?.series as usize)?;
-        Some((series, starts))
+        // The start of a delta is not that of its sum.
+        let position = Some(starts.first()?.series).filter(|position| !batch.is_delta(*position))?;
+        Some((batch.get(position as usize)?, starts))
     })
 }
 

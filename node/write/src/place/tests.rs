@@ -48,6 +48,7 @@ impl Bench {
             hasher,
             described,
             starts: true,
+            delta_starts: true,
             limits,
             tenant,
         }

@@ -3,10 +3,12 @@
 //! A delta is first decided as a plain sample of its series' companion. Only if it is new there is it added to the
 //! series. So a resend changes nothing, and deltas may come in any order and from several senders.
 
+use std::sync::Arc;
+
 use quorate_fault::mutant;
 use quorate_series::{CounterResetHint, Histogram};
 
-use super::ended::Stored;
+use super::ended::{PAUSE_MAX_MS, Stored};
 use super::{PartRun, Registration, Seen, Verdict, takes_by_id};
 use crate::codec::histograms::fits;
 use crate::entry::{DeltaRow, HistogramRow, PartOutcome, Value};
@@ -16,7 +18,7 @@ use crate::head::blocks::Blocks;
 use crate::head::chunk::ChunkError;
 use crate::head::histogram_head::encoded;
 use crate::head::series::SeriesTable;
-use crate::index::activity::Activity;
+use crate::index::activity::{Activity, span_of};
 use crate::shard::changes::Changes;
 
 impl PartRun<'_> {
@@ -55,6 +57,14 @@ impl PartRun<'_> {
                 continue;
             }
             let newest = self.newest_sum(table, series, row)?;
+            if let Some((zero_ms, zero)) = self.zero_before(row, &newest)
+                && let Some(head) = table.head_of(tenant, series)
+            {
+                let zero = zero.as_deref().map_or(Value::Float(0), Value::Histogram);
+                let (verdict, seen) = self.sample(head, series, zero_ms, zero)?;
+                self.rules
+                    .note(verdict, &seen, (table, activity, changes), &mut sums);
+            }
             if let Some(head) = table.head_of(tenant, series) {
                 // The delta was in time, so its sum is, even if it lies a little later.
                 let ahead_ms = std::mem::replace(&mut self.rules.ahead_ms, i64::MAX);
@@ -79,7 +89,10 @@ impl PartRun<'_> {
             return Ok((i64::MIN, None));
         };
         let newest_ms = head.newest_ms;
+        // A current sum is later than those of its predecessors that count.
+        let is_current = span_of(newest_ms) >= span_of(self.rules.now_ms) - 1;
         if newest_ms < self.rules.ended_ms
+            && !is_current
             && let Some(ended) = self.newest_of_ended(table, id, row.timestamp_ms.max(newest_ms))?
             && ended.0 > newest_ms
         {
@@ -95,6 +108,34 @@ impl PartRun<'_> {
             Value::Histogram(_) => self.lookup_histogram(head, id, newest_ms)?.map(Stored::Histogram),
         };
         Ok((newest_ms, stored))
+    }
+
+    /// The zero with which a new sum begins, so that `increase` sees its first delta: its time, and its bytes if it is a
+    /// histogram. It is later than all samples of the series, so no out-of-order window applies.
+    fn zero_before(
+        &self,
+        row: &DeltaRow<'_>,
+        (newest_ms, before): &(i64, Option<Stored>),
+    ) -> Option<(i64, Option<Arc<[u8]>>)> {
+        let start_ms = row.timestamp_ms.saturating_sub(row.interval_ms.into());
+        let earliest_ms = self.rules.cut_ms.max(newest_ms.saturating_add(1));
+        let zero_ms = start_ms
+            .max(earliest_ms)
+            .max(row.timestamp_ms.saturating_sub(PAUSE_MAX_MS));
+        if before.is_some() || zero_ms >= row.timestamp_ms || mutant!("first_delta_without_zero") {
+            return None;
+        }
+        let delta = match row.value {
+            Value::Float(bits) => return (f64::from_bits(bits) != 0.0).then_some((zero_ms, None)),
+            Value::Histogram(delta) => Histogram::decode(delta).ok()?,
+        };
+        let zero = Histogram {
+            schema: delta.schema,
+            zero_threshold: delta.zero_threshold,
+            custom_values: delta.custom_values,
+            ..Histogram::default()
+        };
+        Some((zero_ms, Some(encoded(&zero))))
     }
 
     /// Appends the series' newest value plus the delta. Where there is none to add to, the sum begins anew, which

@@ -1,11 +1,12 @@
 //! Samples at times at which an ended series with the same labels may have one. A resend stays harmless, and a stored
-//! sample never changes, though the labels have a new id. A current sample is later than all ended series, so it never
-//! comes here.
+//! sample never changes, though the labels have a new id. A current sample is later than all ended series, so it comes
+//! here only after the log's time was set back.
 
 use std::sync::Arc;
 
 use hashbrown::HashMap;
 use quorate_fault::mutant;
+use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
 use super::PartRun;
@@ -21,14 +22,48 @@ use crate::head::series::SeriesTable;
 const CACHED_MAX: usize = 1 << 16;
 
 /// A sum of deltas begins anew after a longer pause: each block of this time is asked about each new sum.
-const PAUSE_MAX_MS: i64 = 32 * 24 * 3600 * 1000;
+pub(super) const PAUSE_MAX_MS: i64 = 32 * 24 * 3600 * 1000;
 
 /// The ended series that have the labels of a series.
 type Predecessors = SmallVec<[EndedSeries; 1]>;
 
-/// By id, the bucket of time that was asked about last and the predecessors in it. A series gets no further ones.
+/// What is known of the predecessors of series. A series gets no further ones.
 #[derive(Debug, Default)]
-pub(crate) struct PredecessorCache(HashMap<u64, (i64, Predecessors)>);
+pub(crate) struct PredecessorCache {
+    /// By id, the bucket of time that was asked about last and the predecessors in it.
+    by_id: HashMap<u64, (i64, Predecessors)>,
+    current: Unshared,
+}
+
+/// The series whose predecessors have no sample in a bucket of the log's time after `after_ms`. While ended series have
+/// samples in the future, all series are asked about, and these may be far more than [`CACHED_MAX`].
+#[derive(Debug, Default)]
+struct Unshared {
+    bucket: i64,
+    after_ms: i64,
+    ids: RoaringBitmap,
+}
+
+impl Unshared {
+    fn has(&self, id: u64, timestamp_ms: i64) -> bool {
+        // Ids fit in 32 bits, see `SERIES_MAX`.
+        timestamp_ms > self.after_ms
+            && timestamp_ms.div_euclid(BUCKET_MS) == self.bucket
+            && self.ids.contains(id as u32)
+    }
+
+    fn add(&mut self, id: u64, bucket: i64, after_ms: i64) {
+        if bucket != self.bucket {
+            *self = Unshared {
+                bucket,
+                after_ms,
+                ids: RoaringBitmap::new(),
+            };
+        }
+        self.after_ms = self.after_ms.max(after_ms);
+        self.ids.insert(id as u32);
+    }
+}
 
 /// A sample that was looked up.
 pub(super) enum Stored {
@@ -48,24 +83,33 @@ impl PartRun<'_> {
     ) -> Result<Option<bool>, StorageError> {
         if timestamp_ms > self.rules.ended_ms
             || timestamp_ms < self.rules.cut_ms
+            || self.predecessors.current.has(id, timestamp_ms)
             || mutant!("ended_samples_not_compared")
         {
             return Ok(None);
         }
         let bucket = timestamp_ms.div_euclid(BUCKET_MS);
-        let predecessors = match self.predecessors.0.get(&id) {
+        let predecessors = match self.predecessors.by_id.get(&id) {
             Some((known, predecessors)) if *known == bucket => predecessors.clone(),
             _ => {
                 let start_ms = bucket.saturating_mul(BUCKET_MS);
                 let found =
                     self.predecessors_in(table, id, (start_ms, start_ms.saturating_add(BUCKET_MS - 1)))?;
-                if self.predecessors.0.len() >= CACHED_MAX {
-                    self.predecessors.0.clear();
+                if self.predecessors.by_id.len() >= CACHED_MAX {
+                    self.predecessors.by_id.clear();
                 }
-                self.predecessors.0.insert(id, (bucket, found.clone()));
+                self.predecessors.by_id.insert(id, (bucket, found.clone()));
                 found
             }
         };
+        let newest_ms = predecessors
+            .iter()
+            .map(|series| series.newest_ms)
+            .max()
+            .unwrap_or(i64::MIN);
+        if newest_ms < timestamp_ms && bucket == self.rules.now_ms.div_euclid(BUCKET_MS) {
+            self.predecessors.current.add(id, bucket, newest_ms);
+        }
         for series in predecessors
             .iter()
             .filter(|series| series.overlaps((timestamp_ms, timestamp_ms)))
@@ -92,6 +136,8 @@ impl PartRun<'_> {
         let predecessors = self.predecessors_in(table, id, (start_ms, i64::MAX))?;
         let Some(last) = predecessors
             .iter()
+            // A sum from before the log's time was set back would move this one into the future.
+            .filter(|series| series.newest_ms <= self.rules.now_ms)
             .max_by_key(|series| (series.newest_ms, series.id))
         else {
             return Ok(None);

@@ -107,7 +107,7 @@ fn register_any(state: &mut State, part: &PartView<'_>, room: u64) -> Result<Ser
 
 /// A series takes room when it becomes active, whether it is new or not. One with old samples only takes none.
 fn register_active(state: &mut State, part: &PartView<'_>, mut room: u64) -> Result<SeriesIds, LabelError> {
-    let times = newest_times(part, &state.columns, state.cut_ms(part.tenant));
+    let times = newest_times(part, &state.columns, state.accepted_ms(part.tenant));
     let (table, activity): (&mut SeriesTable, &mut Activity) = (&mut state.table, &mut state.activity);
     let first_new = table.next_id();
     let mut activated = RoaringBitmap::new();

@@ -124,12 +124,12 @@ impl Shard {
         own.map_or(common_ms, |(_, own_ms)| own_ms.min(common_ms))
     }
 
-    /// The time before which a retention hides a tenant's samples, once the log's time is at least `now_ms`. `None`
+    /// The time before which a tenant's samples have expired, once the removal time is at least `removal_ms`. `None`
     /// unless the shard may still keep such samples.
-    pub fn expired_before(&self, tenant: &str, retention_ms: u64, now_ms: i64) -> Option<i64> {
+    pub fn expired_before(&self, tenant: &str, retention_ms: u64, removal_ms: i64) -> Option<i64> {
         let state = self.state.read();
         let cut_at = |now_ms: i64| now_ms.saturating_sub_unsigned(retention_ms);
-        let cut_ms = cut_at(now_ms.max(state.clock.now_ms));
+        let cut_ms = cut_at(removal_ms.max(state.clock.expiry_ms()));
         // The retention was shortened a moment ago, and samples before the cut may be in memory too.
         let in_grace = cut_at(state.clock.now_ms) > state.retentions.cut_ms(tenant, &state.clock);
         let is_flushed = state.flushed.generations().iter().any(|g| g.min_ms < cut_ms);

@@ -157,12 +157,17 @@ pub(super) struct World {
     setting: Setting,
 }
 
+thread_local! {
+    /// How far all clocks of the world on this thread are ahead.
+    static CLOCK_ERROR_MS: std::cell::Cell<i64> = const { std::cell::Cell::new(0) };
+}
+
 #[derive(Clone, Copy)]
 pub(super) struct VirtualClock(pub(super) Instant);
 
 impl Clock for VirtualClock {
     fn now_ms(&self) -> i64 {
-        BEGIN_MS + i64::try_from(self.0.elapsed().as_millis()).unwrap()
+        BEGIN_MS + CLOCK_ERROR_MS.get() + i64::try_from(self.0.elapsed().as_millis()).unwrap()
     }
 }
 
@@ -247,6 +252,10 @@ impl World {
 
     pub(super) fn now_ms(&self) -> i64 {
         self.clock.now_ms()
+    }
+
+    pub(super) fn set_clock_error(&self, error_ms: i64) {
+        CLOCK_ERROR_MS.set(error_ms);
     }
 
     /// Plays a story in a world whose leaders fail only when it says so.

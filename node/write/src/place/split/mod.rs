@@ -17,7 +17,7 @@ const PART_BYTES: usize = 1 << 20;
 /// The most that a piece takes without its labels.
 const PIECE_BYTES: usize = 512 << 10;
 /// The most that a number with its time and series takes in a part, also as a delta.
-const SAMPLE_BYTES: usize = 32;
+const SAMPLE_BYTES: usize = 34;
 /// The most that a histogram takes without its buckets, spans and bounds, and that each of these takes.
 const HISTOGRAM_BYTES: usize = 96;
 const CELL_BYTES: usize = 10;

@@ -1,0 +1,83 @@
+//! Makes all deltas of one request count. A shard takes a second delta of a series in one millisecond for a retry, but
+//! the points of one request can't be retries of each other.
+
+use std::collections::hash_map::{Entry, HashMap};
+use std::hash::{BuildHasher as _, RandomState};
+
+use quorate_fault::mutant;
+
+use super::Batch;
+use crate::{CacheHasher, DecodeLimits};
+
+impl Batch {
+    /// Adds up the float deltas that a series has in one millisecond, and moves further histograms to the next free one.
+    /// The result depends only on the request, so a retry of it still counts once.
+    pub(crate) fn combine_deltas(&mut self, limits: &DecodeLimits) {
+        if !self.has_deltas() || mutant!("equal_deltas_count_once") {
+            return;
+        }
+        // A sender can't aim at a collision without the seed.
+        let hasher = CacheHasher::new(RandomState::new().hash_one(0).into());
+        let (mut floats, mut next_free_ms) = (HashMap::new(), HashMap::new());
+        let (mut canonical, mut added) = (Vec::new(), Vec::new());
+        for at in 0..self.deltas.len() {
+            // A series with invalid labels is refused later.
+            let Some(series) = self.get(self.deltas[at] as usize) else {
+                continue;
+            };
+            let Ok(labels) = series.canonicalize(limits, &mut canonical) else {
+                continue;
+            };
+            let (key, entry) = (hasher.hash(labels.as_bytes()), *series.entry);
+            for sample in entry.samples_start..entry.samples_end {
+                let first = *floats
+                    .entry((key, self.timestamps[sample as usize]))
+                    .or_insert(sample);
+                let sum = self.values[first as usize] + self.values[sample as usize];
+                if first != sample && sum.is_finite() {
+                    self.values[first as usize] = sum;
+                    added.push(sample);
+                }
+            }
+            for histogram in entry.histograms.0..entry.histograms.1 {
+                let timestamp_ms = self.histograms.timestamp_mut(histogram as usize);
+                *timestamp_ms = take_free(&mut next_free_ms, key, *timestamp_ms);
+            }
+        }
+        if !added.is_empty() {
+            added.sort_unstable();
+            self.remove_samples(&added);
+        }
+    }
+
+    /// `removed` is ascending.
+    fn remove_samples(&mut self, removed: &[u32]) {
+        let mut kept = 0;
+        for sample in 0..self.timestamps.len() {
+            if removed.binary_search(&(sample as u32)).is_err() {
+                (self.timestamps[kept], self.values[kept]) = (self.timestamps[sample], self.values[sample]);
+                kept += 1;
+            }
+        }
+        self.timestamps.truncate(kept);
+        self.values.truncate(kept);
+        let moved = |at: u32| at - removed.partition_point(|sample| *sample < at) as u32;
+        for entry in &mut self.entries {
+            (entry.samples_start, entry.samples_end) = (moved(entry.samples_start), moved(entry.samples_end));
+        }
+    }
+}
+
+/// Takes the first free millisecond of a series from `wanted_ms` on. `next_ms` has, for each taken one, where to look next.
+fn take_free(next_ms: &mut HashMap<(u128, i64), i64>, series: u128, wanted_ms: i64) -> i64 {
+    let (mut time_ms, mut passed) = (wanted_ms, Vec::new());
+    while let Entry::Occupied(taken) = next_ms.entry((series, time_ms)) {
+        passed.push(time_ms);
+        time_ms = *taken.get();
+    }
+    // Skipping all that were passed keeps the work for many equal times linear.
+    for taken_ms in passed.into_iter().chain([time_ms]) {
+        next_ms.insert((series, taken_ms), time_ms.wrapping_add(1));
+    }
+    time_ms
+}

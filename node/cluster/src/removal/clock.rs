@@ -1,0 +1,230 @@
+//! Decides by which time data may be removed (CLK-2).
+
+use quorate_fault::mutant;
+use serde::{Deserialize, Serialize};
+
+const HOUR_MS: i64 = 3_600_000;
+/// For how long the cluster has to run before it accepts a step of the wall clock.
+pub const REMOVAL_HOLD_MS: i64 = 24 * HOUR_MS;
+/// The time between two candidates, which bounds their number.
+const CANDIDATE_INTERVAL_MS: i64 = HOUR_MS;
+/// A shorter delay is normal after a restart, and is not reported.
+const MAX_NORMAL_DELAY_MS: i64 = HOUR_MS;
+
+/// The time by which data expires. It advances with elapsed time, and is never later than the wall clock.
+///
+/// A wall clock that is wrong looks like one after a long downtime. So the removal time takes a step forward only after
+/// the wall clock has kept that step for [`REMOVAL_HOLD_MS`] of elapsed time, over any number of restarts. All times are
+/// Unix milliseconds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemovalClock {
+    wall_ms: i64,
+    removal_ms: i64,
+    /// Oldest first.
+    candidates: Vec<Candidate>,
+    steady_ms: i64,
+    /// For how long the wall clock has been behind `steady_ms`.
+    behind_for_ms: i64,
+}
+
+/// An earlier reading of the wall clock, advanced like the removal time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Candidate {
+    time_ms: i64,
+    age_ms: i64,
+}
+
+impl RemovalClock {
+    /// The clock of a cluster without a past, which can only trust the wall clock.
+    pub fn new(wall_ms: i64) -> RemovalClock {
+        RemovalClock {
+            wall_ms,
+            removal_ms: wall_ms,
+            candidates: Vec::new(),
+            steady_ms: wall_ms,
+            behind_for_ms: 0,
+        }
+    }
+
+    /// Takes a reading of the wall clock. At least `elapsed_ms` have passed since the last one, by a monotonic clock.
+    /// Downtime doesn't count.
+    pub fn advance(&mut self, wall_ms: i64, elapsed_ms: i64) {
+        let advanced = |time_ms: i64| time_ms.saturating_add(elapsed_ms).min(wall_ms);
+        self.wall_ms = wall_ms;
+        self.removal_ms = advanced(self.removal_ms);
+        if mutant!("removal_by_wall_clock") {
+            self.removal_ms = wall_ms;
+        }
+        for candidate in &mut self.candidates {
+            candidate.time_ms = advanced(candidate.time_ms);
+            candidate.age_ms = candidate.age_ms.saturating_add(elapsed_ms);
+            if candidate.age_ms >= REMOVAL_HOLD_MS && !mutant!("removal_held_for_ever") {
+                self.removal_ms = self.removal_ms.max(candidate.time_ms);
+            }
+        }
+        let removal_ms = self.removal_ms;
+        self.candidates.retain(|candidate| candidate.time_ms > removal_ms);
+        let is_new = |last: &Candidate| wall_ms > last.time_ms && last.age_ms >= CANDIDATE_INTERVAL_MS;
+        if self.candidates.last().map_or(wall_ms > removal_ms, is_new) {
+            self.candidates.push(Candidate {
+                time_ms: wall_ms,
+                age_ms: 0,
+            });
+        }
+
+        self.steady_ms = self.steady_ms.saturating_add(elapsed_ms).max(removal_ms);
+        self.behind_for_ms = self.behind_for_ms.saturating_add(elapsed_ms);
+        if wall_ms >= self.steady_ms || self.behind_for_ms >= REMOVAL_HOLD_MS {
+            (self.steady_ms, self.behind_for_ms) = (self.steady_ms.min(wall_ms), 0);
+        }
+    }
+
+    /// What has expired by this time may be removed.
+    pub fn removal_ms(&self) -> i64 {
+        self.removal_ms
+    }
+
+    /// The last reading of the wall clock.
+    pub fn wall_ms(&self) -> i64 {
+        self.wall_ms
+    }
+
+    /// How far the removal time is behind the wall clock.
+    pub fn delay_ms(&self) -> i64 {
+        self.wall_ms.saturating_sub(self.removal_ms)
+    }
+
+    /// Whether the wall clock has jumped ahead, or the cluster was down for long.
+    pub fn is_holding(&self) -> bool {
+        self.delay_ms() > MAX_NORMAL_DELAY_MS
+    }
+
+    /// The time by which something is judged that was stamped at `stamp_ms`, and whose short life allows no delay in
+    /// normal operation. What is older than the jump ages by elapsed time, and the rest by the wall clock.
+    pub fn now_for(&self, stamp_ms: i64) -> i64 {
+        let is_older = stamp_ms.saturating_sub(self.removal_ms) <= MAX_NORMAL_DELAY_MS;
+        if self.is_holding() && is_older {
+            return self.removal_ms;
+        }
+        self.wall_ms
+    }
+
+    /// The time to stamp new data with, so that it doesn't expire early. It is that of the wall clock, except during
+    /// [`REMOVAL_HOLD_MS`] after a step back.
+    pub fn arrival_ms(&self) -> i64 {
+        self.wall_ms.max(self.steady_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const START_MS: i64 = 1_700_000_000_000;
+    const MINUTE_MS: i64 = 60_000;
+    const DAY_MS: i64 = 24 * HOUR_MS;
+    const YEAR_MS: i64 = 365 * DAY_MS;
+
+    struct Cluster {
+        clock: RemovalClock,
+        true_ms: i64,
+    }
+
+    impl Cluster {
+        fn new() -> Cluster {
+            Cluster {
+                clock: RemovalClock::new(START_MS),
+                true_ms: START_MS,
+            }
+        }
+
+        /// Starts with a clock that is `error_ms` ahead, and runs for some minutes.
+        fn run(&mut self, error_ms: i64, minutes: i64) {
+            self.clock.advance(self.true_ms + error_ms, 0);
+            for _ in 0..minutes {
+                self.true_ms += MINUTE_MS;
+                self.clock.advance(self.true_ms + error_ms, MINUTE_MS);
+                assert!(self.clock.candidates.len() <= 25);
+            }
+        }
+    }
+
+    /// CLK-2
+    #[test]
+    fn a_jump_that_is_corrected_within_a_day_removes_nothing() {
+        let mut cluster = Cluster::new();
+        for _ in 0..3 {
+            cluster.run(5 * YEAR_MS, 24 * 60 - 1);
+            assert_eq!(cluster.clock.removal_ms(), cluster.true_ms);
+            assert!(cluster.clock.is_holding());
+            assert_eq!(cluster.clock.now_for(START_MS), cluster.true_ms);
+            let wrong_ms = cluster.true_ms + 5 * YEAR_MS;
+            assert_eq!(cluster.clock.now_for(wrong_ms - HOUR_MS), wrong_ms);
+            cluster.run(0, 0);
+            assert_eq!(cluster.clock, RemovalClock::new(cluster.true_ms));
+        }
+    }
+
+    #[test]
+    fn a_month_of_downtime_counts_after_a_day_of_short_runs() {
+        let mut cluster = Cluster::new();
+        cluster.true_ms += 30 * DAY_MS;
+        for run in 0..24 * 12 {
+            assert_eq!(cluster.clock.removal_ms(), START_MS + run * 5 * MINUTE_MS);
+            cluster.run(0, 5);
+            cluster.true_ms += MINUTE_MS;
+        }
+        // Only the downtime of the last 25 hours of running is left, however long this goes on.
+        for _ in 0..2_000 {
+            assert!(cluster.clock.delay_ms() <= 25 * 12 * MINUTE_MS);
+            cluster.run(0, 5);
+            cluster.true_ms += MINUTE_MS;
+        }
+        cluster.run(0, 25 * 60);
+        assert_eq!(cluster.clock.delay_ms(), 0);
+    }
+
+    #[test]
+    fn a_step_back_stamps_nothing_early_for_a_day() {
+        let mut cluster = Cluster::new();
+        cluster.run(-5 * YEAR_MS, 24 * 60 - 1);
+        assert_eq!(cluster.clock.arrival_ms(), cluster.true_ms);
+        cluster.run(-5 * YEAR_MS, 1);
+        assert_eq!(cluster.clock, RemovalClock::new(cluster.true_ms - 5 * YEAR_MS));
+    }
+
+    #[test]
+    fn a_cluster_that_began_with_a_wrong_clock_is_protected_after_the_correction() {
+        let mut cluster = Cluster::new();
+        cluster.clock = RemovalClock::new(START_MS + YEAR_MS);
+        cluster.run(0, 1);
+        cluster.run(YEAR_MS, 60);
+        assert_eq!(cluster.clock.removal_ms(), cluster.true_ms);
+    }
+
+    proptest! {
+        /// Each wrong period has several boots with different errors, and lasts less than a day.
+        #[test]
+        fn the_removal_time_never_passes_the_true_time(
+            periods in prop::collection::vec((
+                prop::collection::vec((-9 * YEAR_MS..9 * YEAR_MS, 0..6 * 60i64), 0..5),
+                0..40 * DAY_MS,
+                0..30 * 60i64,
+            ), 1..6),
+        ) {
+            let mut cluster = Cluster::new();
+            for (boots, downtime_ms, minutes) in periods {
+                for (error_ms, minutes) in boots {
+                    cluster.run(error_ms, minutes);
+                    prop_assert!(cluster.clock.removal_ms() <= cluster.true_ms);
+                }
+                cluster.true_ms += downtime_ms;
+                cluster.run(0, minutes);
+            }
+            cluster.run(0, 25 * 60);
+            prop_assert_eq!(cluster.clock.removal_ms(), cluster.true_ms);
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Setting the log's time back, after the leaders' clocks were (STO-6). From format level 7 on.
+//!
+//! No sample is deleted, because nobody knows which of the two times is right. Series with samples in what is now the
+//! future end, so their labels get a new id that takes current samples.
+
+use quorate_fault::mutant;
+use quorate_series::show_time_ms;
+use roaring::RoaringBitmap;
+
+use crate::error::StorageError;
+use crate::index::activity::{ACTIVITY_SPAN_MS, span_of};
+use crate::shard::{Shard, State};
+
+impl Shard {
+    pub(crate) fn set_time_back(&self, state: &mut State, now_ms: i64) -> Result<(), StorageError> {
+        tracing::warn!(
+            shard = self.key.shard,
+            "the clock was set back from {} to {}; samples in between stay stored",
+            show_time_ms(state.clock.now_ms),
+            show_time_ms(now_ms)
+        );
+        self.change_cuts(state, |state| {
+            state.clock.set_back(now_ms);
+            state.retentions.set_back(&state.clock);
+        })?;
+        if mutant!("future_series_stay_open") {
+            return Ok(());
+        }
+        // Those of later spans would count as active until that time comes.
+        let next_span_ms = span_of(now_ms).saturating_add(1).saturating_mul(ACTIVITY_SPAN_MS);
+        let later = state.activity.within(next_span_ms, i64::MAX).into_owned();
+        let with_exemplars = state.extras.exemplars.series();
+        let (mut ended, mut empty) = (RoaringBitmap::new(), RoaringBitmap::new());
+        for (id, newest_ms) in state.table.newest_of_open() {
+            if newest_ms > now_ms || (newest_ms != i64::MIN && later.contains(id)) {
+                ended.insert(id);
+            } else if later.contains(id) && !with_exemplars.contains(id) {
+                empty.insert(id);
+            }
+        }
+        state.table.end(&ended);
+        state.activity.deactivate(&ended);
+        self.retire_series(state, &empty)
+    }
+}
