@@ -15,7 +15,7 @@ pub(crate) enum ScrapeError {
     #[error(transparent)]
     Http(#[from] HttpError),
     #[error(
-        "the Content-Type \"{0:.100}\" is no format of metrics; if the body has metrics, give the job `fallback_scrape_protocol: PrometheusText0.0.4`"
+        "the Content-Type \"{0:.100}\" is malformed or no format of metrics; if the body has metrics, give the job `fallback_scrape_protocol: PrometheusText0.0.4`"
     )]
     ContentType(String),
     #[error("the body is no valid gzip: {0}")]

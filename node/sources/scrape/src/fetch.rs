@@ -10,6 +10,7 @@ use quorate_ingest::ExpositionFormat;
 
 use crate::config::Job;
 use crate::error::ScrapeError;
+use crate::media_type::media_type;
 use crate::target::Target;
 
 /// The body of a target's response.
@@ -48,15 +49,19 @@ pub(crate) async fn fetch(
             .and_then(|value| value.to_str().ok())
             .unwrap_or_default()
     };
-    let media_type = header(CONTENT_TYPE);
-    let named = format_of(job, media_type).or_else(|| format_of(job, job.fallback?.0));
+    // A quoted parameter may hold any bytes.
+    let content_type = answer.headers.get(CONTENT_TYPE);
+    let content_type = content_type
+        .map(|value| String::from_utf8_lossy(value.as_bytes()))
+        .unwrap_or_default();
+    let named = format_of(job, &content_type).or_else(|| format_of(job, job.fallback?.0));
     // A target with an empty body is up, whatever its Content-Type.
     let format = answer
         .body
         .is_empty()
         .then_some(ExpositionFormat::Text)
         .or(named)
-        .ok_or_else(|| ScrapeError::ContentType(media_type.to_owned()))?;
+        .ok_or_else(|| ScrapeError::ContentType(content_type.into_owned()))?;
     Ok(Exposition {
         is_gzip: header(CONTENT_ENCODING).eq_ignore_ascii_case("gzip"),
         body: answer.body,
@@ -65,8 +70,8 @@ pub(crate) async fn fetch(
     })
 }
 
-fn format_of(job: &Job, media_type: &str) -> Option<ExpositionFormat> {
-    match media_type.split(';').next()?.trim().to_ascii_lowercase().as_str() {
+fn format_of(job: &Job, content_type: &str) -> Option<ExpositionFormat> {
+    match media_type(content_type)?.as_str() {
         "text/plain" => Some(ExpositionFormat::Text),
         "application/openmetrics-text" => Some(ExpositionFormat::OpenMetrics),
         "application/vnd.google.protobuf" => Some(ExpositionFormat::Protobuf {

@@ -16,6 +16,7 @@ mod fetch;
 mod http_client;
 mod keys;
 mod layout;
+mod media_type;
 mod messages;
 mod metrics;
 mod pool;
