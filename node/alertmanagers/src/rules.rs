@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_alerting::Annotations;
 use quorate_alerting::rules::AlertState;
+use quorate_fault::mutant;
 use quorate_ruler_api::RuleAlerts;
 use quorate_series::Labels;
 
@@ -128,6 +129,17 @@ impl Rule {
             };
             self.alerts.insert(alert.labels.clone(), tracked);
         }
+        // As in Prometheus, a pending alert replaces the resolved one. An end that was held back is still sent.
+        for alert in evaluation
+            .alerts
+            .iter()
+            .filter(|_| !mutant!("resolved_sent_while_pending"))
+        {
+            let is_sent = |known: &Tracked| known.resolved_ms.is_some() && known.sent_ms.is_some();
+            if before.get(&alert.labels).is_some_and(is_sent) {
+                before.remove(&alert.labels);
+            }
+        }
         for (labels, mut tracked) in before {
             if tracked.resolved_ms.is_none() {
                 // Alertmanager refuses an end before the start.
@@ -144,7 +156,8 @@ impl Rule {
         self.alerts.retain(|labels, tracked| {
             let (mut stays, mut is_held) = (true, false);
             if let Some(resolved_ms) = tracked.resolved_ms {
-                let is_old = tick_ms.saturating_sub(resolved_ms) > RESOLVED_RETENTION_MS;
+                let grace_ms = i64::from(mutant!("resolved_sent_too_long"));
+                let is_old = tick_ms.saturating_sub(resolved_ms) >= RESOLVED_RETENTION_MS + grace_ms;
                 if is_old && tracked.sent_ms.is_some() {
                     return false;
                 }

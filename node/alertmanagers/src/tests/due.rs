@@ -24,7 +24,7 @@ fn an_alert_is_sent_when_it_fires_and_ends_and_then_every_minute() {
                 .map(|end_s| (tick_s, end_s)),
         );
     }
-    let resolved = (0..=15).map(|minute| (165 + minute * 60, 165));
+    let resolved = (0..15).map(|minute| (165 + minute * 60, 165));
     assert_eq!(
         sent,
         [(30, 270), (90, 330), (150, 390)]
@@ -33,6 +33,26 @@ fn an_alert_is_sent_when_it_fires_and_ends_and_then_every_minute() {
             .collect::<Vec<_>>()
     );
     assert_eq!(rules.alerts_of("down"), 0);
+}
+
+#[test]
+fn a_resolved_alert_is_not_repeated_once_its_labels_are_pending_again() {
+    let pending = || ActiveAlert {
+        state: AlertState::Pending,
+        ..firing("a", 0)
+    };
+    let mut rules = Rules::default();
+    assert_eq!(ends(&mut rules, &evaluation(0, [firing("a", 0)]), 0), [240]);
+    assert_eq!(ends(&mut rules, &evaluation(15_000, []), 15), [15]);
+    assert!(ends(&mut rules, &evaluation(90_000, [pending()]), 90).is_empty());
+    assert!(ends(&mut rules, &evaluation(180_000, []), 180).is_empty());
+    assert!(rules.sent(180_000).is_empty());
+
+    // An end that was held back while the leader caught up is sent once.
+    ends(&mut rules, &evaluation(300_000, [firing("a", 300_000)]), 300);
+    assert!(ends(&mut rules, &evaluation(315_000, []), 345).is_empty());
+    assert_eq!(ends(&mut rules, &evaluation(345_000, [pending()]), 345), [315]);
+    assert!(ends(&mut rules, &evaluation(420_000, [pending()]), 420).is_empty());
 }
 
 #[test]
