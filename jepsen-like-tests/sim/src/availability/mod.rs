@@ -92,7 +92,6 @@ async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: 
         Trouble::Narrow => links.rates.extend(of(FIRST_LEADER).map(|pair| (pair, 125_000))),
         Trouble::BlackHole => links.black_holes.extend(
             of(FIRST_LEADER)
-                .into_iter()
                 .filter(|(from, to)| *from != 5 && *to != 5),
         ),
         Trouble::Regions | Trouble::RegionsWithoutOne | Trouble::RegionsWithBursts => {

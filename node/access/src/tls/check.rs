@@ -58,7 +58,7 @@ fn flaw(error: &rustls::Error) -> String {
         rustls::Error::InvalidCertificate(flaw) => match flaw {
             CertificateError::ExpiredContext { .. } => "has expired".to_owned(),
             CertificateError::NotValidYetContext { .. } => {
-                return "isn't valid yet; check this machine's clock".to_owned();
+                return "isn't valid yet; check this machine's clock. If it was issued under a wrong clock, the command `cert node` makes a new one".to_owned();
             }
             CertificateError::Revoked => format!("is revoked by {REVOKED}"),
             CertificateError::UnknownIssuer | CertificateError::BadSignature => {

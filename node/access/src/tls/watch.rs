@@ -9,6 +9,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use quorate_metrics::Metrics;
 use quorate_runtime::{Clock as _, SystemClock, next_round};
 
+use super::check::judge;
 use super::folder::{AUTHORITIES, CERTIFICATE, Files, Loaded};
 use super::{Certificates, Tls};
 
@@ -63,12 +64,12 @@ impl Tls {
             return std::future::pending().await;
         };
         let mut announced = [i64::MAX; 2];
-        let mut seen = None;
+        let (mut seen, mut judged_minute, mut flaw) = (None, None, None);
         loop {
             match own.reload(&mut seen) {
                 Some(Ok(())) => {
                     unusable.set(0);
-                    announced = [i64::MAX; 2];
+                    (announced, judged_minute) = ([i64::MAX; 2], None);
                 }
                 Some(Err(error)) => {
                     unusable.set(1);
@@ -78,13 +79,22 @@ impl Tls {
                 None => {}
             }
             let current = own.current.load();
+            let now_s = SystemClock.now_ms() / 1_000;
+            // A certificate that was issued under a wrong clock cuts the node off, and nothing else would say why.
+            if judged_minute.replace(now_s / 60) != Some(now_s / 60) && now_s < current.expires {
+                let found = judge(&current, &[], now_s).err().map(|error| error.to_string());
+                if let Some(error) = found.as_ref().filter(|_| found != flaw) {
+                    tracing::error!(folder = %own.folder.display(), "{error}");
+                }
+                flaw = found;
+            }
             let ends = [
                 (CERTIFICATE, current.expires),
                 (AUTHORITIES, current.authorities_expire),
             ];
             for ((file, end), announced) in ends.into_iter().zip(&mut announced) {
                 expires.get_or_create(&Which { file }).set(end);
-                announce(file, end - SystemClock.now_ms() / 1_000, announced);
+                announce(file, end - now_s, announced);
             }
             next_round(ROUND).await;
         }

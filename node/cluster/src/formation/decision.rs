@@ -75,7 +75,7 @@ pub enum Wait {
     #[error(
         "a member of the cluster, because the data directory of node {0} is empty and its allow_bootstrap is false. If \
          its volume isn't mounted, stop it and mount the volume. To begin a new, empty cluster, start it with \
-         allow_bootstrap: true"
+         allow_bootstrap: true. For that, delete /etc/quorate/member.env of the package, or set allowBootstrap of the chart"
     )]
     Forbidden(u64),
     /// A node has data, or a cluster looks for it.

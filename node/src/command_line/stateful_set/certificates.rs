@@ -124,10 +124,11 @@ impl Certificates {
         if authority.certificate() != self.signer.certificate() {
             (self.signer, self.signed_ms) = (authority, 0);
         }
-        match now_ms - self.signed_ms >= RENEW_AFTER_MS {
-            true => self.sign(now_ms),
-            false => Ok(()),
+        // After the clock was set back, the certificates aren't valid yet.
+        if (0..RENEW_AFTER_MS).contains(&(now_ms - self.signed_ms)) {
+            return Ok(());
         }
+        self.sign(now_ms)
     }
 }
 
@@ -167,6 +168,10 @@ mod tests {
         assert_eq!(certificates.round(&tls, due_ms), None);
         let second = read();
         assert!(second[0] != first[0] && second[1] != first[1]);
+
+        assert_eq!(certificates.round(&tls, due_ms - 1), None);
+        assert_ne!(read(), second, "the clock was set back");
+        let second = read();
 
         replace_ca("d");
         let error = certificates.round(&tls, due_ms).unwrap();
