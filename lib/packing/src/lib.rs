@@ -1,7 +1,8 @@
-//! Packs columns of integers into few bits each. The codecs of timestamps, floats and histograms are built on it.
+//! Packs columns of integers and of floats into few bits each. The codecs of timestamps and histograms are built on it.
 
 mod bitpack;
 pub mod ints;
+pub mod values;
 
 /// Why bytes are not an encoded column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

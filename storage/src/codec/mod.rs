@@ -4,6 +4,7 @@
 //! Open chunks, which grow sample by sample, have their own codec in `chunk`.
 
 pub(crate) mod histograms;
-pub mod values;
+#[cfg(test)]
+mod tests;
 
-pub use quorate_packing::{CodecError, ints};
+pub use quorate_packing::{CodecError, ints, values};
