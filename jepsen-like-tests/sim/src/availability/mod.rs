@@ -90,10 +90,9 @@ async fn inflict(world: &Arc<World>, agents: &Agents, trouble: &Trouble, until: 
             .delays
             .extend(of(FIRST_LEADER).map(|pair| (pair, *round_trip / 2))),
         Trouble::Narrow => links.rates.extend(of(FIRST_LEADER).map(|pair| (pair, 125_000))),
-        Trouble::BlackHole => links.black_holes.extend(
-            of(FIRST_LEADER)
-                .filter(|(from, to)| *from != 5 && *to != 5),
-        ),
+        Trouble::BlackHole => links
+            .black_holes
+            .extend(of(FIRST_LEADER).filter(|(from, to)| *from != 5 && *to != 5)),
         Trouble::Regions | Trouble::RegionsWithoutOne | Trouble::RegionsWithBursts => {
             links.delays.extend(
                 all.clone()
