@@ -3,6 +3,7 @@
 //! An operator plays random sequences of what the manual suggests: on a model that calls the product's pure decisions,
 //! and on real processes. `QUORATE_TEST_SEED` plays only that sequence.
 
+mod certificates;
 mod model;
 mod operator;
 mod processes;

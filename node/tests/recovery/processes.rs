@@ -33,16 +33,6 @@ fn series_in(text: &str) -> Series {
     numbers.fold(0, |all, number| all | 1 << number)
 }
 
-fn libfaketime() -> String {
-    let folders = fs::read_dir("/usr/lib").unwrap().flatten();
-    let mut files = folders.map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"));
-    let found = files.find(|file| file.exists());
-    found
-        .expect("libfaketime is missing; run scripts/setup.sh")
-        .display()
-        .to_string()
-}
-
 impl Processes {
     pub(super) fn new(sequence: &Sequence) -> Processes {
         let mut site = Processes {
@@ -252,12 +242,7 @@ impl Site for Processes {
     }
 
     fn set_clock(&mut self, error_years: i64) {
-        let faked = [
-            ("LD_PRELOAD", libfaketime()),
-            ("FAKETIME", format!("{error_years:+}y")),
-            ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),
-        ];
-        self.nodes.environment = faked.into_iter().filter(|_| error_years != 0).collect();
+        self.nodes.set_clock(error_years * 365);
     }
 
     fn export_backup(&mut self, backup: &str) -> Series {

@@ -38,7 +38,7 @@ pub(crate) struct Nodes {
     /// The same for nodes with certificates.
     pub(crate) certificates: Option<PathBuf>,
     /// The environment of the nodes that start from now on.
-    pub(crate) environment: Vec<(&'static str, String)>,
+    environment: Vec<(&'static str, String)>,
 }
 
 /// How a command has ended.
@@ -193,6 +193,31 @@ impl Nodes {
     pub(crate) fn start_again(&mut self, id: u64) {
         let flags = self.flags[&id].clone();
         self.start(id, &flags);
+    }
+
+    /// The nodes that start from now on have clocks that are wrong by this many days.
+    pub(crate) fn set_clock(&mut self, error_days: i64) {
+        let folders = std::fs::read_dir("/usr/lib").unwrap().flatten();
+        let mut files = folders.map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"));
+        let library = files
+            .find(|file| file.exists())
+            .expect("libfaketime is missing; run scripts/setup.sh");
+        let faked = [
+            ("LD_PRELOAD", library.display().to_string()),
+            ("FAKETIME", format!("{error_days:+}d")),
+            ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),
+        ];
+        self.environment = faked.into_iter().filter(|_| error_days != 0).collect();
+    }
+
+    /// Waits until a node has logged this text since its last start.
+    pub(crate) fn await_log(&self, id: u64, text: &str) {
+        wait_for(text, || {
+            std::fs::read_to_string(self.log(id))
+                .unwrap()
+                .contains(text)
+                .then_some(())
+        });
     }
 
     pub(crate) fn data_dir(&self, id: u64) -> PathBuf {
