@@ -19,4 +19,4 @@ mod stopped;
 mod uploads;
 
 pub use node::Parts;
-pub use service::{Backups, start};
+pub use service::{Backups, STORE_SETUP, start};

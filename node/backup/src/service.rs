@@ -21,6 +21,8 @@ use crate::node::{Node, Parts};
 use crate::uploads::Uploads;
 use crate::{schedule, stopped};
 
+/// The name under which nodes compare their configuration of backups.
+pub const STORE_SETUP: &str = "store.url or the keys of backup";
 /// How long a deletion waits for its backup.
 const MAX_WAIT: Duration = Duration::from_secs(600);
 /// For so long after its last backup, a cluster is taken to have a store.
@@ -266,6 +268,12 @@ impl BackupApi for Backups {
         Box::pin(async move {
             if self.node.interval_ms() > 0 {
                 let what = "this node still makes backups; first remove store.url on all nodes, or set backup.interval to 0";
+                return Err(ApiError::new(ErrorCode::Disabled, what));
+            }
+            // The others would take the store for a new one, and create it again if its volume isn't mounted.
+            let mut differences = self.node.context.peers.setup_warnings().into_iter();
+            if let Some(warning) = differences.find(|warning| warning.contains(STORE_SETUP)) {
+                let what = format!("other nodes may still make backups. {warning}");
                 return Err(ApiError::new(ErrorCode::Disabled, what));
             }
             let documents = &self.node.context.documents;

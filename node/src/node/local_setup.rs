@@ -38,10 +38,7 @@ fn setup(config: &Config) -> LocalSetup {
     let mut setup = LocalSetup::from([("kafka.topics or kafka.generation".to_owned(), hash(&consumed))]);
 
     let store = format!("{:?} {:?}", config.store.url, config.backup);
-    setup.insert(
-        "store.url or the keys of backup".to_owned(),
-        xxh3_64(store.as_bytes()),
-    );
+    setup.insert(quorate_backup::STORE_SETUP.to_owned(), xxh3_64(store.as_bytes()));
     // Only the names count: target lists change all the time, and a client certificate may be a node's own.
     let (mut names, mut entries) = (BTreeSet::new(), 0);
     for folder in config.scrape.folders() {

@@ -124,3 +124,12 @@ fn backups_that_stop_are_reported_until_they_are_disabled() {
     assert!(nodes.run("backup disable").contains("nothing has changed"));
     assert!(nodes.run("audit").contains("disable backups"));
 }
+
+#[test]
+fn backups_are_not_disabled_while_another_node_makes_them() {
+    let (store, mut nodes) = (Store::directory(), Nodes::new(&[]));
+    nodes.start_founders(2, 1, |id| Vec::from_iter((id == 1).then(|| store.flag())));
+    nodes.await_all_ready();
+    let disable = format!("backup disable --endpoint={}", nodes.grpc(2));
+    nodes.assert_refused(&disable, "other nodes may still make backups");
+}

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::Metadata;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,11 +29,13 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
 /// A server may respond with a whole page.
 const MAX_DETAIL_CHARS: usize = 600;
 /// How GCS, Azure, R2, S3 and MinIO say that an object is immutable, in lower case. Their statuses don't tell it from other refusals.
-const IMMUTABLE: [&str; 7] = [
+const IMMUTABLE: [&str; 8] = [
     "retentionpolicynotmet",
     "subject to bucket's retention policy",
     "objectunderactivehold",
     "blobimmutabledueto",
+    // Of a batch of deletions, the client keeps only the reason phrases.
+    "blob is immutable",
     "objectlockedbybucketpolicy",
     "protected by object lock",
     "is worm protected",
@@ -177,6 +180,20 @@ impl Backend {
             Err(StoreError::Immutable { .. }) => Ok(false),
             written => written?.ok_or_else(|| StoreError::Unconditional(self.url().into())),
         }
+    }
+
+    /// Gives a new file of a directory, and its folder, the owner of the file `like`. Otherwise the nodes couldn't use what
+    /// an administrator has written with sudo.
+    pub(crate) async fn match_owner(&self, path: &str, like: &str) {
+        let Some(directory) = &self.directory else { return };
+        let (file, like) = (directory.join(path), directory.join(like));
+        let change = move || {
+            let owner = std::fs::metadata(like)?;
+            let mut paths = file.ancestors().take(2);
+            paths.try_for_each(|path| std::os::unix::fs::chown(path, Some(owner.uid()), Some(owner.gid())))
+        };
+        // Only root may do that. The files of other users are as their groups and the directory's mode make them.
+        let _ = tokio::time::timeout(TIMEOUT, spawn_blocking(change)).await;
     }
 
     pub(crate) async fn put(&self, path: &str, bytes: Bytes) -> Result<(), StoreError> {

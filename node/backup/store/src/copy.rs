@@ -71,6 +71,8 @@ impl BackupStore {
             copied.copied_bytes += bytes;
             progress(copied);
         }
+        // The target's owner would delete a manifest at once whose earlier copy was deleted there.
+        self.copy_marks(target, backups).await?;
         for (path, manifest) in manifests {
             // The target may be immutable.
             if !target.is_intact(&path).await? {
@@ -88,6 +90,7 @@ impl BackupStore {
             for &id in backups {
                 let (original, copy) = (source.marks(id), contents.marks_mut(id));
                 copy.ends_history |= original.ends_history;
+                (copy.is_deleted, copy.thinned_at_ms) = (false, None);
                 // A hold in the copy is released only there.
                 if copy.hold != Hold::Held {
                     copy.hold = original.hold;

@@ -37,9 +37,10 @@ impl Faults {
         if !self.is_immutable.load(SeqCst) {
             return Ok(());
         }
+        // The mock bucket of the node's tests has the words of GCS.
         Err(object_store::Error::Generic {
             store: "test",
-            source: "403 Forbidden: <Code>RetentionPolicyNotMet</Code>".into(),
+            source: "Bulk delete request failed for key a: This operation is not permitted as the blob is immutable due to a policy. (code: 409)".into(),
         })
     }
 
@@ -664,6 +665,43 @@ async fn a_copy_sends_only_what_is_missing_and_refuses_another_store() {
         |_| {},
     );
     assert!(matches!(refused.await, Err(StoreError::OtherStore(_))));
+}
+
+#[tokio::test]
+async fn a_deleted_backup_that_is_copied_back_stays() {
+    let (own, offsite) = (Bed::new(), Bed::new());
+    let (store, first) = (own.writable().await, [BackupId(START_MS)]);
+    for time_ms in [START_MS, START_MS + 1] {
+        back_up(&store, time_ms, &[1], Recheck::NONE).await.unwrap();
+    }
+    let objects = Vec::from_iter(store.inventory(&first).await.unwrap().objects.into_keys());
+    let copy = async |from: &BackupStore, to: &Bed| {
+        let copied = from.copy_to(
+            (&to.config, &to.url),
+            (&first, objects.clone()),
+            Recheck::NONE,
+            |_| {},
+        );
+        copied.await.unwrap();
+    };
+    copy(&store, &offsite).await;
+    store.delete(&first).await.unwrap();
+    copy(&offsite.open().await.unwrap(), &own).await;
+    assert_eq!(states(&store).await, [State::Kept; 2]);
+}
+
+#[tokio::test]
+async fn what_root_writes_to_the_catalog_belongs_to_the_owner_of_the_store() {
+    let bed = Bed::new();
+    let (store, root) = (bed.writable().await, bed.dir.path().join("store"));
+    back_up(&store, START_MS, &[1], Recheck::NONE).await.unwrap();
+    // Any other user keeps the file, and has to own the catalog too.
+    let _ = std::os::unix::fs::chown(root.join("store"), Some(1), None);
+    store.set_hold(&[BackupId(START_MS)], Hold::Held).await.unwrap();
+    let owner = |path: &std::path::Path| std::os::unix::fs::MetadataExt::uid(&path.metadata().unwrap());
+    for path in bed.files("catalog").iter().chain([&root.join("catalog")]) {
+        assert_eq!(owner(path), owner(&root.join("store")), "{path:?}");
+    }
 }
 
 /// The bytes of zstd may change with its version, so the golden files are read and not compared.

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::error::StoreError;
-use crate::store::{BackupStore, rows_of};
+use crate::store::{BackupStore, HEADERS, rows_of};
 
 /// How often a reader or a writer begins again because another writer was faster.
 pub(crate) const MAX_ATTEMPTS: usize = 20;
@@ -63,7 +63,9 @@ impl BackupStore {
     ) -> Result<(), StoreError> {
         let path = path_of(folder, last.saturating_add(1));
         let sealed = self.seal(&path, &rows_of(value))?;
-        self.backend.create(&path, sealed).await.map(drop)
+        self.backend.create(&path, sealed).await?;
+        self.backend.match_owner(&path, HEADERS[0]).await;
+        Ok(())
     }
 
     /// Deletes the versions before the newest one, as far as the store allows it.
