@@ -6,10 +6,11 @@ impl Store {
     /// An index through which all spans arrived before a time of the log. Spans of the last minute before that time may be
     /// left. `None` if a cut there would hide nothing new, of the tenant if one is given.
     pub fn cut_for_age(&self, tenant: Option<&str>, before_ms: i64) -> Option<u64> {
-        let view = self.view();
+        let (now_ms, view) = (self.now_ms(), self.view());
         let index = view
             .intervals()
-            // An interval that a wrong clock has stamped ahead is older than those after it.
+            // An interval that a wrong clock has stamped ahead is older than those after it, and must not keep them.
+            .take_while(|interval| interval.last_ms < before_ms || interval.last_ms > now_ms)
             .filter(|interval| interval.last_ms < before_ms)
             .last()?
             .last_index;

@@ -184,6 +184,18 @@ fn spans_expire_in_time_after_the_clock_was_set_back() {
 }
 
 #[test]
+fn spans_that_a_slow_clock_has_stamped_take_no_earlier_ones_with_them() {
+    let mut replica = Replica::new(small());
+    for (id, now_ms) in [(1, 50_000 * HOUR_MS), (2, HOUR_MS), (3, 50_030 * HOUR_MS)] {
+        replica.now_ms = now_ms;
+        replica.apply(&Command::SetBack);
+        replica.write(&[span(id, 1)]);
+    }
+    replica.settle();
+    assert_eq!(replica.store.cut_for_age(None, 49_000 * HOUR_MS), None);
+}
+
+#[test]
 fn cuts_follow_age_and_disk_bytes() {
     let mut replica = Replica::new(small());
     for id in 1..=4 {

@@ -315,6 +315,11 @@ pub type Tested = (&'static str, &'static str, &'static str);
 /// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
 pub const TESTED: &[Tested] = &[
     (
+        "lagging_quorum_admits",
+        "node/cluster/src/groups/read_index.rs",
+        "a_voter_that_lags_is_no_second_copy",
+    ),
+    (
         "bootstrap_not_forbidden",
         "node/cluster/src/formation/decision.rs",
         "one_node_that_forbids_it_stops_a_bootstrap_and_no_join",

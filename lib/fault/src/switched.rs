@@ -61,6 +61,7 @@ pub const MUTANTS: &[&str] = &[
     "judged_dead_by_one_node",
     "kafka_divergence_ignored",
     "last_sample_of_chunk",
+    "lagging_quorum_admits",
     "late_heartbeat_ignored",
     "late_sample_unmarked",
     "leader_stays_in_black_hole",

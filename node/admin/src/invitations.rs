@@ -236,11 +236,6 @@ impl Invitations {
     /// Signs a new certificate for the key of a member's present one.
     pub async fn renew(&self, node: u64, certificate: &[u8]) -> Result<RenewResponse, ApiError> {
         self.authority_dir()?;
-        // A certificate from a clock that is ahead would not be valid after the correction.
-        if self.audit.view.removal_clock(SystemClock.now_ms()).is_holding() {
-            let what = "the clock has jumped ahead, or the cluster was down; certificates are renewed once it has run for a day";
-            return Err(ApiError::new(ErrorCode::ClockSkew, what));
-        }
         let renewable = self.tls.renewable(node, certificate, SystemClock.now_ms());
         let renewable = renewable.map_err(|error| refused(with_causes(error)))?;
         // This node may not have heard of a removal yet.
@@ -252,8 +247,10 @@ impl Invitations {
             .read(|_, state| state.cluster.as_ref()?.nodes.get(&node).cloned());
         let member = member.ok_or_else(|| refused(AdmissionError::NotMember(node)))?;
         let hosts = hosts(&member)?;
+        let clock = self.audit.view.removal_clock(SystemClock.now_ms());
+        let clock_error = Duration::from_millis(clock.delay_ms().unsigned_abs());
         let certificate = self
-            .sign(move |authority| renewable.renew(authority, &hosts))
+            .sign(move |authority| renewable.renew(authority, &hosts, clock_error))
             .await?;
         tracing::info!(node, "renewed the certificate of a node");
         Ok(RenewResponse {

@@ -48,6 +48,8 @@ pub struct Put {
 pub trait Backend: Send + Sync {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> i64;
+    /// Whether most nodes agree with that time.
+    fn is_clock_trusted(&self) -> bool;
     /// Whether all nodes read the YAML that this version reads.
     fn reads_all_yaml(&self) -> bool;
     /// The revision of the last change of any document. Each change has its own.

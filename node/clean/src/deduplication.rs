@@ -101,9 +101,7 @@ impl Deduplication {
             complete_ms: i64::MIN,
             overlap_ms: i64::MIN,
         };
-        let known = known
-            .filter(|known| !documents::is_from_future(known.renewed_ms, now_ms))
-            .ok_or_else(first)?;
+        let known = known.ok_or_else(first)?;
         let takeover_ms = known.renewed_ms + self.failover_timeout_ms;
         match known.replica == replica {
             // A write has to end before a standby can take over and look at what is stored.
@@ -223,6 +221,7 @@ impl Elections {
             let takes_over = known
                 .as_ref()
                 .is_some_and(|known| known.replica != server.replica);
+            let known = known.filter(|known| !documents::is_from_future(backend, known.renewed_ms));
             let wanted = match request
                 .settings
                 .decide(known, &server.replica, newest_ms, backend.now_ms())

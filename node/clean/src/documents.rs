@@ -43,9 +43,11 @@ pub(crate) struct Progress {
     pub problem: Option<(i64, String)>,
 }
 
-/// Whether a stored time is so far ahead that the clock must have been set back since.
-pub(crate) fn is_from_future(time_ms: i64, now_ms: i64) -> bool {
-    time_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS && !quorate_fault::mutant!("cleaning_stays_ahead")
+/// Whether a stored time is so far ahead that the clocks must have been set back since. One slow clock proves nothing.
+pub(crate) fn is_from_future(backend: &dyn Backend, time_ms: i64) -> bool {
+    time_ms.saturating_sub(backend.now_ms()) > MAX_CLOCK_LAG_MS
+        && backend.is_clock_trusted()
+        && !quorate_fault::mutant!("cleaning_stays_ahead")
 }
 
 pub(crate) fn encode(value: &impl Serialize) -> Arc<[u8]> {

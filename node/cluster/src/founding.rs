@@ -47,16 +47,17 @@ impl Founding {
         is_recovered_from(&own, &other) || is_recovered_from(&other, &own)
     }
 
-    /// Whether this cluster has to stop serving while a member of `other` looks for its nodes: it has begun empty, a
-    /// short time ago, and later than `other`.
-    pub fn yields_to(&self, other: &Founding, now_ms: i64) -> bool {
+    /// Whether this cluster has to stop serving while a member of `other` looks for its nodes: it has begun empty and later
+    /// than `other`, and has served undisputed for less than a day. `yielded_ms` is when it has last yielded.
+    pub fn yields_to(&self, other: &Founding, yielded_ms: Option<i64>, now_ms: i64) -> bool {
         let Some(began_ms) = self
             .began_empty_ms()
             .filter(|_| !mutant!("second_cluster_serves"))
         else {
             return false;
         };
-        began_ms.abs_diff(now_ms) < YOUNG_MS
+        let is_recent = |time_ms: i64| time_ms.abs_diff(now_ms) < YOUNG_MS;
+        (is_recent(began_ms) || yielded_ms.is_some_and(is_recent))
             && other.began_empty_ms().is_none_or(|other_ms| other_ms < began_ms)
             && !self.differs_by_recovery(other)
     }
@@ -107,10 +108,11 @@ mod tests {
         let earlier = Founding::empty("c".into(), 2, NOW_MS - 1);
         let restored = Founding::restored("c".into(), 3);
         for other in [&earlier, &restored, &recovered(&earlier), &Founding::default()] {
-            assert!(young.yields_to(other, NOW_MS), "{other}");
-            assert!(!other.yields_to(&young, NOW_MS), "{other}");
-            assert!(!young.yields_to(other, NOW_MS + YOUNG_MS.cast_signed()));
+            assert!(young.yields_to(other, None, NOW_MS), "{other}");
+            assert!(!other.yields_to(&young, None, NOW_MS), "{other}");
+            assert!(!young.yields_to(other, None, NOW_MS + YOUNG_MS.cast_signed()));
+            assert!(young.yields_to(other, Some(2 * NOW_MS - 1), 2 * NOW_MS));
         }
-        assert!(!young.yields_to(&young, NOW_MS) && !young.yields_to(&recovered(&young), NOW_MS));
+        assert!(!young.yields_to(&young, None, NOW_MS) && !young.yields_to(&recovered(&young), None, NOW_MS));
     }
 }

@@ -224,6 +224,16 @@ impl Gate {
     }
 }
 
+impl Clock for Gate {
+    fn now_ms(&self) -> i64 {
+        self.clock.now_ms()
+    }
+
+    fn is_trusted(&self) -> bool {
+        self.anchor.distrusts(self.read_clock()).is_none()
+    }
+}
+
 /// Monitors free space under `dir` until cancelled.
 pub async fn monitor_disk(gate: Arc<Gate>, dir: PathBuf, reserve_bytes: u64, stop: CancellationToken) {
     loop {

@@ -148,8 +148,12 @@ impl Locator {
         };
         // A false claim only delays a node that has yet to found its cluster.
         let may_claim = identity.is_none_or(|identity| {
-            let yields =
-                self.peers.is_alone() || identity.member_of().yields_to(&theirs, SystemClock.now_ms());
+            let yields = self.peers.is_alone()
+                || identity.member_of().yields_to(
+                    &theirs,
+                    self.binding.starts().yielded_ms(),
+                    SystemClock.now_ms(),
+                );
             yields && proof != (CallerProof::Unverified { is_open: false })
         });
         match request.caller {

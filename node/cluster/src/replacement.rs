@@ -47,7 +47,9 @@ pub async fn check_replacement(
         return Err(ApiError::new(ErrorCode::Starting, what));
     }
     // The old replicas don't run, so a read index proves a quorum without them.
-    let (working, _) = indexes.try_once(&groups, QUORUM_TIMEOUT).await;
+    let (working, _) = indexes
+        .try_once_without(Some(node), &groups, QUORUM_TIMEOUT)
+        .await;
     groups.retain(|group| !working.contains_key(group));
     if groups.is_empty() {
         return Ok(());

@@ -6,6 +6,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 pub trait Clock: Send + Sync + 'static {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> i64;
+
+    /// `false` while the clock may differ from those of most other nodes.
+    fn is_trusted(&self) -> bool {
+        true
+    }
 }
 
 /// The machine's clock.

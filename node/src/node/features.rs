@@ -52,7 +52,7 @@ impl Features {
         let traces = start_traces(config, groups, paths, metrics, tasks);
         let context = Context {
             config: config.clone(),
-            clock: cells.clock.clone(),
+            clock: cells.gate.clone(),
             metrics: metrics.clone(),
             tasks: Arc::new(tasks.clone()),
             documents: groups.documents(),

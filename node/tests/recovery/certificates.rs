@@ -5,7 +5,7 @@ use crate::support::secured::{certificates, certificates_of};
 
 #[test]
 #[ignore = "long: make test-long"]
-fn no_certificate_is_renewed_by_a_clock_that_has_jumped() {
+fn a_certificate_that_a_wrong_clock_has_renewed_outlasts_the_correction() {
     let (dir, mut nodes) = (tempfile::tempdir().unwrap(), Nodes::new(&[]));
     certificates(dir.path());
     nodes.certificates = Some(dir.path().join("certificates/admin"));
@@ -23,7 +23,7 @@ fn no_certificate_is_renewed_by_a_clock_that_has_jumped() {
         [1, 2].into_iter().for_each(|id| nodes.start_again(id));
     };
     restart_at(&mut nodes, 300);
-    nodes.await_log(2, "certificates are renewed once it has run for a day");
+    nodes.await_log(2, "certificate is renewed");
     restart_at(&mut nodes, 0);
     nodes.await_all_ready();
     restart_at(&mut nodes, -300);

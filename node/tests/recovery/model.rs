@@ -182,7 +182,7 @@ impl Model {
         let own = &self.clusters[cluster].founding;
         let yields = self
             .claims(node)
-            .any(|(_, other)| own.yields_to(&other.founding, self.now_ms()));
+            .any(|(_, other)| own.yields_to(&other.founding, None, self.now_ms()));
         (!yields).then_some(cluster)
     }
 

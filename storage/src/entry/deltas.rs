@@ -186,7 +186,7 @@ mod tests {
         }
         crate::golden::check(
             "entry-write-deltas-v5",
-            &encode_write_entry(1_700_000_020_000, &[part.clone()]),
+            &encode_write_entry(1_700_000_020_000, std::slice::from_ref(&part)),
         );
     }
 }

@@ -205,11 +205,25 @@ impl Authority {
         public_key: &[u8],
         lifetime: Duration,
     ) -> anyhow::Result<String> {
+        self.sign_node_since(Duration::ZERO, node, hosts, public_key, lifetime)
+    }
+
+    /// The same for a certificate that has been valid for the time `age` already.
+    pub(super) fn sign_node_since(
+        &mut self,
+        age: Duration,
+        node: u64,
+        hosts: &[String],
+        public_key: &[u8],
+        lifetime: Duration,
+    ) -> anyhow::Result<String> {
         Authority::check_request(hosts, public_key)?;
         let (holder, mut params) = self.node_params(node, hosts)?;
         let joined = SanType::URI(joined_name(&self.cluster).try_into()?);
         params.subject_alt_names.push(joined);
-        self.sign(&holder, params, lifetime, &PublicKey(public_key))
+        valid(&mut params, lifetime);
+        params.not_before -= age;
+        self.sign(&holder, params, &PublicKey(public_key))
     }
 
     /// Whether a certificate of `node` was revoked at or after `since_ms`, which counts from 1970.
@@ -272,12 +286,13 @@ impl Authority {
     fn issue(
         &mut self,
         holder: &Holder,
-        params: CertificateParams,
+        mut params: CertificateParams,
         lifetime: Duration,
     ) -> anyhow::Result<Issued> {
+        valid(&mut params, lifetime);
         let key = KeyPair::generate()?;
         Ok(Issued {
-            certificate: self.sign(holder, params, lifetime, &key)?,
+            certificate: self.sign(holder, params, &key)?,
             key: key.serialize_pem(),
         })
     }
@@ -286,10 +301,8 @@ impl Authority {
         &mut self,
         holder: &Holder,
         mut params: CertificateParams,
-        lifetime: Duration,
         key: &impl PublicKeyData,
     ) -> anyhow::Result<String> {
-        valid(&mut params, lifetime);
         params.serial_number = Some(self.signed.add(holder));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.use_authority_key_identifier_extension = true;

@@ -1,6 +1,7 @@
 //! Renews the certificate that a node got by joining. The key stays, so only `tls.crt` is replaced, and atomically.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -21,14 +22,25 @@ pub struct Renewable {
 
 impl Renewable {
     /// Has `authority` sign its successor, as PEM. It refuses a certificate that it has revoked, even if no node has the
-    /// list yet.
-    pub fn renew(&self, authority: &mut Authority, hosts: &[String]) -> anyhow::Result<String> {
+    /// list yet. It is also valid if the clock turns out to be ahead by up to `clock_error`.
+    pub fn renew(
+        &self,
+        authority: &mut Authority,
+        hosts: &[String],
+        clock_error: Duration,
+    ) -> anyhow::Result<String> {
         ensure!(
             !authority.has_revoked(&self.serial),
             "the certificate of node {} is revoked; make a new one with `cert node`",
             self.node
         );
-        authority.sign_node(self.node, hosts, &self.public_key, Authority::JOINED_LIFETIME)
+        authority.sign_node_since(
+            clock_error,
+            self.node,
+            hosts,
+            &self.public_key,
+            Authority::JOINED_LIFETIME,
+        )
     }
 }
 
@@ -157,10 +169,12 @@ mod tests {
         assert!(tls.renewable(4, b"no certificate", late).is_err());
         let renewable = tls.renewable(4, &first, late).unwrap();
 
-        let foreign = renewable.renew(&mut Authority::new("c").unwrap(), &[]).unwrap();
+        let foreign = renewable
+            .renew(&mut Authority::new("c").unwrap(), &[], Duration::ZERO)
+            .unwrap();
         assert!(tls.install_renewed(foreign.as_bytes(), after_days(0)).is_err());
         assert_eq!(open(folder.path()).due_for_renewal(late).as_ref(), Some(&first));
-        let renewed = renewable.renew(&mut authority, &[]).unwrap();
+        let renewed = renewable.renew(&mut authority, &[], Duration::ZERO).unwrap();
         tls.install_renewed(renewed.as_bytes(), after_days(0)).unwrap();
         assert_ne!(tls.due_for_renewal(late), Some(first));
         assert_eq!(
@@ -170,7 +184,7 @@ mod tests {
 
         let cluster = "c".to_owned();
         authority.revoke(&Holder::Node { cluster, node: 4 });
-        let refused = renewable.renew(&mut authority, &[]).unwrap_err();
+        let refused = renewable.renew(&mut authority, &[], Duration::ZERO).unwrap_err();
         assert!(refused.to_string().contains("is revoked"), "{refused}");
         assert!(authority.has_revoked_since(4, after_days(-1)));
         assert!(!authority.has_revoked_since(4, after_days(1)) && !authority.has_revoked_since(5, 0));

@@ -57,6 +57,10 @@ impl Backend for ClusterBackend {
         self.0.clock.now_ms()
     }
 
+    fn is_clock_trusted(&self) -> bool {
+        self.0.clock.is_trusted()
+    }
+
     fn reads_all_yaml(&self) -> bool {
         self.0.documents.supports(level::NEWER_FILES)
     }

@@ -78,7 +78,7 @@ impl Aggregator<'_> {
             };
             return self.advance(0, &first).await;
         };
-        if documents::is_from_future(progress.done_ms, now_ms) {
+        if documents::is_from_future(backend, progress.done_ms) {
             let resumed = Progress {
                 done_ms: now_ms - aggregation.delay_ms,
                 resumed_ms: now_ms,
@@ -111,7 +111,7 @@ impl Aggregator<'_> {
             return Ok(0);
         }
         let applied_ms = Some(self.applied_ms)
-            .filter(|ms| !documents::is_from_future(*ms, now_ms))
+            .filter(|ms| !documents::is_from_future(backend, *ms))
             .unwrap_or(0);
         let _permit = self.permits.acquire().await;
         progress.done_ms = end_ms;

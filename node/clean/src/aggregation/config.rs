@@ -68,7 +68,7 @@ impl Aggregation {
         // Raising the delay must not reopen a finished window.
         let (progress, _) = documents::get::<Progress>(backend, tenant, Key::Progress)?;
         Ok(progress
-            .filter(|progress| !documents::is_from_future(progress.done_ms, backend.now_ms()))
+            .filter(|progress| !documents::is_from_future(backend, progress.done_ms))
             .map_or(i64::MIN, |progress| progress.done_ms)
             .max(backend.now_ms() - self.delay_ms))
     }

@@ -192,3 +192,16 @@ async fn old_samples_fill_gaps_also_after_a_takeover() {
         [1, 2, 3, 4, 20, 22, 23, 24, 40, 58, 60, 61].map(f64::from)
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn one_slow_clock_elects_no_standby() {
+    let world = World::with("pairs:").await;
+    world.at(3_600_000).await;
+    for time_ms in [3_585_000, 3_600_000] {
+        send(&world.node(), &[(A, time_ms, 1.0)]).await;
+    }
+    let mut slow = world.clone();
+    (slow.clock_error_ms, slow.is_clock_trusted) = (tokio::sync::watch::Sender::new(-600_000), false);
+    send(&slow.node(), &[(B, 3_600_001, 2.0)]).await;
+    assert!(!world.values("m{cluster='eu'}").contains(&2.0));
+}

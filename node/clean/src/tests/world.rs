@@ -45,6 +45,7 @@ pub(super) struct World {
     write_ms: u64,
     /// How far the clocks are ahead.
     pub(super) clock_error_ms: watch::Sender<i64>,
+    pub(super) is_clock_trusted: bool,
     /// Whether the nodes own the aggregation.
     pub(super) is_owner: watch::Sender<bool>,
 }
@@ -58,6 +59,7 @@ impl World {
             frozen: None,
             write_ms: 0,
             clock_error_ms: watch::Sender::new(0),
+            is_clock_trusted: true,
             is_owner: watch::Sender::new(true),
         };
         world.apply(yaml).await.unwrap();
@@ -144,6 +146,10 @@ pub(super) async fn send(node: &Cleaner, samples: &[(impl AsRef<str>, i64, f64)]
 impl Backend for World {
     fn reads_all_yaml(&self) -> bool {
         false
+    }
+
+    fn is_clock_trusted(&self) -> bool {
+        self.is_clock_trusted
     }
 
     fn now_ms(&self) -> i64 {

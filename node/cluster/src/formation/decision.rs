@@ -130,13 +130,17 @@ impl Situation {
     }
 
     fn most_common_foundings(&self) -> Vec<Founding> {
-        let all: Vec<Founding> = self.responses.values().filter_map(Founding::of_peer).collect();
-        let may_join = |founding: &&Founding| match &self.former {
-            Some(former) => *founding == former,
-            None => !all.iter().any(|other| founding.yields_to(other, self.now_ms)),
+        let members = self.responses.values();
+        let all =
+            Vec::from_iter(members.filter_map(|peer| Some((Founding::of_peer(peer)?, peer.yielded_ms))));
+        let may_join = |(founding, yielded_ms): &&(Founding, Option<i64>)| match &self.former {
+            Some(former) => founding == former,
+            None => !all
+                .iter()
+                .any(|(other, _)| founding.yields_to(other, *yielded_ms, self.now_ms)),
         };
         let mut counts: BTreeMap<&Founding, usize> = BTreeMap::new();
-        for founding in all.iter().filter(may_join) {
+        for (founding, _) in all.iter().filter(may_join) {
             *counts.entry(founding).or_default() += 1;
         }
         let most = counts.values().copied().max();

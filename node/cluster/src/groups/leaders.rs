@@ -40,7 +40,7 @@ pub enum Leader {
 /// nodes that hold replicas, as `write.balance` says.
 pub struct Leaders {
     replicas: Arc<Replicas>,
-    view: Arc<CurrentView>,
+    pub(super) view: Arc<CurrentView>,
     peers: Arc<Peers>,
     pub(super) gate: Arc<Gate>,
     hints: RwLock<HashMap<GroupId, u64>>,

@@ -10,10 +10,11 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use parking_lot::Mutex;
 use quorate_api::ApiError;
+use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{GroupAllegiance, GroupReadIndex, ReadIndexRequest, ReadIndexResponse};
-use quorate_raft_log::{LastVote, ReadError};
+use quorate_raft_log::{GroupStatus, LastVote, ReadError, ReplicaId, Role};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
@@ -41,6 +42,17 @@ const QUESTIONS: usize = 256;
 
 fn millis(timeout: Duration) -> u32 {
     u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX)
+}
+
+/// Whether a majority of a leader's voters has all that is committed, without those that are `lost`.
+fn has_copies_without(status: &GroupStatus, lost: impl Fn(ReplicaId) -> bool) -> bool {
+    let has_all = |voter: &&ReplicaId| {
+        let matched = status.matched.get(voter).copied().flatten();
+        let is_current = **voter == status.replica || matched >= status.committed.map(|at| at.index);
+        !lost(**voter) && (is_current || mutant!("lagging_quorum_admits"))
+    };
+    let is_majority = |voters: &Vec<ReplicaId>| voters.iter().filter(has_all).count() * 2 > voters.len();
+    status.role == Role::Leader && status.voters.iter().all(is_majority)
 }
 
 /// Asks leaders for read indexes.
@@ -119,6 +131,16 @@ impl ReadIndexes {
         wanted: &[u32],
         timeout: Duration,
     ) -> (BTreeMap<u32, u64>, Option<ApiError>) {
+        self.try_once_without(None, wanted, timeout).await
+    }
+
+    /// The same, but a group fails unless a majority of its voters has all committed entries without this node.
+    pub(crate) async fn try_once_without(
+        &self,
+        without_node: Option<u64>,
+        wanted: &[u32],
+        timeout: Duration,
+    ) -> (BTreeMap<u32, u64>, Option<ApiError>) {
         let mut by_node: BTreeMap<u64, Vec<u32>> = BTreeMap::new();
         let mut failure = None;
         for &group in wanted {
@@ -152,7 +174,7 @@ impl ReadIndexes {
             } else {
                 timeout
             };
-            self.ask(node, groups, followed, timeout)
+            self.ask(node, groups, followed, without_node, timeout)
         });
         let mut found = BTreeMap::new();
         let mut answers = Vec::new();
@@ -176,6 +198,7 @@ impl ReadIndexes {
                 groups: led_here,
                 timeout_ms: millis(timeout),
                 allegiances,
+                without_node,
                 ..ReadIndexRequest::default()
             };
             answers.extend(self.answer(request).await.groups);
@@ -211,6 +234,7 @@ impl ReadIndexes {
         node: u64,
         groups: Vec<u32>,
         followed: Vec<u32>,
+        without_node: Option<u64>,
         timeout: Duration,
     ) -> Result<ReadIndexResponse, (Vec<u32>, ApiError)> {
         let request = ReadIndexRequest {
@@ -218,6 +242,7 @@ impl ReadIndexes {
             groups: groups.clone(),
             timeout_ms: millis(timeout),
             followed,
+            without_node,
             sequence: 0,
         };
         let asked = async {
@@ -287,16 +312,37 @@ impl ReadIndexes {
         Box::pin(async move {
             let timeout = Duration::from_millis(request.timeout_ms.into());
             let others = &request.allegiances;
-            let groups = request
-                .groups
-                .into_iter()
-                .map(|group| self.answer_one(group, others, timeout));
+            let groups = request.groups.into_iter().map(|group| async move {
+                let answer = self.answer_one(group, others, timeout).await;
+                match request.without_node.filter(|_| answer.code.is_empty()) {
+                    Some(node) => self.require_copies(answer, node),
+                    None => answer,
+                }
+            });
             ReadIndexResponse {
                 sequence: request.sequence,
                 allegiances: self.last_votes(&request.followed),
                 groups: futures_util::future::join_all(groups).await,
             }
         })
+    }
+
+    /// Turns an answer into a failure if `node` may have one of too few copies of a committed entry.
+    fn require_copies(&self, mut answer: GroupReadIndex, node: u64) -> GroupReadIndex {
+        let status = self
+            .replicas
+            .get(answer.group)
+            .map(|replica| replica.group().status());
+        let is_on_node = |replica| {
+            let view = self.leaders.view.get();
+            view.and_then(|view| view.node_of(answer.group, replica))
+                .is_none_or(|held| held == node)
+        };
+        if !status.is_some_and(|status| has_copies_without(&status, is_on_node)) {
+            answer.code = ErrorCode::TooStale.name().into();
+            answer.message = format!("{} may need node {node}", self.replicas.describe(answer.group));
+        }
+        answer
     }
 
     async fn answer_one(&self, group: u32, others: &[GroupAllegiance], timeout: Duration) -> GroupReadIndex {
@@ -336,5 +382,34 @@ impl ReadIndexes {
             }
         }
         answer
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_raft_log::LogPosition;
+
+    use super::*;
+
+    #[test]
+    fn a_voter_that_lags_is_no_second_copy() {
+        let leader = |matched| GroupStatus {
+            group: 1,
+            replica: 1,
+            role: Role::Leader,
+            term: 1,
+            leader: Some(1),
+            last_log: Some(9),
+            committed: Some(LogPosition { term: 1, index: 9 }),
+            applied: None,
+            snapshot: None,
+            purged: None,
+            voters: vec![vec![1, 2, 3]],
+            learners: Vec::new(),
+            matched: [(2, Some(matched)), (3, Some(9))].into(),
+            fatal: None,
+        };
+        let without_3 = |matched| has_copies_without(&leader(matched), |replica| replica == 3);
+        assert_eq!([8, 9].map(without_3), [false, true]);
     }
 }

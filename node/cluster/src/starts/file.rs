@@ -18,6 +18,9 @@ const VERSION: u8 = 1;
 /// So many replaced directories are remembered.
 const KEPT_REPLACED: usize = 16;
 
+/// How [`Conflict::Replaced`] is stored, so that earlier releases refuse the directory too. No node has this id.
+const STORED_REPLACED: Conflict = Conflict::Behind { seen_by: 0 };
+
 /// What is stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Stored {
@@ -148,6 +151,7 @@ pub enum Conflict {
     },
     /// The node has got new replicas while it ran without this directory.
     #[error("has been replaced: the node has run with another one since")]
+    #[serde(skip)]
     Replaced,
 }
 
@@ -227,14 +231,23 @@ impl Stored {
         let Some(bytes) = dir.read(FILE)? else {
             return Ok(Stored::default());
         };
-        Ok(framed::decode(MAGIC, VERSION, &bytes).unwrap_or_else(|what| {
+        let stored = framed::decode(MAGIC, VERSION, &bytes).unwrap_or_else(|what| {
             tracing::warn!(file = FILE, what, "the count of this node's starts is damaged");
             Stored::default()
-        }))
+        });
+        Ok(stored.with_conflict(&STORED_REPLACED, Conflict::Replaced))
     }
 
     pub(super) fn write(&self, dir: &DataDir) -> Result<(), IdentityError> {
-        dir.replace(FILE, framed::encode(MAGIC, VERSION, self))
+        let stored = self.clone().with_conflict(&Conflict::Replaced, STORED_REPLACED);
+        dir.replace(FILE, framed::encode(MAGIC, VERSION, &stored))
+    }
+
+    fn with_conflict(mut self, from: &Conflict, to: Conflict) -> Stored {
+        if self.conflict.as_ref() == Some(from) {
+            self.conflict = Some(to);
+        }
+        self
     }
 }
 

@@ -15,6 +15,7 @@ mod file;
 mod history;
 #[cfg(test)]
 mod tests;
+mod yielded;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -53,6 +54,8 @@ pub struct Starts {
     changed: Notify,
     /// Set by the first round in which a peer agrees or none is refused.
     unopposed: watch::Sender<bool>,
+    /// When this node has last yielded to an earlier cluster.
+    yielded_ms: Mutex<Option<i64>>,
 }
 
 #[derive(Debug, Default)]
@@ -131,6 +134,7 @@ impl Starts {
             ..State::default()
         };
         Ok(Starts {
+            yielded_ms: Mutex::new(yielded::read(&dir)?),
             dir,
             state: Mutex::new(state),
             writing: Mutex::default(),
@@ -152,6 +156,36 @@ impl Starts {
     /// Whether the node has run with another directory since this one.
     pub(crate) fn is_replaced(&self) -> bool {
         self.state.lock().stored.conflict == Some(Conflict::Replaced)
+    }
+
+    /// When this node has last yielded to an earlier cluster.
+    pub(crate) fn yielded_ms(&self) -> Option<i64> {
+        *self.yielded_ms.lock()
+    }
+
+    /// Notes a peer that this node's cluster yields to as a claim, and stores that it has yielded. The peer's own claim
+    /// doesn't count at a node that requires credentials and has no certificates, but this node has dialled it.
+    async fn yield_to_earlier(&self, own: &Founding, peers: &Peers, answers: &BTreeMap<u64, HelloResponse>) {
+        let (yielded_ms, now_ms) = (self.yielded_ms(), SystemClock.now_ms());
+        let yields = |theirs: &Founding| own.yields_to(theirs, yielded_ms, now_ms);
+        for (node, answer) in answers.iter().filter(|(node, answer)| answer.node_id == **node) {
+            if let Some((theirs, peer)) = Founding::of_peer(answer).filter(yields).zip(peers.info(*node)) {
+                let by = NodeAddress {
+                    node_id: peer.id,
+                    grpc: peer.grpc,
+                    start_count: 0,
+                };
+                peers.note_claim(by, theirs);
+            }
+        }
+        let is_stored = yielded_ms.is_some_and(|time_ms| time_ms.abs_diff(now_ms) < yielded::INTERVAL_MS);
+        if !is_stored && peers.claim().is_some_and(|claim| yields(&claim.founding)) {
+            *self.yielded_ms.lock() = Some(now_ms);
+            let dir = self.dir.clone();
+            if let Ok(Err(error)) = tokio::task::spawn_blocking(move || yielded::write(&dir, now_ms)).await {
+                tracing::error!(%error, "can't store that this cluster has yielded to another");
+            }
+        }
     }
 
     /// The count that this start gets. It must be read before the first comparison.
@@ -200,7 +234,7 @@ impl Starts {
             return Err(self.refuse(peers, Conflict::Removed { node }).await);
         }
         let (own, now_ms) = (identity.member_of(), SystemClock.now_ms());
-        note_earlier_cluster(&own, peers, answers, now_ms);
+        self.yield_to_earlier(&own, peers, answers).await;
         if let Some(nodes) = other_majority(&own, answers, peers.nodes().len(), now_ms) {
             let dir = self.dir.path().to_path_buf();
             return Err(StartError::OtherFounding { dir, nodes });
@@ -355,10 +389,10 @@ impl State {
         if answer.node_id != node {
             return Ok(Outcome::Refused(Refusal::OtherNode(answer.node_id)));
         }
-        let Some(founding) = Founding::of_peer(answer) else {
+        if answer.cluster_id.is_empty() {
             return Ok(Outcome::Empty);
-        };
-        if let Some(refusal) = refusal_of(&identity.member_of(), &founding, SystemClock.now_ms()) {
+        }
+        if let Some(refusal) = refusal_of(&identity.member_of(), answer, SystemClock.now_ms()) {
             return Ok(Outcome::Refused(refusal));
         }
         // Older versions report nothing.
@@ -415,14 +449,15 @@ impl State {
     }
 }
 
-/// Why a node of the founding `own` exchanges nothing with one of `theirs`.
-fn refusal_of(own: &Founding, theirs: &Founding, now_ms: i64) -> Option<Refusal> {
+/// Why a node of the founding `own` exchanges nothing with a peer.
+fn refusal_of(own: &Founding, answer: &HelloResponse, now_ms: i64) -> Option<Refusal> {
+    let theirs = &Founding::of_peer(answer)?;
     if own == theirs {
         None
     } else if own.differs_by_recovery(theirs) {
         // The survivors of a lost majority get their new origin one after another.
         Some(Refusal::Recovering)
-    } else if theirs.yields_to(own, now_ms) {
+    } else if theirs.yields_to(own, answer.yielded_ms, now_ms) {
         Some(Refusal::SecondCluster)
     } else {
         Some(Refusal::OtherFounding)
@@ -438,28 +473,12 @@ fn other_majority(
 ) -> Option<Vec<u64>> {
     let mut foundings: BTreeMap<Founding, Vec<u64>> = BTreeMap::new();
     for (node, answer) in answers {
-        let is_other = |theirs: &Founding| refusal_of(own, theirs, now_ms) == Some(Refusal::OtherFounding);
+        let is_other = |_: &Founding| refusal_of(own, answer, now_ms) == Some(Refusal::OtherFounding);
         if let Some(theirs) = Founding::of_peer(answer).filter(is_other) {
             foundings.entry(theirs).or_default().push(*node);
         }
     }
     foundings.into_values().find(|members| members.len() * 2 > nodes)
-}
-
-/// Takes a peer whose cluster `own` yields to for a claim. Its own claim doesn't count at a node that requires
-/// credentials and has no certificates, but this node has dialled it.
-fn note_earlier_cluster(own: &Founding, peers: &Peers, answers: &BTreeMap<u64, HelloResponse>, now_ms: i64) {
-    for (node, answer) in answers.iter().filter(|(node, answer)| answer.node_id == **node) {
-        let theirs = Founding::of_peer(answer).filter(|theirs| own.yields_to(theirs, now_ms));
-        if let Some((theirs, peer)) = theirs.zip(peers.info(*node)) {
-            let by = NodeAddress {
-                node_id: peer.id,
-                grpc: peer.grpc,
-                start_count: 0,
-            };
-            peers.note_claim(by, theirs);
-        }
-    }
 }
 
 /// Whether the cluster has given this node new replicas since this directory. The roster shows it even if the node was

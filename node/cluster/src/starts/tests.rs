@@ -79,6 +79,7 @@ impl Node {
                 cluster_id: other.identity.cluster_id.clone(),
                 origin: other.identity.origin.clone(),
                 starts: other.starts.report(&request),
+                yielded_ms: other.starts.yielded_ms(),
                 ..HelloResponse::default()
             };
             (answer.node_id, answer)
@@ -291,6 +292,17 @@ async fn a_node_with_data_outlasts_a_second_cluster_which_notices_it() {
     assert!(!old.admits(1) && old.peers.claim().is_none());
     one.probe(&[&two, &old]).await.unwrap();
     assert_eq!(one.peers.claim().map(|claim| claim.by.node_id), Some(3));
+
+    two.probe(&[&old]).await.unwrap();
+    drop((one, two));
+    let [one, two] = [1, 2].map(|node| {
+        let mut days_later = disks.start(node);
+        days_later.identity.origin = Founding::empty("c".into(), 7, 0).origin;
+        days_later
+    });
+    old.probe(&[&one, &two]).await.unwrap();
+    one.probe(&[&two, &old]).await.unwrap();
+    assert!(one.peers.claim().is_some(), "it has yielded within the last day");
 }
 
 /// Node 2 runs with a new directory, and then gets the old one back.

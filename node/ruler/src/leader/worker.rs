@@ -148,7 +148,9 @@ impl Worker {
     /// A node whose clock alone is behind must leave the stored times as they are for the next leader.
     fn may_set_back(&self, now_ms: i64) -> bool {
         let view = self.leadership.ruler.view.get();
-        !view.is_some_and(|view| view.is_ahead_of(now_ms)) && !mutant!("ruler_stays_ahead")
+        self.leadership.ruler.clock.is_trusted()
+            && !view.is_some_and(|view| view.is_ahead_of(now_ms))
+            && !mutant!("ruler_stays_ahead")
     }
 
     /// Fails if the clock was set back, so that the leader restarts with new timers (CLK-3).
