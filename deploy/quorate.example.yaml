@@ -68,6 +68,11 @@ join_token: ""
 # A file that holds the value of `join_token`.
 join_token_file: ""
 
+# Whether empty nodes may bootstrap a new, empty cluster. Set it to false once the cluster exists: a
+# node that starts without its data then waits for the other members. `restore_from` works with
+# either value.
+allow_bootstrap: true
+
 # A store with backups, written like `store.url`. Empty nodes that all have this key form a new
 # cluster from its newest backup. The other keys of `store` give the key and the credentials.
 restore_from: ""

@@ -158,6 +158,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("remove NODES", "remove 4"),
     ("can-stop NODE", "can-stop 2"),
     ("{tenant}", "team"),
+    ("{target}", "team"),
     ("{ids}", "4 5"),
     ("restart {id}", "restart 2"),
     ("--node {0}", "--node 2"),

@@ -48,7 +48,7 @@ impl<'a> Word<'a> {
         let word = self.word;
         if self.commands.iter().any(|command| command == word) {
             return Some(format!(
-                "the command must come before the flags: `quorate alerts {word} ...`"
+                "the command must come before the flags: move `{word}` there"
             ));
         }
         let (_, meant) = MEANT.iter().find(|(words, _)| words.contains(&word))?;

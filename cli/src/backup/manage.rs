@@ -102,7 +102,7 @@ pub(super) async fn label(args: LabelArgs) -> anyhow::Result<()> {
         return print::line(format_args!("Backup {backup} has no label."));
     }
     print::line(format_args!(
-        "Backup {backup} has the label. Only `quorate backup hold {backup}` keeps it from being thinned."
+        "Backup {backup} has the label, which doesn't hold it. `quorate backup list` shows whether it is held."
     ))
 }
 

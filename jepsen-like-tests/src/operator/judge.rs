@@ -175,6 +175,7 @@ fn check(stage: &Stage, readings: &[Reading], allowance: Allowance, result: &mut
 fn repair(stage: &mut Stage, out: &[u64]) -> Result<()> {
     if let Some((last, needed)) = out.split_last() {
         out.iter().try_for_each(|id| stage.bed.kill(*id))?;
+        keep_second_cluster(stage, out)?;
         for id in needed {
             stage.run_on_data("accept-rollback", &stage.data(*id)?)?;
             stage.start(&[*id])?;
@@ -183,6 +184,25 @@ fn repair(stage: &mut Stage, out: &[u64]) -> Result<()> {
     }
     stage.await_complete()?;
     stage.write_for_a_while()
+}
+
+/// A node stores again that it has yielded until it has stopped hearing from the nodes that are `out`.
+fn keep_second_cluster(stage: &Stage, out: &[u64]) -> Result<()> {
+    wait::until("the nodes to stop yielding", WAIT_LIMIT, || {
+        for id in NODES
+            .into_iter()
+            .filter(|id| stage.bed.is_running(*id) && !out.contains(id))
+        {
+            let file = stage.data(id)?.join("YIELDED");
+            if file.exists() {
+                std::fs::remove_file(file)?;
+            }
+            let why = stage.node(id)?.await_ready(Duration::ZERO).err();
+            let yields = why.is_some_and(|why| format!("{why:#}").contains(SECOND_CLUSTER));
+            ensure!(!yields, "node {id} yields");
+        }
+        Ok(())
+    })
 }
 
 /// A repaired cluster is whole, and loses nothing more.

@@ -127,6 +127,7 @@ impl Administration {
             failing_sources: failing_sources.collect(),
             membership,
             backups: self.backups.status(0).map_err(|error| error.to_string()),
+            removal_delay_ms: self.view.removal_clock(SystemClock.now_ms()).delay_ms(),
         }))
     }
 

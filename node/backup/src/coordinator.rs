@@ -47,6 +47,8 @@ pub(crate) enum BackupError {
     Group { group: String, reasons: String },
     #[error("{0}")]
     NoQuorum(String),
+    #[error("{0}")]
+    SecondCluster(String),
 }
 
 /// A backup that is to be made.
@@ -107,6 +109,9 @@ struct Coordinator<'a> {
 pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Result<Finished, BackupError> {
     let (context, started_ms) = (&node.context, node.now_ms());
     context.documents.require_level(level::BACKUPS, "a backup")?;
+    if let Some(why) = node.parts.gate.second_cluster() {
+        return Err(BackupError::SecondCluster(why));
+    }
     let (store, previous, newest) = tokio::select! {
         opened = open(node, order) => opened?,
         never = report_progress(node, || Progress { started_ms, ..Progress::default() }) => match never {},

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use quorate_api::{ApiError, Change};
-use quorate_cluster::CurrentView;
 use quorate_cluster::groups::Replicas;
 use quorate_cluster::meta::DocumentOutcome;
+use quorate_cluster::{CurrentView, Gate};
 use quorate_context::Context;
 use quorate_proto::ErrorCode;
 use quorate_replica::Shards;
@@ -24,6 +24,8 @@ pub struct Parts {
     pub shards: Arc<Shards>,
     /// The cluster's id and origin, as [`founding_name`](quorate_cluster::founding_name) joins them.
     pub founding: String,
+    /// Says whether this is a second cluster, which must not write to the store of the first.
+    pub gate: Arc<Gate>,
 }
 
 pub(crate) struct Node {

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use quorate_fault::mutant;
@@ -38,6 +39,8 @@ pub struct Binding {
     /// The identity of a directory that has been replaced by another one. The node counts as empty until it has rejoined.
     former: Option<Identity>,
     bootstrap: Mutex<Bootstrap>,
+    /// Whether this process has begun to rejoin a cluster. It would take that cluster's members into a new one.
+    is_rejoining: AtomicBool,
 }
 
 impl Binding {
@@ -57,12 +60,18 @@ impl Binding {
             starts,
             own,
             bootstrap: Mutex::default(),
+            is_rejoining: AtomicBool::new(false),
         }))
     }
 
     /// Sets in which bootstraps this node takes part. It must come before peers can call.
     pub fn set_bootstrap(&self, bootstrap: Bootstrap) {
         *self.bootstrap.lock() = bootstrap;
+    }
+
+    /// From now on this process takes part in no bootstrap.
+    pub(crate) fn begin_to_rejoin(&self) {
+        self.is_rejoining.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn expects_restore(&self) -> bool {
@@ -75,7 +84,7 @@ impl Binding {
             BootstrapObjection::HasData
         } else if *self.bootstrap.lock() == Bootstrap::Forbidden {
             BootstrapObjection::Forbidden
-        } else if is_claimed {
+        } else if is_claimed || self.is_rejoining.load(Ordering::Relaxed) {
             BootstrapObjection::Claimed
         } else {
             BootstrapObjection::Unspecified

@@ -48,7 +48,7 @@ impl Founding {
     }
 
     /// Whether this cluster has to stop serving while a member of `other` looks for its nodes: it has begun empty and later
-    /// than `other`, and has served undisputed for less than a day. `yielded_ms` is when it has last yielded.
+    /// than `other`, and is less than a day old or has yielded before, at `yielded_ms`.
     pub fn yields_to(&self, other: &Founding, yielded_ms: Option<i64>, now_ms: i64) -> bool {
         let Some(began_ms) = self
             .began_empty_ms()
@@ -56,14 +56,13 @@ impl Founding {
         else {
             return false;
         };
-        let is_recent = |time_ms: i64| time_ms.abs_diff(now_ms) < YOUNG_MS;
-        (is_recent(began_ms) || yielded_ms.is_some_and(is_recent))
+        (began_ms.abs_diff(now_ms) < YOUNG_MS || yielded_ms.is_some())
             && other.began_empty_ms().is_none_or(|other_ms| other_ms < began_ms)
             && !self.differs_by_recovery(other)
     }
 
     /// `None` also after a recovery, which appends to the origin: an operator has chosen that cluster.
-    fn began_empty_ms(&self) -> Option<i64> {
+    pub(crate) fn began_empty_ms(&self) -> Option<i64> {
         self.origin.split_once('-')?.1.parse().ok()
     }
 }
@@ -111,7 +110,7 @@ mod tests {
             assert!(young.yields_to(other, None, NOW_MS), "{other}");
             assert!(!other.yields_to(&young, None, NOW_MS), "{other}");
             assert!(!young.yields_to(other, None, NOW_MS + YOUNG_MS.cast_signed()));
-            assert!(young.yields_to(other, Some(2 * NOW_MS - 1), 2 * NOW_MS));
+            assert!(young.yields_to(other, Some(NOW_MS), 2 * NOW_MS));
         }
         assert!(!young.yields_to(&young, None, NOW_MS) && !young.yields_to(&recovered(&young), None, NOW_MS));
     }

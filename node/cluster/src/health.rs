@@ -123,15 +123,16 @@ impl Gate {
         }
     }
 
-    /// What to tell the operator while another cluster looks for this node as its member.
+    /// What to tell the operator while this node's cluster yields to another one.
     pub fn second_cluster(&self) -> Option<String> {
         // The lock exists only after a claim, so that other nodes' writes don't take it.
         self.second_cluster.get()?.lock().clone()
     }
 
-    fn follow_claim(&self, peers: &Peers) {
+    fn follow_claim(&self, peers: &Peers, yield_file: Option<PathBuf>) {
+        let own = peers.own();
         let why = peers.claim().map(|claim| {
-            let (own, member, at) = (peers.own(), claim.by.node_id, claim.by.grpc);
+            let (member, at) = (claim.by.node_id, claim.by.grpc);
             format!(
                 "node {own} has founded a second cluster, probably because it started without its data, and serves no \
                  requests: node {member} at {at} looks for it as a member of another one. If the volumes of this cluster's \
@@ -140,11 +141,20 @@ impl Gate {
                  from `quorate cluster invite --node {own}`. To keep the new cluster, stop the nodes of the old one"
             )
         });
-        match (self.second_cluster(), &why) {
-            (None, None) => return,
-            (None, Some(why)) => tracing::error!("{why}"),
-            (Some(_), None) => tracing::info!("no other cluster looks for this node any more"),
-            (Some(_), Some(_)) => {}
+        let why = why.or_else(|| {
+            Some(format!(
+                "node {own} has founded a second cluster, and serves no requests: it has met a member of an earlier one, \
+                 which doesn't look for it at the moment. If the volumes of this cluster's nodes aren't mounted, stop \
+                 those nodes and mount them. To keep the new cluster, delete {} on each of its nodes",
+                yield_file?.display()
+            ))
+        });
+        if why == self.second_cluster() {
+            return;
+        }
+        match &why {
+            Some(why) => tracing::error!("{why}"),
+            None => tracing::info!("no other cluster looks for this node any more"),
         }
         *self.second_cluster.get_or_init(Mutex::default).lock() = why;
     }
@@ -267,7 +277,7 @@ pub async fn probe_peers(
     let mut reachable: BTreeMap<u64, bool> = BTreeMap::new();
     let mut last_batches = 0;
     loop {
-        gate.follow_claim(&peers);
+        gate.follow_claim(&peers, starts.yield_file(&identity.member_of()));
         // The probes carry it to the peers.
         let is_fit = gate.check().is_ok();
         peers.set_fit(is_fit);

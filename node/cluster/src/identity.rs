@@ -91,8 +91,10 @@ pub enum IdentityError {
     },
     /// The node is no member any more.
     #[error(
-        "node {node} was removed from the cluster, which no longer uses its data directory {dir}. To use this machine \
-         again, empty that directory and certificates_dir, and join as a new node with `quorate cluster invite`"
+        "node {node} was removed from the cluster, which no longer uses its data directory {dir}. If `quorate cluster \
+         recover` has removed it, that directory may have acknowledged writes that the cluster lacks: keep it, and see \
+         \"Read an old data directory\" in the manual. To use this machine again, move that directory and certificates_dir \
+         away, and join as a new node with `quorate cluster invite`"
     )]
     Removed {
         /// The data directory.

@@ -12,21 +12,20 @@ use quorate_raft_log::GroupId;
 
 use crate::catch_up::list_groups;
 use crate::groups::read_index::ReadIndexes;
-use crate::meta::{Cluster, META_GROUP, MetaState};
+use crate::meta::{Cluster, MetaState};
 use crate::meta_replica::MetaReplica;
 use crate::peers::Peers;
 
 /// It is below the timeout of a command for the meta group.
 const QUORUM_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// The groups that have to show a quorum before `node` gets new replicas for its request `nonce`. The meta group shows
-/// its own by committing the request.
+/// The groups that have to show a quorum before `node` gets new replicas for its request `nonce`.
 pub fn groups_at_stake(cluster: &Cluster, node: u64, nonce: u64) -> Vec<GroupId> {
     if cluster.joins.get(&node) == Some(&nonce) || mutant!("empty_node_admitted_at_once") {
         return Vec::new();
     }
     let groups = cluster.groups.iter();
-    let held = groups.filter(|(group, info)| **group != META_GROUP && info.serving().any(|r| r.node == node));
+    let held = groups.filter(|(_, info)| info.serving().any(|r| r.node == node));
     held.map(|(group, _)| *group).collect()
 }
 
@@ -73,7 +72,7 @@ pub(crate) fn advice(node: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::meta::{GroupInfo, ReplicaInfo, test_cluster};
+    use crate::meta::{GroupInfo, META_GROUP, ReplicaInfo, test_cluster};
 
     #[test]
     fn the_groups_in_which_a_node_votes_are_at_stake_until_it_has_joined() {
@@ -81,9 +80,9 @@ mod tests {
         let on = |node| GroupInfo::founded(vec![ReplicaInfo { replica: 9, node }], node);
         cluster.groups.retain(|group, _| *group == META_GROUP);
         cluster.groups.extend([(1, on(1)), (2, on(2))]);
-        assert_eq!(groups_at_stake(&cluster, 2, 7), [2]);
+        assert_eq!(groups_at_stake(&cluster, 2, 7), [META_GROUP, 2]);
         cluster.joins.insert(2, 7);
         assert!(groups_at_stake(&cluster, 2, 7).is_empty());
-        assert_eq!(groups_at_stake(&cluster, 2, 8), [2]);
+        assert_eq!(groups_at_stake(&cluster, 2, 8), [META_GROUP, 2]);
     }
 }

@@ -216,6 +216,12 @@ async fn an_empty_node_that_meets_a_cluster_never_founds_another() {
         () = asked_to_join => {}
     }
     assert_eq!(empty.binding.identity(), None);
+    // It has that cluster's members by now, so it keeps its peers from a bootstrap too.
+    let response = quorate_cluster::answer_hello(&empty.binding, &empty.peers, &from(2), 0);
+    assert_eq!(
+        response.bootstrap.unwrap().objection(),
+        quorate_proto::internal::BootstrapObjection::Claimed
+    );
     empty.stop.cancel();
     bound.stop.cancel();
 }

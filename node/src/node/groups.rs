@@ -159,6 +159,7 @@ impl Groups {
             replicas: self.replicas.clone(),
             shards: self.shards.clone(),
             founding: self.founding.clone(),
+            gate: self.gate.clone(),
         }
     }
 

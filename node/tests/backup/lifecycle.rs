@@ -133,3 +133,25 @@ fn backups_are_not_disabled_while_another_node_makes_them() {
     let disable = format!("backup disable --endpoint={}", nodes.grpc(2));
     nodes.assert_refused(&disable, "other nodes may still make backups");
 }
+
+#[test]
+fn a_backup_of_a_clock_that_was_ahead_is_exported_whole() {
+    let store = Store::directory();
+    let mut nodes = store.nodes(&[]).founded(1, 1);
+    write(&nodes, 1, "api", 10);
+    nodes.stop(1);
+    nodes.set_clock(1_000);
+    nodes.restart(1);
+    wait_for("the expiry", || {
+        (super::value(&nodes, 1, "count(count_over_time(noise[9y]))") == 0.0).then_some(())
+    });
+    nodes.run("backup create");
+    let file = store.path("exported");
+    nodes.run(&format!(
+        "backup export {} --match=noise --openmetrics={}",
+        store.flag(),
+        file.display()
+    ));
+    let exported = std::fs::read_to_string(file).unwrap();
+    assert_eq!(exported.matches("noise{").count() as u64, 10 * super::SERIES);
+}

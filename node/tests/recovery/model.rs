@@ -341,8 +341,17 @@ impl Model {
     fn join(&mut self, node: u64, cluster: usize) -> bool {
         let nonce = self.processes[&node].nonce;
         let at_stake = groups_at_stake(self.clusters[cluster].cluster(), node, nonce);
-        let mut groups = at_stake.into_iter().chain([META_GROUP]);
-        if !groups.all(|group| self.committed(cluster, group).is_some()) {
+        // A replica that the placement has given up may run for a moment, and doesn't count.
+        let has_quorum = |group: &GroupId| {
+            let agreed = &self.clusters[cluster];
+            let placed = agreed.cluster().groups[group]
+                .replicas
+                .iter()
+                .map(|held| held.replica);
+            let counted = &agreed.voters[group] & &placed.collect();
+            self.held(cluster, *group, &counted).len() * 2 > agreed.voters[group].len()
+        };
+        if self.committed(cluster, META_GROUP).is_none() || !at_stake.iter().all(has_quorum) {
             return false;
         }
         let admit = Admit {

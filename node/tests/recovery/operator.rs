@@ -202,6 +202,12 @@ impl<'a, S: Site> Operator<'a, S> {
                 }
                 self.restart(nodes);
             }
+            Step::PowerCut => {
+                self.machines.keys().for_each(|node| self.site.stop(*node));
+                self.take(&Step::StartEmpty((1..=FOUNDERS).collect()));
+                self.site.settle();
+                self.take(&Step::StartAll);
+            }
             Step::BringBack(nodes) => self.bring_back(nodes),
             Step::LoseDisk(node) => self.lose_disk(*node),
             Step::Recover(survivors) => self.recover(survivors),

@@ -80,6 +80,11 @@ impl Processes {
             .try_run(&format!("{line} --endpoint={}", self.nodes.grpc(node)))
     }
 
+    fn becomes_ready(&mut self, node: u64) -> bool {
+        self.settle();
+        self.is_ready(node)
+    }
+
     /// `quorate cluster recover`, with what its refusals advise.
     fn try_recover(&mut self, node: u64, lost: &[u64], mut flags: &str) -> bool {
         let mut lost = lost.to_vec();
@@ -247,11 +252,12 @@ impl Site for Processes {
 
     fn export_backup(&mut self, backup: &str) -> Series {
         let (file, config) = (self.path(backup), self.config());
-        (self.nodes).run(&format!(
+        // It fails if the backup has no such series.
+        (self.nodes).try_run(&format!(
             "backup export {config} --at={backup} --match=kept --openmetrics={}",
             file.display()
         ));
-        series_in(&fs::read_to_string(file).unwrap())
+        series_in(&fs::read_to_string(file).unwrap_or_default())
     }
 
     fn export_disk(&mut self, node: u64, disk: Disk) -> Series {
@@ -268,7 +274,8 @@ impl Site for Processes {
         wait_for("the start of a node", || self.nodes.readiness(node));
         // A directory that was never filled has nothing to recover.
         let mut series = 0;
-        if self.try_recover(node, &others, " --yes --no-backup") {
+        // Neither has that of a sole survivor, which is ready.
+        if self.try_recover(node, &others, " --yes --no-backup") || self.becomes_ready(node) {
             series = wait_for("the series of a disk", || self.query(node));
         }
         self.stop(node);

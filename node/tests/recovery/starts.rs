@@ -93,6 +93,14 @@ fn emptied_founders_never_pass_for_the_cluster_with_the_data() {
         assert_eq!(["linearizable", "bounded", "local"].map(query), [503, 503, 200]);
     }
 
+    let store = tempfile::tempdir().unwrap();
+    let to = format!("--to={} --endpoint={}", store.path().display(), nodes.grpc(1));
+    let refused = nodes.try_run(&format!("backup create --take-over {to}"));
+    assert!(refused.stderr.contains("second cluster"), "{}", refused.stderr);
+    nodes.kill(4);
+    await_reason(&nodes, 1, "YIELDED on each of its nodes");
+    nodes.start_again(4);
+
     // One at a time, so that the second cluster has the majority at first.
     for id in 1..=3 {
         swap_disks(&mut nodes, &[id]);

@@ -13,6 +13,8 @@ pub(super) enum Step {
     StartAll,
     /// Restarts these nodes without their volumes.
     StartEmpty(Vec<u64>),
+    /// After a power cut, the founders start without their volumes, and the other nodes later.
+    PowerCut,
     /// Restarts these nodes with their volumes.
     BringBack(Vec<u64>),
     /// The node's volume is gone for good.
@@ -64,7 +66,7 @@ impl Sequence {
 fn step(random: &mut StdRng, nodes: u64) -> Step {
     let node = random.random_range(1..=nodes);
     let some = Vec::from_iter((1..=nodes).filter(|other| *other == node || random.random_bool(0.25)));
-    match random.random_range(0..22) {
+    match random.random_range(0..24) {
         0..2 => Step::Stop(node),
         2..4 => Step::StartAll,
         4..7 => Step::StartEmpty(some),
@@ -82,6 +84,7 @@ fn step(random: &mut StdRng, nodes: u64) -> Step {
         19 => Step::RenewCa {
             forgets_id: random.random(),
         },
+        20..22 => Step::PowerCut,
         _ => Step::SetClock([-3, 0, 3, 3][random.random_range(0..4)]),
     }
 }

@@ -35,6 +35,7 @@ pub(super) struct DeltaRows {
     /// The length of each delta's interval, or 0. It is empty while all are 0.
     pub(super) intervals: Vec<u8>,
     last_ms: i64,
+    is_unsorted: bool,
 }
 
 impl DeltaRows {
@@ -45,33 +46,69 @@ impl DeltaRows {
         interval_ms: u32,
         delta: Delta<'_>,
     ) {
+        let references = match series {
+            DeltaSeries::Known(ids) => ids.map(|id| id << 1),
+            DeltaSeries::New(ordinals) => ordinals.map(|ordinal| u64::from(ordinal) << 1 | 1),
+        };
+        let mut encoded = Vec::new();
+        let value = match delta {
+            Delta::Float(value) => Value::Float(value.to_bits()),
+            Delta::Histogram(histogram) => {
+                histogram.encode(&mut encoded);
+                Value::Histogram(&encoded)
+            }
+        };
+        self.push_encoded(references, timestamp_ms, interval_ms, value);
+    }
+
+    fn push_encoded(&mut self, references: [u64; 2], timestamp_ms: i64, interval_ms: u32, value: Value<'_>) {
         if interval_ms > 0 && self.intervals.is_empty() {
             self.intervals.resize(self.count as usize, 0);
         }
         if interval_ms > 0 || !self.intervals.is_empty() {
             put_u64(&mut self.intervals, interval_ms.into());
         }
-        let references = match series {
-            DeltaSeries::Known(ids) => ids.map(|id| id << 1),
-            DeltaSeries::New(ordinals) => ordinals.map(|ordinal| u64::from(ordinal) << 1 | 1),
-        };
         for reference in references {
             put_u64(&mut self.bytes, reference);
         }
         put_i64(&mut self.bytes, timestamp_ms.wrapping_sub(self.last_ms));
-        match delta {
-            Delta::Float(value) => {
+        match value {
+            Value::Float(bits) => {
                 self.bytes.push(0);
-                self.bytes.extend(value.to_le_bytes());
+                self.bytes.extend(bits.to_le_bytes());
             }
-            Delta::Histogram(histogram) => {
-                let mut encoded = Vec::new();
-                histogram.encode(&mut encoded);
-                put_bytes(&mut self.bytes, &encoded);
-            }
+            Value::Histogram(encoded) => put_bytes(&mut self.bytes, encoded),
         }
+        self.is_unsorted |= self.count > 0 && timestamp_ms < self.last_ms;
         self.last_ms = timestamp_ms;
         self.count += 1;
+    }
+
+    /// The same rows by time; `None` if they are in that order already.
+    pub(super) fn sorted(&self) -> Option<DeltaRows> {
+        let count = self.is_unsorted.then_some(self.count)?;
+        let (mut reader, mut intervals) = (Reader::new(&self.bytes), Reader::new(&self.intervals));
+        let (mut rows, mut timestamp_ms) = (Vec::new(), 0i64);
+        for _ in 0..count {
+            let references = [reader.varint()?, reader.varint()?];
+            timestamp_ms = timestamp_ms.wrapping_add(reader.varint_i64()?);
+            let value = match reader.bytes()? {
+                [] => Value::Float(u64::from_le_bytes(reader.array()?)),
+                encoded => Value::Histogram(encoded),
+            };
+            rows.push((
+                timestamp_ms,
+                references,
+                intervals.varint().unwrap_or(0) as u32,
+                value,
+            ));
+        }
+        rows.sort_by_key(|(timestamp_ms, ..)| *timestamp_ms);
+        let mut sorted = DeltaRows::default();
+        for (timestamp_ms, references, interval_ms, value) in rows {
+            sorted.push_encoded(references, timestamp_ms, interval_ms, value);
+        }
+        Some(sorted)
     }
 }
 

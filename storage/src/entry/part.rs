@@ -174,6 +174,13 @@ impl PartBuilder {
         self.deltas.push(series, timestamp_ms, interval_ms, delta);
     }
 
+    /// Orders the deltas by time. A sum can only grow at its end, so an earlier delta would be added too late.
+    pub fn sort_deltas(&mut self) {
+        if let Some(sorted) = self.deltas.sorted() {
+            self.deltas = sorted;
+        }
+    }
+
     /// Whether there is nothing in the part.
     pub fn is_empty(&self) -> bool {
         self.samples() == 0 && self.series_count == 0 && self.extras.len() == 0

@@ -28,6 +28,8 @@ pub(crate) struct Facts<'a> {
     /// `None` if the format level has no membership changes yet.
     pub membership: Option<Result<MembershipStatus, String>>,
     pub backups: Result<BackupStatus, String>,
+    /// How far the removal of expired data is behind the clock.
+    pub removal_delay_ms: i64,
 }
 
 impl Facts<'_> {

@@ -1,4 +1,4 @@
-//! The problems of replicas, backups and upgrades.
+//! The problems of replicas, backups, upgrades and retention.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,21 @@ pub(super) fn problems(facts: &Facts<'_>) -> Vec<Problem> {
         Err(error) => found.push(unknown("backups", error)),
     }
     found.extend(upgrade(&facts.overview.status));
+    found.extend(delayed_removal(facts.removal_delay_ms));
     found
+}
+
+/// A long downtime looks the same and needs no action, so the cluster counts as healthy.
+fn delayed_removal(delay_ms: i64) -> Option<Problem> {
+    const DAY_MS: i64 = 24 * 60 * 60 * 1_000;
+    let days = usize::try_from(delay_ms / DAY_MS).ok().filter(|days| *days > 0)?;
+    let summary = format!(
+        "The clocks have jumped ahead by {}, or the cluster was down for that long.",
+        counted(days, "day")
+    );
+    let advice =
+        "If they are wrong, correct them. After a day, the cluster removes what has expired by them.";
+    Some(problem::new(Kind::ClockSkew, Severity::Info, summary, advice))
 }
 
 fn warning(kind: Kind, summary: &str, detail: &str, advice: &str) -> Problem {

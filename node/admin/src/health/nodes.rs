@@ -89,7 +89,8 @@ fn unreported(facts: &Facts<'_>, node: u64, why: &str) -> Option<Problem> {
     if links.any(|link| (link.from, link.to) == (facts.own, node) && link.state != LinkState::Up) {
         return None;
     }
-    let advice = "It may be starting, stopping or overloaded. If this lasts, check its log.";
+    let advice =
+        "It may be starting, stopping or overloaded, or lack its volume. If this lasts, check its log.";
     Some(Problem {
         detail: format!("The reason: {why}."),
         ..of_node(

@@ -21,6 +21,7 @@ struct Scene {
     failing_sources: Vec<(u64, u32)>,
     membership: Result<MembershipStatus, String>,
     backups: Result<BackupStatus, String>,
+    removal_delay_ms: i64,
 }
 
 impl Scene {
@@ -73,6 +74,7 @@ impl Scene {
             },
             links: links.filter(|link| link.from != link.to).collect(),
             failing_sources: Vec::new(),
+            removal_delay_ms: 0,
             membership: Ok(MembershipStatus {
                 members: (1..=nodes).map(member).collect(),
                 ..MembershipStatus::default()
@@ -121,6 +123,7 @@ impl Scene {
             failing_sources: self.failing_sources.iter().copied().collect(),
             membership: Some(self.membership.clone()),
             backups: self.backups.clone(),
+            removal_delay_ms: self.removal_delay_ms,
         })
     }
 }
@@ -365,4 +368,12 @@ fn each_other_fault_is_one_problem_that_fails_the_check() {
         assert_eq!((health.healthy, kinds), (false, vec![kind]));
         assert_eq!(health.summary, health.problems[0].summary);
     }
+}
+
+#[test]
+fn a_jump_of_all_clocks_is_shown_but_leaves_the_cluster_healthy() {
+    let mut scene = Scene::of(3);
+    scene.removal_delay_ms = 2 * 86_400_000;
+    let health = scene.assess();
+    assert!(health.healthy && summaries(&health)[0].contains("jumped ahead by 2 days"));
 }

@@ -7,7 +7,7 @@ use quorate_config::BackupConfig;
 use crate::catalog::{CATALOG, Contents};
 use crate::error::StoreError;
 use crate::manifest::{BackupId, Choice, Manifest};
-use crate::retention::{GRACE_MS, Hold, Verdict, thin};
+use crate::retention::{GRACE_MS, Hold, Verdict, split_by_date, thin};
 use crate::store::BackupStore;
 
 const MAX_LABEL_CHARS: usize = 200;
@@ -115,12 +115,16 @@ impl BackupStore {
     /// by its name, because it may be removed soon.
     pub async fn find(&self, choice: Choice) -> Result<Manifest, StoreError> {
         let mut ids = self.backups().await?;
-        if let Choice::Before(_) = choice {
-            let contents = Contents {
-                catalog: self.catalog().await?,
-                ..Contents::default()
-            };
-            ids.retain(|id| contents.state(*id).is_kept());
+        if let Choice::Before(until_ms) = choice {
+            let contents = self.contents().await?;
+            // A backup of a clock that was behind may have been made after that time.
+            let (judged, candidates) = contents.candidates();
+            let now_ms = candidates
+                .last()
+                .map_or(until_ms, |last| last.time_ms.max(until_ms));
+            let (_, misdated) = split_by_date(&candidates, now_ms);
+            let is_misdated = |id: &BackupId| misdated.iter().any(|(at, _)| judged[*at] == *id);
+            ids.retain(|id| contents.state(*id).is_kept() && !is_misdated(id));
         }
         for id in ids.into_iter().rev() {
             let until_ms = match choice {

@@ -134,7 +134,7 @@ fn numbered(backups: &[Candidate]) -> Vec<Candidate> {
 }
 
 /// The backups whose dates are plausible, and those that are dated in the future or before an earlier backup.
-fn split_by_date(backups: &[Candidate], now_ms: i64) -> (Vec<Placed>, Vec<Placed>) {
+pub(crate) fn split_by_date(backups: &[Candidate], now_ms: i64) -> (Vec<Placed>, Vec<Placed>) {
     let mut latest_ms = i64::MIN;
     backups.iter().copied().enumerate().partition(|(_, backup)| {
         let plausible = latest_ms.saturating_sub(MAX_SKEW_MS)..=now_ms.saturating_add(MAX_SKEW_MS);

@@ -668,6 +668,21 @@ async fn a_copy_sends_only_what_is_missing_and_refuses_another_store() {
 }
 
 #[tokio::test]
+async fn a_time_never_chooses_a_later_backup_of_a_clock_that_was_behind() {
+    let bed = Bed::new();
+    let store = bed.writable().await;
+    back_up(&store, START_MS, &[1], Recheck::NONE).await.unwrap();
+    let later = Manifest {
+        id: BackupId(START_MS + 1),
+        finished_ms: START_MS - 6 * 3_600_000,
+        ..store.find(Choice::Newest).await.unwrap()
+    };
+    store.commit(&later).await.unwrap();
+    let found = store.find(Choice::Before(START_MS + 60_000)).await;
+    assert_eq!(found.unwrap().id, BackupId(START_MS));
+}
+
+#[tokio::test]
 async fn a_deleted_backup_that_is_copied_back_stays() {
     let (own, offsite) = (Bed::new(), Bed::new());
     let (store, first) = (own.writable().await, [BackupId(START_MS)]);

@@ -79,7 +79,10 @@ pub enum Wait {
     )]
     Forbidden(u64),
     /// A node has data, or a cluster looks for it.
-    #[error("the cluster that node {0} belongs to; the /-/ready of that node says more")]
+    #[error(
+        "the cluster that node {0} belongs to; the /-/ready of that node says more. If that node is empty and the cluster \
+         is gone for good, restart it"
+    )]
     Belongs(u64),
     /// Only some nodes are to restore a backup.
     #[error(

@@ -88,6 +88,7 @@ pub async fn form(
                     at = by.grpc,
                     "this node is empty, and a running cluster looks for it; it rejoins that cluster instead of founding one"
                 );
+                binding.begin_to_rejoin();
                 peers.accept_claim(&by);
             }
             Decision::Wait(wait) => {
@@ -252,6 +253,7 @@ async fn join(
     founding: Founding,
     nonce: u64,
 ) -> Result<(), StartError> {
+    binding.begin_to_rejoin();
     follow(peers, &founding)?;
     let command = Command::Join {
         node: own.clone(),

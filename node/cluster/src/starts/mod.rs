@@ -18,6 +18,7 @@ mod tests;
 mod yielded;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -54,7 +55,7 @@ pub struct Starts {
     changed: Notify,
     /// Set by the first round in which a peer agrees or none is refused.
     unopposed: watch::Sender<bool>,
-    /// When this node has last yielded to an earlier cluster.
+    /// When this node has yielded to an earlier cluster.
     yielded_ms: Mutex<Option<i64>>,
 }
 
@@ -158,14 +159,25 @@ impl Starts {
         self.state.lock().stored.conflict == Some(Conflict::Replaced)
     }
 
-    /// When this node has last yielded to an earlier cluster.
+    /// When this node has yielded to an earlier cluster.
     pub(crate) fn yielded_ms(&self) -> Option<i64> {
         *self.yielded_ms.lock()
+    }
+
+    /// The file that keeps this node from serving, if it has yielded and no recovery has chosen its cluster since.
+    pub(crate) fn yield_file(&self, own: &Founding) -> Option<PathBuf> {
+        let has_yielded = self.yielded_ms().and(own.began_empty_ms()).is_some();
+        has_yielded.then(|| self.dir.path().join(yielded::FILE))
     }
 
     /// Notes a peer that this node's cluster yields to as a claim, and stores that it has yielded. The peer's own claim
     /// doesn't count at a node that requires credentials and has no certificates, but this node has dialled it.
     async fn yield_to_earlier(&self, own: &Founding, peers: &Peers, answers: &BTreeMap<u64, HelloResponse>) {
+        if let Some(file) = self.yield_file(own)
+            && tokio::fs::try_exists(file).await.is_ok_and(|exists| !exists)
+        {
+            *self.yielded_ms.lock() = None;
+        }
         let (yielded_ms, now_ms) = (self.yielded_ms(), SystemClock.now_ms());
         let yields = |theirs: &Founding| own.yields_to(theirs, yielded_ms, now_ms);
         for (node, answer) in answers.iter().filter(|(node, answer)| answer.node_id == **node) {
@@ -178,12 +190,13 @@ impl Starts {
                 peers.note_claim(by, theirs);
             }
         }
-        let is_stored = yielded_ms.is_some_and(|time_ms| time_ms.abs_diff(now_ms) < yielded::INTERVAL_MS);
-        if !is_stored && peers.claim().is_some_and(|claim| yields(&claim.founding)) {
-            *self.yielded_ms.lock() = Some(now_ms);
+        if yielded_ms.is_none() && peers.claim().is_some_and(|claim| yields(&claim.founding)) {
             let dir = self.dir.clone();
-            if let Ok(Err(error)) = tokio::task::spawn_blocking(move || yielded::write(&dir, now_ms)).await {
-                tracing::error!(%error, "can't store that this cluster has yielded to another");
+            match tokio::task::spawn_blocking(move || yielded::write(&dir, now_ms)).await {
+                Ok(Err(error)) => {
+                    tracing::error!(%error, "can't store that this cluster has yielded to another")
+                }
+                _ => *self.yielded_ms.lock() = Some(now_ms),
             }
         }
     }

@@ -302,7 +302,13 @@ async fn a_node_with_data_outlasts_a_second_cluster_which_notices_it() {
     });
     old.probe(&[&one, &two]).await.unwrap();
     one.probe(&[&two, &old]).await.unwrap();
-    assert!(one.peers.claim().is_some(), "it has yielded within the last day");
+    assert!(one.peers.claim().is_some(), "it has yielded before");
+
+    let file = || two.starts.yield_file(&two.identity.member_of());
+    two.probe(&[&one]).await.unwrap();
+    std::fs::remove_file(file().expect("it yields without the node with the data")).unwrap();
+    two.probe(&[&one]).await.unwrap();
+    assert_eq!(file(), None);
 }
 
 /// Node 2 runs with a new directory, and then gets the old one back.

@@ -1,14 +1,12 @@
-//! The file `YIELDED`: when this node's cluster has last [yielded](crate::Founding::yields_to) to an earlier one. So a
-//! second cluster doesn't begin to serve just because the operator takes more than a day.
+//! The file `YIELDED`: when this node's cluster has [yielded](crate::Founding::yields_to) to an earlier one. So a
+//! second cluster doesn't serve again just because the node with the data stops. The operator deletes it to keep that cluster.
 
 use crate::framed;
 use crate::identity::{DataDir, IdentityError};
 
-const FILE: &str = "YIELDED";
+pub(super) const FILE: &str = "YIELDED";
 const MAGIC: &[u8; 4] = b"QYLD";
 const VERSION: u8 = 1;
-/// How often it is written.
-pub(super) const INTERVAL_MS: u64 = 60 * 60 * 1_000;
 
 /// A damaged file counts as missing.
 pub(super) fn read(dir: &DataDir) -> Result<Option<i64>, IdentityError> {

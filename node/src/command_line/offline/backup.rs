@@ -1,6 +1,6 @@
 //! Reads series from one shard of a backup, by restoring the shard into a temporary database.
 
-use std::fs::Permissions;
+use std::fs::{File, Permissions, TryLockError};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -12,8 +12,9 @@ use quorate_backup::restore::Download;
 use quorate_cli::ShardSelection;
 use quorate_cluster::Db;
 use quorate_replica::{ShardMachine, Unflushed};
+use quorate_runtime::{Clock as _, SystemClock};
 use quorate_series::{Labels, SampleColumns};
-use quorate_storage::{SelectLimits, Store, StoreOptions};
+use quorate_storage::{MAX_CLOCK_LAG_MS, SelectLimits, Shard, Store, StoreOptions, encode_time_entry};
 use tempfile::TempDir;
 use tokio::sync::mpsc::Sender;
 use tokio_util::sync::CancellationToken;
@@ -37,24 +38,58 @@ pub(crate) fn read_shard(
 }
 
 /// An empty directory that only this user can read, because it will hold the decrypted samples of all tenants.
-fn private_dir(path: &Path) -> io::Result<TempDir> {
-    if path.symlink_metadata().is_ok() {
-        std::fs::remove_dir_all(path)?;
-    }
-    tempfile::Builder::new()
-        .prefix(path.file_name().unwrap_or_default())
-        .rand_bytes(0)
-        .permissions(Permissions::from_mode(0o700))
-        .tempdir_in(path.parent().unwrap_or(path))
+#[derive(Debug)]
+pub(super) struct ScratchDir {
+    dir: TempDir,
+    /// Tells a command that runs from one that was interrupted.
+    _lock: File,
 }
 
-pub(super) fn scratch_dir(path: &Path) -> anyhow::Result<TempDir> {
-    private_dir(path).with_context(|| {
+impl ScratchDir {
+    fn create(path: &Path) -> io::Result<ScratchDir> {
+        let lock = || {
+            let dir = File::open(path)?;
+            dir.try_lock().map_err(|error| match error {
+                TryLockError::WouldBlock => io::Error::other("another command uses it"),
+                TryLockError::Error(error) => error,
+            })?;
+            io::Result::Ok(dir)
+        };
+        if let Ok(found) = path.symlink_metadata() {
+            let _left = found.is_dir().then(lock).transpose()?;
+            std::fs::remove_dir_all(path)?;
+        }
+        let dir = tempfile::Builder::new()
+            .prefix(path.file_name().unwrap_or_default())
+            .rand_bytes(0)
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir_in(path.parent().unwrap_or(path))?;
+        Ok(ScratchDir { dir, _lock: lock()? })
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        self.dir.path()
+    }
+}
+
+pub(super) fn scratch_dir(path: &Path) -> anyhow::Result<ScratchDir> {
+    ScratchDir::create(path).with_context(|| {
         format!(
             "can't write to {}; choose another directory with --scratch-dir",
             path.display()
         )
     })
+}
+
+/// A backup that was made while the clock was ahead hides the samples that had expired by that clock.
+fn correct_time(shard: &Shard) -> anyhow::Result<()> {
+    let now_ms = SystemClock.now_ms();
+    let is_ahead = shard.removal_ms().is_some() && shard.now_ms().saturating_sub(now_ms) > MAX_CLOCK_LAG_MS;
+    if let Some(mut position) = shard.applied().filter(|_| is_ahead) {
+        position.index += 1;
+        shard.apply(position, &encode_time_entry(now_ms, i64::MIN))?;
+    }
+    Ok(())
 }
 
 fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> anyhow::Result<()> {
@@ -76,6 +111,7 @@ fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> an
         progress: &|_| {},
     };
     download.install(&ShardMachine::new(shard.clone(), Arc::new(Unflushed::default())))?;
+    correct_time(&shard)?;
     let ((start_ms, end_ms), mut all) = (selection.window_ms, Vec::new());
     for matchers in &selection.selectors {
         all.extend(shard.select(&selection.tenant, matchers, start_ms, end_ms, &UNLIMITED)?);
@@ -102,9 +138,14 @@ mod tests {
         let parent = tempfile::tempdir().unwrap();
         let path = parent.path().join("export");
         std::fs::create_dir_all(path.join("db")).unwrap();
-        let dir = private_dir(&path).unwrap();
+        let dir = scratch_dir(&path).unwrap();
         assert_eq!(std::fs::read_dir(&path).unwrap().count(), 0);
         assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o700);
+        let refused = format!("{:#}", scratch_dir(&path).unwrap_err());
+        assert!(
+            refused.contains("another command uses it") && path.exists(),
+            "{refused}"
+        );
         drop(dir);
         assert!(!path.exists());
     }

@@ -102,8 +102,12 @@ mod tests {
     use crate::series_cache::KnownSeries;
 
     fn count(tag: &str) -> Batch {
+        counts(tag, "[1,2]")
+    }
+
+    fn counts(tag: &str, points: &str) -> Batch {
         let body =
-            format!(r#"{{"series":[{{"metric":"a","type":"count","points":[[1,2]],"tags":["{tag}"]}}]}}"#);
+            format!(r#"{{"series":[{{"metric":"a","type":"count","points":[{points}],"tags":["{tag}"]}}]}}"#);
         let context = Context {
             now_ms: 0,
             limits: &DecodeLimits::DEFAULT,
@@ -115,6 +119,15 @@ mod tests {
             .decode(body.as_bytes(), &context, &mut batch)
             .unwrap();
         batch
+    }
+
+    #[test]
+    fn the_deltas_of_a_request_are_added_in_the_order_of_their_times() {
+        let part = |points| {
+            let placed = Bench::new().placer("t").place(&counts("b:c", points));
+            placed.parts.into_iter().next().unwrap().builder.finish()
+        };
+        assert_eq!(part("[3,4],[1,2],[2,3]"), part("[1,2],[2,3],[3,4]"));
     }
 
     #[test]

@@ -180,6 +180,10 @@ impl Placer<'_> {
         self.cache.insert(learnt);
         self.place_metadata(batch, salt, &mut request, &mut parts);
         request.parts = parts.all;
+        request
+            .parts
+            .iter_mut()
+            .for_each(|part| part.builder.sort_deltas());
         request.parts.extend(self.place_starts(batch, salt));
         request
     }
