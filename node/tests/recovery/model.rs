@@ -393,7 +393,16 @@ impl Model {
 
     /// Lets each group with a quorum fill its replicas, change its voters, and erase the replicas that have left.
     fn replicate(&mut self, cluster: usize, written: Series) {
-        let members = self.members(cluster);
+        let mut members = self.members(cluster);
+        // A directory follows the placement only while that has its meta replica.
+        members.retain(|node| {
+            let own = self
+                .directory(*node)
+                .unwrap()
+                .identity
+                .map(|(_, replica)| replica);
+            self.clusters[cluster].meta_replica(*node) == own
+        });
         let has_expired = self.clusters[cluster].removal.removal_ms() > START_MS + RETENTION_MS;
         for (group, of_group) in (META_GROUP..).zip(GROUPS) {
             let Some(committed) = self.committed(cluster, group) else {
