@@ -115,6 +115,7 @@ const ONLY_PARSED: &[(&str, &str)] = &[
         "needs the copy of a PrometheusRule",
     ),
     ("quorate alerts test", "tells a receiver"),
+    ("quorate silence delete ID", "needs the id of a silence"),
     (
         "quorate import --prometheus-tsdb",
         "needs the data of a Prometheus",

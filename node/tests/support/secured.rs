@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write as _;
 use std::net::TcpListener;
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Mutex;
@@ -27,14 +29,19 @@ impl Drop for Node {
     }
 }
 
-/// An address that is free now, and that this process hasn't been given before. Its port is below the kernel's range for
+/// An address that is free now, and that no running test has been given before. Its port is below the kernel's range for
 /// outgoing connections, so that none of those takes it before a node does.
 pub(crate) fn free_address() -> String {
-    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    // Tests run in several processes, and a stopped node's port looks free. So each port is held by the name of a socket.
+    static GIVEN: Mutex<Vec<UnixDatagram>> = Mutex::new(Vec::new());
+    let reserve = |port: &u16| {
+        let name = SocketAddr::from_abstract_name(format!("quorate-test-port-{port}")).unwrap();
+        UnixDatagram::bind_addr(&name)
+            .map(|held| GIVEN.lock().unwrap().push(held))
+            .is_ok()
+    };
     let ports = (0..1_000).map(|_| rand::random_range(20_000..32_000));
-    let mut addresses = ports
-        .filter(|port| GIVEN.lock().unwrap().insert(*port))
-        .map(|port| format!("127.0.0.1:{port}"));
+    let mut addresses = ports.filter(reserve).map(|port| format!("127.0.0.1:{port}"));
     let free = addresses.find(|address| TcpListener::bind(address).is_ok());
     free.expect("no port on loopback is free")
 }
