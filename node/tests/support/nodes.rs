@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::secured::free_address;
-use super::{quorate, quorate_or_mutant, say, unverifying_agent, wait_for};
+use super::{quorate_or_mutant, say, unverifying_agent, wait_for};
 
 const MAX_NODES: u64 = 5;
 const SHARDS: u32 = 4;
@@ -279,7 +279,7 @@ impl Nodes {
     /// A command line that talks to any running node.
     pub(crate) fn command(&self, line: &str) -> Command {
         let endpoints: Vec<&str> = self.running.keys().map(|&id| self.grpc(id)).collect();
-        let mut command = quorate();
+        let mut command = quorate_or_mutant();
         command
             .args(line.split(' '))
             .env("QUORATE_ENDPOINT", endpoints.join(","))
