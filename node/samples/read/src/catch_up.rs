@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 /// A replica that is cut off, or out of space, may never catch up.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// A query reads its shards one after the other, so it can't wait that long for each.
+/// A query may read its shards one after the other, so it can't wait that long for each.
 const SHORT_TIMEOUT: Duration = Duration::from_millis(10);
 /// What holds one replica back usually holds back all of a node, so a timeout shortens the waits for this long.
 const SHORT_FOR: Duration = Duration::from_secs(5);

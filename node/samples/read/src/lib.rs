@@ -18,6 +18,7 @@ mod remote;
 mod remote_changes;
 mod remote_extras;
 mod replica_request;
+mod rounds;
 mod routing;
 mod rules;
 mod serve;

@@ -27,6 +27,7 @@ use super::fits::{Requester, Stored};
 use super::memory::{Lease, Purpose};
 use super::parts::PushDown;
 use super::reader::Reader;
+use super::rounds::{SHARDS_AT_A_TIME, read_shards};
 use super::session::{Session, ShardQuery};
 use super::shard_pruning::shards_of;
 
@@ -60,23 +61,31 @@ impl ClusterSource {
         shards
     }
 
-    /// The series that a selector finds in one shard.
-    pub(super) fn select_in(
+    /// The series that a selector finds, shard by shard.
+    pub(super) fn select_by_shard(
         &self,
-        shard: u32,
         request: &SelectRequest<'_>,
-    ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
-        let query = ShardQuery {
-            shard,
-            matchers: request.matchers,
-            start_ms: request.start_ms,
-            end_ms: request.end_ms,
-            needs: request.hints.needs,
-            samples: true,
-            is_read_once: self.is_read_once,
+    ) -> impl Iterator<Item = Result<Vec<Box<dyn SeriesCursor>>, ApiError>> {
+        let read = move |shard| {
+            let query = ShardQuery {
+                shard,
+                matchers: request.matchers,
+                start_ms: request.start_ms,
+                end_ms: request.end_ms,
+                needs: request.hints.needs,
+                samples: true,
+                is_read_once: self.is_read_once,
+            };
+            self.reader.read(&self.session, query)
         };
-        let read = self.runtime.block_on(self.reader.read(&self.session, query));
-        self.session.or_missing(shard, read)
+        let shards = self.shards_of(request.matchers);
+        read_shards(
+            &self.runtime,
+            &self.session,
+            shards,
+            |found: &Vec<_>| cursors_bytes(found),
+            read,
+        )
     }
 }
 
@@ -177,8 +186,8 @@ impl Stored for ClusterSource {
 impl Source for ClusterSource {
     fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
         let (mut all, mut bytes) = (Vec::new(), 0);
-        for shard in self.shards_of(request.matchers) {
-            let selected = self.select_in(shard, request).map_err(SourceError::new)?;
+        for selected in self.select_by_shard(request) {
+            let selected = selected.map_err(SourceError::new)?;
             // The engine accounts for them too, but only when all shards have been read.
             bytes += cursors_bytes(&selected) as u64;
             self.memory.reserve(bytes)?;
@@ -243,9 +252,6 @@ async fn unless_aborted<T>(
         }
     }
 }
-
-/// The most shards that one query reads concurrently.
-const SHARDS_AT_A_TIME: usize = 16;
 
 /// The result of a part over a shard. Empty if the shard is missing.
 struct Evaluated(Option<PartAnswer>);

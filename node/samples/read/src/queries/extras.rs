@@ -12,6 +12,7 @@ use tokio::runtime::Handle;
 use super::Queries;
 use crate::activity::{aborted, run_blocking};
 use crate::extras::{ExtrasQuery, ShardExtras};
+use crate::rounds::read_shards;
 use crate::session::Session;
 use crate::shard_pruning::shards_of;
 
@@ -101,15 +102,13 @@ async fn read(
     let (session, reader, runtime) = (Arc::new(session), queries.reader().clone(), Handle::current());
     run_blocking(permit, deadline, move |abort| {
         let mut all = ShardExtras::default();
-        for shard in session.shards() {
+        let read = |shard| reader.read_extras(&session, shard, &query);
+        // All results are kept, so reading them together takes no more memory.
+        for found in read_shards(&runtime, &session, session.shards().to_vec(), |_| 0, read) {
             if let Some(abort) = abort() {
                 return Err(aborted(abort, "reading exemplars or metadata"));
             }
-            if session.is_missing(*shard) {
-                continue;
-            }
-            let found = runtime.block_on(reader.read_extras(&session, *shard, &query));
-            let mut found = session.or_missing(*shard, found)?;
+            let mut found = found?;
             all.exemplars.append(&mut found.exemplars);
             all.metadata.append(&mut found.metadata);
         }

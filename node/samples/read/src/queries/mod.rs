@@ -31,6 +31,7 @@ use super::activity::{Activity, QueryPermit, aborted, eval_error, run_blocking};
 use super::cache::{QueryCache, RangeQuery};
 use super::memory::Purpose;
 use super::reader::Reader;
+use super::rounds::read_shards;
 use super::session::{Level, Session, ShardQuery};
 use super::shard_pruning::shards_of;
 use super::source::ClusterSource;
@@ -346,29 +347,28 @@ impl Queries {
         let value = run_blocking(permit, deadline, move |abort| {
             let (mut found, mut bytes) = (BTreeSet::new(), 0);
             for matchers in &sets {
-                for shard in shards_of(&view.ring, reads.shards(), &reads.tenant, matchers) {
-                    if reads.is_missing(shard) {
-                        continue;
-                    }
+                let query = |shard| ShardQuery {
+                    shard,
+                    matchers,
+                    start_ms,
+                    end_ms,
+                    is_read_once: false,
+                    // Only labels are needed.
+                    needs: Needs {
+                        newest_only: true,
+                        without_starts: true,
+                        ..Needs::default()
+                    },
+                    samples: false,
+                };
+                let shards = shards_of(&view.ring, reads.shards(), &reads.tenant, matchers);
+                let bytes_of = |items: &Vec<T>| items.iter().map(|item| length(item) + LISTED_BYTES).sum();
+                let read = |shard| read(&reader, &reads, query(shard));
+                for of_shard in read_shards(&runtime, &reads, shards, bytes_of, read) {
                     if let Some(abort) = abort() {
                         return Err(aborted(abort, "reading labels"));
                     }
-                    let query = ShardQuery {
-                        shard,
-                        matchers,
-                        start_ms,
-                        end_ms,
-                        is_read_once: false,
-                        // Only labels are needed.
-                        needs: Needs {
-                            newest_only: true,
-                            without_starts: true,
-                            ..Needs::default()
-                        },
-                        samples: false,
-                    };
-                    let of_shard = runtime.block_on(read(&reader, &reads, query));
-                    for item in reads.or_missing(shard, of_shard)? {
+                    for item in of_shard? {
                         let more = (length(&item) + LISTED_BYTES) as u64;
                         bytes += if found.insert(item) { more } else { 0 };
                     }

@@ -162,8 +162,8 @@ fn each_series(
             matchers,
             hints: SelectHints::default(),
         };
-        for shard in source.shards_of(matchers) {
-            let cursors = source.select_in(shard, &request)?;
+        for cursors in source.select_by_shard(&request) {
+            let cursors = cursors?;
             source.memory.grow_to(cursors_bytes(&cursors) as u64)?;
             for mut cursor in cursors {
                 if let Some(abort) = abort() {
