@@ -1,6 +1,6 @@
 //! Rules, alerts and notifications.
 
-use crate::call::{AttemptLimit, Client};
+use crate::call::{Attempt, AttemptLimit, Client};
 use crate::error::ClientError;
 use crate::query::ReadLevel;
 use quorate_proto::v1;
@@ -14,12 +14,8 @@ macro_rules! calls {
     ($($name:ident($message:ident) -> $response:ident;)*) => {
         $(
             async fn $name(&self, message: v1::$message) -> Result<v1::$response, ClientError> {
-                self.call(AttemptLimit::WholeCall, async |attempt| {
-                    let request = self.request(message.clone(), Some(attempt.timeout));
-                    let reply = attempt.alerts().$name(request).await;
-                    Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-                })
-                .await
+                let send = async |at: Attempt, request| at.alerts().$name(request).await;
+                self.unary(AttemptLimit::WholeCall, message, send).await
             }
         )*
     };

@@ -20,9 +20,9 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
-use tonic::Request;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::Channel;
+use tonic::{Request, Response, Status};
 
 /// The maximum length of a tenant's name.
 const MAX_TENANT_BYTES: usize = 128;
@@ -118,7 +118,7 @@ impl Attempt {
         TracesClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
     }
 
-    pub(crate) fn error(&self, status: &tonic::Status) -> ClientError {
+    pub(crate) fn error(&self, status: &Status) -> ClientError {
         ClientError::from_status(&self.endpoint, status)
     }
 }
@@ -243,6 +243,39 @@ impl Client {
             request.set_timeout(timeout);
         }
         request
+    }
+
+    /// Sends `message` by the method `send`, with the retries of [`call`](Self::call).
+    pub(crate) async fn unary<M: Clone, R, Fut>(
+        &self,
+        limit: AttemptLimit,
+        message: M,
+        send: impl Fn(Attempt, Request<M>) -> Fut,
+    ) -> Result<R, ClientError>
+    where
+        Fut: Future<Output = Result<Response<R>, Status>>,
+    {
+        self.unary_with(limit, |_| message.clone(), send).await
+    }
+
+    /// The same for a message that depends on the time that is left for the attempt.
+    pub(crate) async fn unary_with<M, R, Fut>(
+        &self,
+        limit: AttemptLimit,
+        message: impl Fn(Duration) -> M,
+        send: impl Fn(Attempt, Request<M>) -> Fut,
+    ) -> Result<R, ClientError>
+    where
+        Fut: Future<Output = Result<Response<R>, Status>>,
+    {
+        self.call(limit, |attempt| {
+            let reply = send(
+                attempt.clone(),
+                self.request(message(attempt.timeout), Some(attempt.timeout)),
+            );
+            async move { Ok(reply.await.map_err(|status| attempt.error(&status))?.into_inner()) }
+        })
+        .await
     }
 
     /// Runs `attempt` until it succeeds, fails permanently, or runs out of time or attempts.

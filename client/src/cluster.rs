@@ -1,6 +1,6 @@
 //! Cluster status and administration.
 
-use crate::call::{AttemptLimit, Client};
+use crate::call::{Attempt, AttemptLimit, Client};
 use crate::encoded::EncodedCodec;
 use crate::endpoints::HEALTH_CHECK;
 use crate::error::ClientError;
@@ -29,63 +29,46 @@ impl Client {
 
     /// The cluster as one of its nodes sees it.
     pub async fn status(&self) -> Result<v1::StatusResponse, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let request = self.request(v1::StatusRequest {}, Some(attempt.timeout));
-            let reply = attempt.cluster().status(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let send = async |at: Attempt, request| at.cluster().status(request).await;
+        self.unary(AttemptLimit::Attempt, v1::StatusRequest {}, send)
+            .await
     }
 
     /// What is wrong with the cluster, as one of its nodes sees it. With nodes up to 0.6.0, the error
     /// [is an unknown method](ClientError::is_unknown_method).
     pub async fn health(&self) -> Result<v1::ClusterHealth, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let request = self.request(v1::GetHealthRequest {}, Some(attempt.timeout));
-            let reply = attempt.cluster().get_health(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let send = async |at: Attempt, request| at.cluster().get_health(request).await;
+        self.unary(AttemptLimit::Attempt, v1::GetHealthRequest {}, send)
+            .await
     }
 
     /// Whether these nodes can be stopped together now. With nodes up to 0.6.0, the error
     /// [is an unknown method](ClientError::is_unknown_method).
     pub async fn check_stop(&self, nodes: &[u64]) -> Result<v1::CheckStopResponse, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let nodes = nodes.to_vec();
-            let request = self.request(v1::CheckStopRequest { nodes }, Some(attempt.timeout));
-            let reply = attempt.cluster().check_stop(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let nodes = nodes.to_vec();
+        let send = async |at: Attempt, request| at.cluster().check_stop(request).await;
+        self.unary(AttemptLimit::Attempt, v1::CheckStopRequest { nodes }, send)
+            .await
     }
 
     /// Checksums of the responding node's replicas, rescanned from storage. With several endpoints any of
     /// them responds: use a client per node to compare replicas. No groups means all shards; span groups have to be named.
     pub async fn checksum(&self, groups: &[u32]) -> Result<v1::ChecksumResponse, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::ChecksumRequest {
-                groups: groups.to_vec(),
-            };
-            let reply = attempt
-                .cluster()
-                .checksum(self.request(message, Some(attempt.timeout)))
-                .await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let message = v1::ChecksumRequest {
+            groups: groups.to_vec(),
+        };
+        let send = async |at: Attempt, request| at.cluster().checksum(request).await;
+        self.unary(AttemptLimit::WholeCall, message, send).await
     }
 
     /// Finalizes a rolling upgrade, and returns the new format level. Nodes then write the newest formats that all of
     /// them know, and can't be rolled back to a version without them.
     pub async fn finalize(&self) -> Result<u32, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let request = self.request(v1::FinalizeRequest {}, Some(attempt.timeout));
-            let reply = attempt.cluster().finalize(request).await;
-            let reply = reply.map_err(|status| attempt.error(&status))?.into_inner();
-            Ok(reply.format_level)
-        })
-        .await
+        let send = async |at: Attempt, request| at.cluster().finalize(request).await;
+        let reply = self
+            .unary(AttemptLimit::Attempt, v1::FinalizeRequest {}, send)
+            .await?;
+        Ok(reply.format_level)
     }
 
     /// Creates a token with `scopes`, such as `write@team-a`. Its secret is returned only once.
@@ -95,105 +78,76 @@ impl Client {
         scopes: &[String],
         lifetime: Duration,
     ) -> Result<v1::CreateTokenResponse, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = v1::CreateTokenRequest {
-                name: name.to_owned(),
-                scopes: scopes.to_vec(),
-                lifetime_ms: u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX),
-            };
-            let reply = attempt
-                .cluster()
-                .create_token(self.request(message, Some(attempt.timeout)))
-                .await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let message = v1::CreateTokenRequest {
+            name: name.to_owned(),
+            scopes: scopes.to_vec(),
+            lifetime_ms: u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX),
+        };
+        let send = async |at: Attempt, request| at.cluster().create_token(request).await;
+        self.unary(AttemptLimit::Attempt, message, send).await
     }
 
     /// The valid tokens.
     pub async fn tokens(&self) -> Result<Vec<v1::Token>, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let request = self.request(v1::ListTokensRequest {}, Some(attempt.timeout));
-            let reply = attempt.cluster().list_tokens(request).await;
-            Ok(reply
-                .map_err(|status| attempt.error(&status))?
-                .into_inner()
-                .tokens)
-        })
-        .await
+        let send = async |at: Attempt, request| at.cluster().list_tokens(request).await;
+        Ok(self
+            .unary(AttemptLimit::Attempt, v1::ListTokensRequest {}, send)
+            .await?
+            .tokens)
     }
 
     /// Adds a user who logs in over HTTP with a password, or replaces a user's password and roles.
     pub async fn add_user(&self, name: &str, scopes: &[String], password: &str) -> Result<(), ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = v1::AddUserRequest {
-                name: name.to_owned(),
-                scopes: scopes.to_vec(),
-                password: password.to_owned(),
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.cluster().add_user(request).await;
-            reply.map(|_| ()).map_err(|status| attempt.error(&status))
-        })
-        .await
+        let message = v1::AddUserRequest {
+            name: name.to_owned(),
+            scopes: scopes.to_vec(),
+            password: password.to_owned(),
+        };
+        let send = async |at: Attempt, request| at.cluster().add_user(request).await;
+        self.unary(AttemptLimit::Attempt, message, send).await.map(drop)
     }
 
     /// The users who log in with a password.
     pub async fn users(&self) -> Result<Vec<v1::User>, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let request = self.request(v1::ListUsersRequest {}, Some(attempt.timeout));
-            let reply = attempt.cluster().list_users(request).await;
-            let reply = reply.map_err(|status| attempt.error(&status))?.into_inner();
-            Ok(reply.users)
-        })
-        .await
+        let send = async |at: Attempt, request| at.cluster().list_users(request).await;
+        let reply = self
+            .unary(AttemptLimit::Attempt, v1::ListUsersRequest {}, send)
+            .await?;
+        Ok(reply.users)
     }
 
     /// Removes a user.
     pub async fn remove_user(&self, name: &str) -> Result<(), ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = v1::RemoveUserRequest {
-                name: name.to_owned(),
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.cluster().remove_user(request).await;
-            reply.map(|_| ()).map_err(|status| attempt.error(&status))
-        })
-        .await
+        let message = v1::RemoveUserRequest {
+            name: name.to_owned(),
+        };
+        let send = async |at: Attempt, request| at.cluster().remove_user(request).await;
+        self.unary(AttemptLimit::Attempt, message, send).await.map(drop)
     }
 
     /// The requests that each node has denied since it started.
     pub async fn refusals(&self) -> Result<Vec<v1::NodeRefusals>, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let request = self.request(v1::ListRefusalsRequest {}, Some(attempt.timeout));
-            let reply = attempt.cluster().list_refusals(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner().nodes)
-        })
-        .await
+        let send = async |at: Attempt, request| at.cluster().list_refusals(request).await;
+        Ok(self
+            .unary(AttemptLimit::Attempt, v1::ListRefusalsRequest {}, send)
+            .await?
+            .nodes)
     }
 
     /// The audit log of recent changes, oldest first.
     pub async fn changes(&self) -> Result<Vec<v1::Change>, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let request = self.request(v1::ListChangesRequest {}, Some(attempt.timeout));
-            let reply = attempt.cluster().list_changes(request).await;
-            let reply = reply.map_err(|status| attempt.error(&status))?.into_inner();
-            Ok(reply.changes)
-        })
-        .await
+        let send = async |at: Attempt, request| at.cluster().list_changes(request).await;
+        let reply = self
+            .unary(AttemptLimit::Attempt, v1::ListChangesRequest {}, send)
+            .await?;
+        Ok(reply.changes)
     }
 
     /// Revokes a token.
     pub async fn revoke_token(&self, id: &str) -> Result<(), ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = v1::RevokeTokenRequest { id: id.to_owned() };
-            let reply = attempt
-                .cluster()
-                .revoke_token(self.request(message, Some(attempt.timeout)))
-                .await;
-            reply.map(|_| ()).map_err(|status| attempt.error(&status))
-        })
-        .await
+        let message = v1::RevokeTokenRequest { id: id.to_owned() };
+        let send = async |at: Attempt, request| at.cluster().revoke_token(request).await;
+        self.unary(AttemptLimit::Attempt, message, send).await.map(drop)
     }
 
     /// Deletes the stored samples of all series that match any of the selectors, in the inclusive window of Unix
@@ -206,32 +160,22 @@ impl Client {
         start_ms: Option<i64>,
         end_ms: Option<i64>,
     ) -> Result<(), ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::DeleteSeriesRequest {
-                matches: matches.to_vec(),
-                start_ms,
-                end_ms,
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.cluster().delete_series(request).await;
-            reply.map(|_| ()).map_err(|status| attempt.error(&status))
-        })
-        .await
+        let message = v1::DeleteSeriesRequest {
+            matches: matches.to_vec(),
+            start_ms,
+            end_ms,
+        };
+        let send = async |at: Attempt, request| at.cluster().delete_series(request).await;
+        self.unary(AttemptLimit::WholeCall, message, send).await.map(drop)
     }
 
     /// The effective limits of a tenant, or the defaults for all tenants.
     pub async fn limits(&self, tenant: Option<&str>) -> Result<v1::LimitsResponse, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = v1::GetLimitsRequest {
-                tenant: tenant.map(str::to_owned),
-            };
-            let reply = attempt
-                .cluster()
-                .get_limits(self.request(message, Some(attempt.timeout)))
-                .await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let message = v1::GetLimitsRequest {
+            tenant: tenant.map(str::to_owned),
+        };
+        let send = async |at: Attempt, request| at.cluster().get_limits(request).await;
+        self.unary(AttemptLimit::Attempt, message, send).await
     }
 
     /// Changes the limits of a tenant, or the defaults for all tenants. A value of `None` removes a tenant's override.
@@ -268,36 +212,30 @@ impl Client {
     /// The tenant's cardinality and churn on the responding node, and that node's memory and disk usage. Each list has
     /// at most `limit` entries. With several endpoints, any of them may respond.
     pub async fn cardinality(&self, limit: u32) -> Result<v1::CardinalityResponse, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let request = self.request(v1::CardinalityRequest { limit }, Some(attempt.timeout));
-            let reply = attempt.cluster().cardinality(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let send = async |at: Attempt, request| at.cluster().cardinality(request).await;
+        self.unary(AttemptLimit::WholeCall, v1::CardinalityRequest { limit }, send)
+            .await
     }
 
     /// What the tenant could drop, aggregate or scrape less often, as the JSON of the HTTP API's `data`. Each kind has at
     /// most `limit` lines. Metrics and alerts are assessed over the last `history`.
     pub async fn advise(&self, limit: u32, history: std::time::Duration) -> Result<String, ClientError> {
         let history_ms = i64::try_from(history.as_millis()).unwrap_or(i64::MAX);
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let request = self.request(v1::AdviseRequest { limit, history_ms }, Some(attempt.timeout));
-            let reply = attempt.cluster().advise(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner().json)
-        })
-        .await
+        let send = async |at: Attempt, request| at.cluster().advise(request).await;
+        Ok(self
+            .unary(
+                AttemptLimit::WholeCall,
+                v1::AdviseRequest { limit, history_ms },
+                send,
+            )
+            .await?
+            .json)
     }
 
     /// Moves a group's leadership to a node that has a caught-up replica of it.
     pub async fn transfer_leader(&self, group: u32, to_node: u64) -> Result<(), ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let message = v1::TransferLeaderRequest { group, to_node };
-            let reply = attempt
-                .cluster()
-                .transfer_leader(self.request(message, Some(attempt.timeout)))
-                .await;
-            reply.map(|_| ()).map_err(|status| attempt.error(&status))
-        })
-        .await
+        let message = v1::TransferLeaderRequest { group, to_node };
+        let send = async |at: Attempt, request| at.cluster().transfer_leader(request).await;
+        self.unary(AttemptLimit::Attempt, message, send).await.map(drop)
     }
 }

@@ -1,46 +1,34 @@
 //! Grafana's dashboard files, which a cluster stores by tenant.
 
-use crate::call::{AttemptLimit, Client};
+use crate::call::{Attempt, AttemptLimit, Client};
 use crate::error::ClientError;
 use quorate_proto::v1;
 
 impl Client {
     /// The dashboards of this client's tenant, by title.
     pub async fn dashboards(&self) -> Result<Vec<v1::DashboardSummary>, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let request = self.request(v1::ListDashboardsRequest {}, Some(attempt.timeout));
-            let reply = attempt.dashboards().list_dashboards(request).await;
-            Ok(reply
-                .map_err(|status| attempt.error(&status))?
-                .into_inner()
-                .dashboards)
-        })
-        .await
+        let send = async |at: Attempt, request| at.dashboards().list_dashboards(request).await;
+        Ok(self
+            .unary(AttemptLimit::WholeCall, v1::ListDashboardsRequest {}, send)
+            .await?
+            .dashboards)
     }
 
     /// A dashboard with its text, byte for byte as it was saved.
     pub async fn dashboard(&self, uid: &str) -> Result<v1::GetDashboardResponse, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::GetDashboardRequest { uid: uid.to_owned() };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.dashboards().get_dashboard(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let message = v1::GetDashboardRequest { uid: uid.to_owned() };
+        let send = async |at: Attempt, request| at.dashboards().get_dashboard(request).await;
+        self.unary(AttemptLimit::WholeCall, message, send).await
     }
 
     /// Says which panels of a file the cluster's web UI shows. Nothing is stored.
     pub async fn check_dashboard(&self, json: &str) -> Result<v1::DashboardReport, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::CheckDashboardRequest {
-                json: json.to_owned(),
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.dashboards().check_dashboard(request).await;
-            let response = reply.map_err(|status| attempt.error(&status))?.into_inner();
-            Ok(response.report.unwrap_or_default())
-        })
-        .await
+        let message = v1::CheckDashboardRequest {
+            json: json.to_owned(),
+        };
+        let send = async |at: Attempt, request| at.dashboards().check_dashboard(request).await;
+        let response = self.unary(AttemptLimit::WholeCall, message, send).await?;
+        Ok(response.report.unwrap_or_default())
     }
 
     /// Stores a file under its uid. Requires the role `rules`.
@@ -52,23 +40,20 @@ impl Client {
         json: &str,
         revision: Option<u64>,
     ) -> Result<v1::SaveDashboardResponse, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let json = json.to_owned();
-            let request = self.request(v1::SaveDashboardRequest { json, revision }, Some(attempt.timeout));
-            let reply = attempt.dashboards().save_dashboard(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
+        let json = json.to_owned();
+        let send = async |at: Attempt, request| at.dashboards().save_dashboard(request).await;
+        self.unary(
+            AttemptLimit::WholeCall,
+            v1::SaveDashboardRequest { json, revision },
+            send,
+        )
         .await
     }
 
     /// Deletes a dashboard. Requires the role `rules`.
     pub async fn delete_dashboard(&self, uid: &str) -> Result<(), ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::DeleteDashboardRequest { uid: uid.to_owned() };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.dashboards().delete_dashboard(request).await;
-            reply.map(drop).map_err(|status| attempt.error(&status))
-        })
-        .await
+        let message = v1::DeleteDashboardRequest { uid: uid.to_owned() };
+        let send = async |at: Attempt, request| at.dashboards().delete_dashboard(request).await;
+        self.unary(AttemptLimit::WholeCall, message, send).await.map(drop)
     }
 }

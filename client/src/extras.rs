@@ -1,6 +1,6 @@
 //! Data that is stored beside samples: metadata and exemplars.
 
-use crate::call::{AttemptLimit, Client};
+use crate::call::{Attempt, AttemptLimit, Client};
 use crate::error::ClientError;
 use crate::query::ReadLevel;
 use crate::series::LabelSet;
@@ -18,19 +18,15 @@ pub struct SeriesExemplars {
 impl Client {
     /// The tenant's metric metadata, by name, up to the cluster's limit.
     pub async fn metadata(&self, level: ReadLevel) -> Result<Vec<v1::MetricMetadata>, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::MetadataRequest {
-                read: Some(level.to_proto(attempt.timeout)),
-                ..v1::MetadataRequest::default()
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.query().metadata(request).await;
-            Ok(reply
-                .map_err(|status| attempt.error(&status))?
-                .into_inner()
-                .metadata)
-        })
-        .await
+        let message = |timeout| v1::MetadataRequest {
+            read: Some(level.to_proto(timeout)),
+            ..v1::MetadataRequest::default()
+        };
+        let send = async |at: Attempt, request| at.query().metadata(request).await;
+        Ok(self
+            .unary_with(AttemptLimit::WholeCall, message, send)
+            .await?
+            .metadata)
     }
 
     /// Exemplars of the series that the selectors in a PromQL expression match. The range is in milliseconds since the
@@ -42,25 +38,21 @@ impl Client {
         end_ms: i64,
         level: ReadLevel,
     ) -> Result<Vec<SeriesExemplars>, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::ExemplarsRequest {
-                query: query.to_owned(),
-                start_ms,
-                end_ms,
-                read: Some(level.to_proto(attempt.timeout)),
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.query().exemplars(request).await;
-            let found = reply
-                .map_err(|status| attempt.error(&status))?
-                .into_inner()
-                .series;
-            let series = |series: v1::SeriesExemplars| SeriesExemplars {
-                labels: series.labels.into(),
-                exemplars: series.exemplars,
-            };
-            Ok(found.into_iter().map(series).collect())
-        })
-        .await
+        let message = |timeout| v1::ExemplarsRequest {
+            query: query.to_owned(),
+            start_ms,
+            end_ms,
+            read: Some(level.to_proto(timeout)),
+        };
+        let send = async |at: Attempt, request| at.query().exemplars(request).await;
+        let found = self
+            .unary_with(AttemptLimit::WholeCall, message, send)
+            .await?
+            .series;
+        let series = |series: v1::SeriesExemplars| SeriesExemplars {
+            labels: series.labels.into(),
+            exemplars: series.exemplars,
+        };
+        Ok(found.into_iter().map(series).collect())
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::call::{AttemptLimit, Client};
+use crate::call::{Attempt, AttemptLimit, Client};
 use crate::error::ClientError;
 use quorate_proto::v1;
 use quorate_proto::v1::membership_client::MembershipClient;
@@ -14,12 +14,9 @@ use tonic::{Request, Response, Status};
 impl Client {
     /// The nodes, the placement of replicas, and the moves, as one node sees them.
     pub async fn membership(&self) -> Result<v1::MembershipStatus, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let request = self.request(v1::GetMembershipRequest {}, Some(attempt.timeout));
-            let reply = attempt.membership().get_membership(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let send = async |at: Attempt, request| at.membership().get_membership(request).await;
+        self.unary(AttemptLimit::Attempt, v1::GetMembershipRequest {}, send)
+            .await
     }
 
     /// The status as it would be after a change, which isn't made. Fails if the change would be refused.
@@ -27,12 +24,8 @@ impl Client {
         &self,
         change: &v1::PlanMovesRequest,
     ) -> Result<v1::MembershipStatus, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let request = self.request(change.clone(), Some(attempt.timeout));
-            let reply = attempt.membership().plan_moves(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let send = async |at: Attempt, request| at.membership().plan_moves(request).await;
+        self.unary(AttemptLimit::Attempt, change.clone(), send).await
     }
 
     /// Moves all replicas off nodes, which stay members. Fails if a replica has nowhere to go.
@@ -82,15 +75,11 @@ impl Client {
 
     /// Has every node read its replicas through their checksums now. [`membership`](Self::membership) shows the results.
     pub async fn start_scrub(&self) -> Result<u64, ClientError> {
-        self.call(AttemptLimit::Attempt, async |attempt| {
-            let request = self.request(v1::StartScrubRequest {}, Some(attempt.timeout));
-            let reply = attempt.membership().start_scrub(request).await;
-            Ok(reply
-                .map_err(|status| attempt.error(&status))?
-                .get_ref()
-                .meta_index)
-        })
-        .await
+        let send = async |at: Attempt, request| at.membership().start_scrub(request).await;
+        Ok(self
+            .unary(AttemptLimit::Attempt, v1::StartScrubRequest {}, send)
+            .await?
+            .meta_index)
     }
 
     /// Overrides the zone or weight in a node's configuration.
@@ -120,14 +109,7 @@ impl Client {
         M: Clone,
         F: Future<Output = Result<Response<v1::MembershipChangeResponse>, Status>>,
     {
-        self.call(AttemptLimit::Attempt, |attempt| {
-            let request = self.request(message.clone(), Some(attempt.timeout));
-            let reply = send(attempt.membership(), request);
-            async move {
-                let reply = reply.await.map_err(|status| attempt.error(&status))?;
-                Ok(reply.get_ref().meta_index)
-            }
-        })
-        .await
+        let send = |at: Attempt, request| send(at.membership(), request);
+        Ok(self.unary(AttemptLimit::Attempt, message, send).await?.meta_index)
     }
 }

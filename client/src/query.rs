@@ -207,74 +207,56 @@ impl Client {
 
     /// The label sets of matching series.
     pub async fn series(&self, options: &LabelOptions) -> Result<(Vec<LabelSet>, ReadReport), ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::SeriesRequest {
-                r#match: options.matches.clone(),
-                start_ms: options.start_ms,
-                end_ms: options.end_ms,
-                limit: options.limit,
-                read: Some(options.read.to_proto(attempt.timeout)),
-            };
-            let reply = attempt
-                .query()
-                .series(self.request(message, Some(attempt.timeout)))
-                .await;
-            let response = reply.map_err(|status| attempt.error(&status))?.into_inner();
-            let series = response.series.into_iter().map(|set| set.labels.into()).collect();
-            Ok((series, response.report.into()))
-        })
-        .await
+        let message = |timeout| v1::SeriesRequest {
+            r#match: options.matches.clone(),
+            start_ms: options.start_ms,
+            end_ms: options.end_ms,
+            limit: options.limit,
+            read: Some(options.read.to_proto(timeout)),
+        };
+        let send = async |at: Attempt, request| at.query().series(request).await;
+        let response = self.unary_with(AttemptLimit::WholeCall, message, send).await?;
+        let series = response.series.into_iter().map(|set| set.labels.into()).collect();
+        Ok((series, response.report.into()))
     }
 
     /// The names of labels of matching series.
     pub async fn label_names(&self, options: &LabelOptions) -> Result<Strings, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::LabelNamesRequest {
-                r#match: options.matches.clone(),
-                start_ms: options.start_ms,
-                end_ms: options.end_ms,
-                limit: options.limit,
-                read: Some(options.read.to_proto(attempt.timeout)),
-            };
-            let reply = attempt
-                .query()
-                .label_names(self.request(message, Some(attempt.timeout)))
-                .await;
-            let response = reply.map_err(|status| attempt.error(&status))?.into_inner();
-            let (strings, warnings) = (response.names, response.warnings);
-            Ok(Strings {
-                strings,
-                warnings,
-                report: response.report.into(),
-            })
+        let message = |timeout| v1::LabelNamesRequest {
+            r#match: options.matches.clone(),
+            start_ms: options.start_ms,
+            end_ms: options.end_ms,
+            limit: options.limit,
+            read: Some(options.read.to_proto(timeout)),
+        };
+        let send = async |at: Attempt, request| at.query().label_names(request).await;
+        let response = self.unary_with(AttemptLimit::WholeCall, message, send).await?;
+        let (strings, warnings) = (response.names, response.warnings);
+        Ok(Strings {
+            strings,
+            warnings,
+            report: response.report.into(),
         })
-        .await
     }
 
     /// The values of one label in matching series.
     pub async fn label_values(&self, name: &str, options: &LabelOptions) -> Result<Strings, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::LabelValuesRequest {
-                name: name.to_owned(),
-                r#match: options.matches.clone(),
-                start_ms: options.start_ms,
-                end_ms: options.end_ms,
-                limit: options.limit,
-                read: Some(options.read.to_proto(attempt.timeout)),
-            };
-            let reply = attempt
-                .query()
-                .label_values(self.request(message, Some(attempt.timeout)))
-                .await;
-            let response = reply.map_err(|status| attempt.error(&status))?.into_inner();
-            let (strings, warnings) = (response.values, response.warnings);
-            Ok(Strings {
-                strings,
-                warnings,
-                report: response.report.into(),
-            })
+        let message = |timeout| v1::LabelValuesRequest {
+            name: name.to_owned(),
+            r#match: options.matches.clone(),
+            start_ms: options.start_ms,
+            end_ms: options.end_ms,
+            limit: options.limit,
+            read: Some(options.read.to_proto(timeout)),
+        };
+        let send = async |at: Attempt, request| at.query().label_values(request).await;
+        let response = self.unary_with(AttemptLimit::WholeCall, message, send).await?;
+        let (strings, warnings) = (response.values, response.warnings);
+        Ok(Strings {
+            strings,
+            warnings,
+            report: response.report.into(),
         })
-        .await
     }
 
     async fn open_range(

@@ -1,6 +1,6 @@
 //! Reads, deletes and restores traces.
 
-use crate::call::{AttemptLimit, Client};
+use crate::call::{Attempt, AttemptLimit, Client};
 use crate::error::ClientError;
 use crate::query::ReadLevel;
 use quorate_proto::v1;
@@ -9,16 +9,12 @@ impl Client {
     /// The spans of the trace with this hexadecimal id, in OTLP. An unknown id fails with
     /// [`NotFound`](crate::ErrorCode::NotFound).
     pub async fn trace(&self, trace_id: &str, read: ReadLevel) -> Result<v1::GetTraceResponse, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::GetTraceRequest {
-                trace_id: trace_id.to_owned(),
-                read: Some(read.to_proto(attempt.timeout)),
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.traces().get_trace(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let message = |timeout| v1::GetTraceRequest {
+            trace_id: trace_id.to_owned(),
+            read: Some(read.to_proto(timeout)),
+        };
+        let send = async |at: Attempt, request| at.traces().get_trace(request).await;
+        self.unary_with(AttemptLimit::WholeCall, message, send).await
     }
 
     /// One page of a trace of any size. `page_token` is empty, or the `next_page_token` of the previous page.
@@ -28,17 +24,13 @@ impl Client {
         page_token: &[u8],
         read: ReadLevel,
     ) -> Result<v1::GetTracePageResponse, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::GetTracePageRequest {
-                trace_id: trace_id.to_owned(),
-                page_token: page_token.to_vec(),
-                read: Some(read.to_proto(attempt.timeout)),
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.traces().get_trace_page(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let message = |timeout| v1::GetTracePageRequest {
+            trace_id: trace_id.to_owned(),
+            page_token: page_token.to_vec(),
+            read: Some(read.to_proto(timeout)),
+        };
+        let send = async |at: Attempt, request| at.traces().get_trace_page(request).await;
+        self.unary_with(AttemptLimit::WholeCall, message, send).await
     }
 
     /// One page of the ids of all traces that match. `read` replaces the field of that name in `list`.
@@ -47,16 +39,12 @@ impl Client {
         list: &v1::ListTraceIdsRequest,
         read: ReadLevel,
     ) -> Result<v1::ListTraceIdsResponse, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::ListTraceIdsRequest {
-                read: Some(read.to_proto(attempt.timeout)),
-                ..list.clone()
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.traces().list_trace_ids(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let message = |timeout| v1::ListTraceIdsRequest {
+            read: Some(read.to_proto(timeout)),
+            ..list.clone()
+        };
+        let send = async |at: Attempt, request| at.traces().list_trace_ids(request).await;
+        self.unary_with(AttemptLimit::WholeCall, message, send).await
     }
 
     /// The newest traces that match. `read` replaces the field of that name in `search`.
@@ -65,16 +53,12 @@ impl Client {
         search: &v1::SearchTracesRequest,
         read: ReadLevel,
     ) -> Result<v1::SearchTracesResponse, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let message = v1::SearchTracesRequest {
-                read: Some(read.to_proto(attempt.timeout)),
-                ..search.clone()
-            };
-            let request = self.request(message, Some(attempt.timeout));
-            let reply = attempt.traces().search_traces(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let message = |timeout| v1::SearchTracesRequest {
+            read: Some(read.to_proto(timeout)),
+            ..search.clone()
+        };
+        let send = async |at: Attempt, request| at.traces().search_traces(request).await;
+        self.unary_with(AttemptLimit::WholeCall, message, send).await
     }
 
     /// Stores those of the spans that the tenant doesn't have, without counting them in metrics. Requires the role `admin`.
@@ -82,21 +66,18 @@ impl Client {
         &self,
         spans: &v1::RestoreSpansRequest,
     ) -> Result<v1::RestoreSpansResponse, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let request = self.request(spans.clone(), Some(attempt.timeout));
-            let reply = attempt.traces().restore_spans(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let send = async |at: Attempt, request| at.traces().restore_spans(request).await;
+        self.unary(AttemptLimit::WholeCall, spans.clone(), send).await
     }
 
     /// How the tenant's metrics from spans are computed.
     pub async fn span_metrics_settings(&self) -> Result<v1::SpanMetricsSettings, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let request = self.request(v1::GetSpanMetricsSettingsRequest {}, Some(attempt.timeout));
-            let reply = attempt.traces().get_span_metrics_settings(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
+        let send = async |at: Attempt, request| at.traces().get_span_metrics_settings(request).await;
+        self.unary(
+            AttemptLimit::WholeCall,
+            v1::GetSpanMetricsSettingsRequest {},
+            send,
+        )
         .await
     }
 
@@ -105,21 +86,15 @@ impl Client {
         &self,
         change: &v1::SetSpanMetricsSettingsRequest,
     ) -> Result<v1::SpanMetricsSettings, ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let request = self.request(change.clone(), Some(attempt.timeout));
-            let reply = attempt.traces().set_span_metrics_settings(request).await;
-            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
-        })
-        .await
+        let send = async |at: Attempt, request| at.traces().set_span_metrics_settings(request).await;
+        self.unary(AttemptLimit::WholeCall, change.clone(), send).await
     }
 
     /// Deletes whole traces, or the spans that match a query. Requires the role `admin`, and `enable_admin_api`.
     pub async fn delete_spans(&self, deletion: &v1::DeleteSpansRequest) -> Result<(), ClientError> {
-        self.call(AttemptLimit::WholeCall, async |attempt| {
-            let request = self.request(deletion.clone(), Some(attempt.timeout));
-            let reply = attempt.traces().delete_spans(request).await;
-            reply.map(drop).map_err(|status| attempt.error(&status))
-        })
-        .await
+        let send = async |at: Attempt, request| at.traces().delete_spans(request).await;
+        self.unary(AttemptLimit::WholeCall, deletion.clone(), send)
+            .await
+            .map(drop)
     }
 }
