@@ -43,7 +43,7 @@ pub struct Measured {
 }
 
 /// Writes at a steady rate while `work` runs. Returns the 99th percentile of the time from when a write was due.
-fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -> Result<f64> {
+pub(crate) fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -> Result<f64> {
     let (is_done, url) = (
         AtomicBool::new(false),
         format!("http://{}/api/v1/write", node.http),
@@ -68,6 +68,14 @@ fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -> Result<f6
         let (writer, worked) = (scope.spawn(write), work());
         is_done.store(true, Ordering::Relaxed);
         worked.and(writer.join().map_err(|_| anyhow!("the writer has panicked"))?)
+    })
+}
+
+/// The same while the node does nothing else.
+pub(crate) fn quiet_write_p99(node: &Node) -> Result<f64> {
+    write_p99_during(node, || {
+        std::thread::sleep(QUIET_WRITES);
+        Ok(())
     })
 }
 
@@ -142,10 +150,7 @@ pub fn measure(program: &Path, directory: &Path, store: &Path, bytes: u64) -> Re
     source.fill(bytes, end_ms - DAYS * DAY_MS, DAYS * DAY_MS)?;
     source.await_rest(&running)?;
     let samples = source.metric(SAMPLES)?;
-    let quiet_p99 = write_p99_during(&source, || {
-        std::thread::sleep(QUIET_WRITES);
-        Ok(())
-    })?;
+    let quiet_p99 = quiet_write_p99(&source)?;
     let (at_rest, began) = (memory_bytes(pid)?, Instant::now());
     reset_peak_memory(pid)?;
     let busy_p99 = write_p99_during(&source, || source.run("backup create").map(drop))?;

@@ -7,6 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use quorate_test_support::process::Process;
 use serde::Serialize;
 
+use crate::backup::{quiet_write_p99, write_p99_during};
 use crate::large_node::{DAY_MS, Node, STORED, TIMEOUT};
 use crate::measure::{memory_bytes, now_ms, peak_memory_bytes, reset_peak_memory};
 
@@ -29,6 +30,8 @@ pub struct Measured {
     pub receiver_extra_bytes: u64,
     /// The bytes received in a second, from the first byte of each attempt to the kill or the end of the install.
     pub bytes_per_second: f64,
+    /// The 99th percentile of the time of a write, before the move and during its first half.
+    pub write_p99_seconds: Option<[f64; 2]>,
 }
 
 impl Node<'_> {
@@ -52,7 +55,13 @@ impl Node<'_> {
 }
 
 /// Measures the move of a shard of about `bytes` at a rate above 0. `program` is `quorate`, and `directory` is empty.
-pub fn measure(program: &Path, directory: &Path, bytes: u64, bytes_per_second: u64) -> Result<Measured> {
+pub fn measure(
+    program: &Path,
+    directory: &Path,
+    bytes: u64,
+    bytes_per_second: u64,
+    has_writes: bool,
+) -> Result<Measured> {
     ensure!(
         bytes >= 1_000_000 && bytes_per_second > 0,
         "the size must be at least 1 MB, and the rate above 0"
@@ -79,6 +88,7 @@ pub fn measure(program: &Path, directory: &Path, bytes: u64, bytes_per_second: u
 
     let (receiver, join) = (Node::new(program, directory, 2)?, sender.invite()?);
     let receiving = receiver.start(&join, "/-/ready")?;
+    let quiet_p99 = has_writes.then(|| quiet_write_p99(&sender)).transpose()?;
     let at_rest = [memory_bytes(sending.pid())?, memory_bytes(receiving.pid())?];
     reset_peak_memory(sending.pid())?;
     let _draining = Process::spawn(
@@ -87,7 +97,15 @@ pub fn measure(program: &Path, directory: &Path, bytes: u64, bytes_per_second: u
         &directory.join("drain.log"),
     )?;
     let limit = TIMEOUT + Duration::from_secs(bytes / bytes_per_second);
-    let first = receiver.receive_until(RECEIVED, size_bytes / 2.0, limit)?;
+    let mut first = (0.0, Duration::ZERO);
+    let mut first_half = || {
+        first = receiver.receive_until(RECEIVED, size_bytes / 2.0, limit)?;
+        Ok(())
+    };
+    let write_p99_seconds = match quiet_p99 {
+        Some(quiet_p99) => Some([quiet_p99, write_p99_during(&sender, first_half)?]),
+        None => first_half().map(|()| None)?,
+    };
     let first_peak = peak_memory_bytes(receiving.pid())?;
     drop(receiving);
 
@@ -102,6 +120,7 @@ pub fn measure(program: &Path, directory: &Path, bytes: u64, bytes_per_second: u
         sender_extra_bytes: peak_memory_bytes(sending.pid())?.saturating_sub(at_rest[0]),
         receiver_extra_bytes: receiver_peak.saturating_sub(at_rest[1]),
         bytes_per_second: (first.0 + second.0) / (first.1 + second.1).as_secs_f64(),
+        write_p99_seconds,
     })
 }
 
@@ -113,7 +132,7 @@ mod tests {
     fn a_move_is_throttled_and_resumed_after_its_receiver_is_killed() {
         let program = quorate_test_support::process::quorate_binary().unwrap();
         let directory = tempfile::tempdir().unwrap();
-        let measured = measure(&program, directory.path(), 16_000_000, 3_000_000).unwrap();
+        let measured = measure(&program, directory.path(), 16_000_000, 3_000_000, false).unwrap();
         assert!(measured.skipped_bytes > measured.size_bytes / 3.0, "{measured:?}");
         // What is on its way at the kill is sent twice, and that is a large part of so small a shard.
         assert!(measured.sent_bytes < measured.size_bytes * 1.4, "{measured:?}");

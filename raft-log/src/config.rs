@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use quorate_lanes::Lane;
 use thiserror::Error;
 
 /// Settings of one group. Every replica of a group must use the same times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
+    /// The lane in which its entries are written, sent and applied. Default: the high one.
+    pub lane: Lane,
     /// How often a leader sends heartbeats after one got no response within this time. While all do, it waits up to four
     /// times as long. A response counts if it comes within the lease. Default 100 ms.
     pub heartbeat_interval_ms: u64,
@@ -54,6 +57,7 @@ pub struct GroupConfig {
 impl Default for GroupConfig {
     fn default() -> Self {
         Self {
+            lane: Lane::High,
             heartbeat_interval_ms: 100,
             election_timeout_min_ms: 300,
             election_timeout_max_ms: 450,
@@ -295,9 +299,14 @@ pub enum WriterMode {
 pub struct LogOptions {
     /// Where the log writer runs.
     pub writer: WriterMode,
-    /// Bytes of operations the writer takes into one batch before it syncs. Default 4 MiB.
+    /// Bytes of entries of each lane that the writer takes into one batch before it syncs. Default 4 MiB.
     pub max_batch_bytes: usize,
-    /// Bytes of entries that may wait for the writer; appends wait beyond it. Default 64 MiB.
+    /// The same for entries of the low lane before their deadline. Default 256 KiB.
+    pub low_batch_bytes: usize,
+    /// Entries of the low lane give way to others for this long at most. It must be far below the election timeout,
+    /// because a heartbeat's reply and a vote wait for the earlier entries of their group. Default 50 ms.
+    pub low_deadline: Duration,
+    /// Bytes of entries of each lane that may wait for the writer; appends wait beyond it. Default 64 MiB.
     pub max_queue_bytes: usize,
     /// Bytes of the newest entries each group may keep in memory after they are written, until they are
     /// replicated and applied, so that neither reads the device. Default 2 MiB.
@@ -317,6 +326,8 @@ impl Default for LogOptions {
         Self {
             writer: WriterMode::Thread,
             max_batch_bytes: 4 << 20,
+            low_batch_bytes: 256 << 10,
+            low_deadline: Duration::from_millis(50),
             max_queue_bytes: 64 << 20,
             tail_bytes: 2 << 20,
             stall_timeout_ms: 5_000,

@@ -53,8 +53,9 @@ pub use machine::{
 };
 pub use membership::{MembershipError, describe as describe_membership};
 pub use net::{Network, NetworkError, Room, Target, TransferStats};
-pub use offload::run_blocking;
+pub use offload::{run_blocking, run_in_lane};
 pub use openraft::AsyncRuntime;
 pub use position::{GroupId, LogKey, LogPosition, ReplicaId};
+pub use quorate_lanes::Lane;
 pub use raft_log::{Hooks, RaftLog};
 pub use runtime::TokioRuntime;

@@ -1,15 +1,47 @@
 //! Runs work that blocks away from the runtime's workers.
 
 use std::io;
+use std::sync::LazyLock;
+
+use quorate_lanes::{Lane, lower_priority};
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::task::JoinError;
 
 /// Runs `work` on tokio's blocking pool, or in place when no tokio runtime is there: the simulator has
 /// one thread and must keep its order.
 pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
-    match tokio::runtime::Handle::try_current() {
-        Ok(handle) => handle
-            .spawn_blocking(work)
-            .await
-            .map_err(|e| io::Error::other(format!("blocking work failed: {e}"))),
+    match Handle::try_current() {
+        Ok(handle) => handle.spawn_blocking(work).await.map_err(failed),
         Err(_) => Ok(work()),
     }
+}
+
+/// As [`run_blocking`], on a thread of `lane`. The runtime's shutdown doesn't wait for work in the low lane.
+pub async fn run_in_lane<T: Send + 'static>(
+    lane: Lane,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<T> {
+    // Only its blocking pool is used. Threads can't return to the usual priority, so the lanes can't share a pool.
+    static LOW_LANE: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
+        Builder::new_current_thread()
+            .thread_name("low-lane")
+            .on_thread_start(lower_priority)
+            .build()
+    });
+    if lane == Lane::Low
+        && let Ok(caller) = Handle::try_current()
+        && let Ok(pool) = &*LOW_LANE
+    {
+        let work = move || {
+            // Nothing would run a task or a timer on the pool's own runtime.
+            let _entered = caller.enter();
+            work()
+        };
+        return pool.spawn_blocking(work).await.map_err(failed);
+    }
+    run_blocking(work).await
+}
+
+fn failed(error: JoinError) -> io::Error {
+    io::Error::other(format!("blocking work failed: {error}"))
 }

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use quorate_fault::mutant;
+use quorate_lanes::PacedFile;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::{Result, StoreError};
@@ -224,7 +225,7 @@ impl Directory {
         let path = self.path.join(format!("{number}{TEMPORARY}"));
         let file = File::create(&path).map_err(StoreError::io(&path))?;
         Ok(NewFile {
-            out: BufWriter::with_capacity(CHUNK_BYTES / 4, file),
+            out: BufWriter::with_capacity(CHUNK_BYTES / 4, PacedFile::new(file)),
             path,
             is_renamed: false,
             hasher: Box::default(),
@@ -253,7 +254,7 @@ impl Directory {
 
 /// A file that is being written. It is removed unless it is renamed.
 pub(crate) struct NewFile {
-    out: BufWriter<File>,
+    out: BufWriter<PacedFile>,
     path: PathBuf,
     is_renamed: bool,
     hasher: Box<Xxh3>,

@@ -15,6 +15,9 @@ pub(super) struct Args {
     /// The cluster's limit for transfers.
     #[arg(long, default_value_t = 50)]
     megabytes_per_second: u32,
+    /// Also measure the delay of writes to the shard, before the move and during its first half.
+    #[arg(long)]
+    writes: bool,
     #[command(flatten)]
     data: DataArgs,
     #[command(flatten)]
@@ -25,7 +28,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     let (program, directory) = (Product::Quorate.program()?, args.data.directory()?);
     let [bytes, rate] = [args.megabytes, args.megabytes_per_second].map(|mb| u64::from(mb) * 1_000_000);
     eprintln!("writing and moving a shard of {} MB ...", args.megabytes);
-    let run = transfer::measure(&program, directory.path(), bytes, rate)?;
+    let run = transfer::measure(&program, directory.path(), bytes, rate, args.writes)?;
     let columns = [
         ("size MB", format!("{:.0}", run.size_bytes / 1e6)),
         ("generations", run.generations.to_string()),
@@ -43,5 +46,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
         .map(|(name, value)| (name.to_owned(), value))
         .unzip();
     println!("{}", table::render(&[head, row]));
+    if let Some([quiet, busy]) = run.write_p99_seconds.map(|p99| p99.map(|seconds| seconds * 1e3)) {
+        println!("the p99 of writes is {quiet:.1} ms before the move, and {busy:.1} ms during it");
+    }
     args.history.record("transfer", &run)
 }

@@ -15,7 +15,7 @@ use futures_util::future::{BoxFuture, Either, select};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt};
 use parking_lot::Mutex;
-use quorate_raft_log::{AsyncRuntime, Network, NetworkError, RaftLog, ReplicaId, Target};
+use quorate_raft_log::{AsyncRuntime, Lane, Network, NetworkError, RaftLog, ReplicaId, Target};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::sync::{OwnedMutexGuard, oneshot};
 
@@ -434,6 +434,7 @@ impl Network for Link {
     fn append_stream(
         &self,
         target: Target,
+        _: Lane,
         requests: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Responses, NetworkError>> {
         let (hub, from) = (self.hub.clone(), self.node);

@@ -1,4 +1,4 @@
-//! Carries the append streams of all groups to a peer over one gRPC stream.
+//! Carries the append streams of all groups of a lane to a peer over one gRPC stream.
 //!
 //! Each stream has a window of pending bytes, because the receiving node queues messages without a limit. So a
 //! group with a slow replica doesn't hold up the others.
@@ -54,8 +54,8 @@ struct Pending {
 }
 
 impl AppendLinks {
-    pub(super) fn new(peers: Arc<Peers>) -> AppendLinks {
-        AppendLinks(Links::new(peers, Purpose::Log))
+    pub(super) fn new(peers: Arc<Peers>, purpose: Purpose) -> AppendLinks {
+        AppendLinks(Links::new(peers, purpose))
     }
 
     /// Opens a stream to a replica on `node`. A failure arrives as an item of the returned stream.

@@ -12,7 +12,7 @@ use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use quorate_raft_log::{
-    Durable, Hooks, LogOptions, LogPosition, MemDisk, Network, NetworkError, Payload, SnapshotOut,
+    Durable, Hooks, Lane, LogOptions, LogPosition, MemDisk, Network, NetworkError, Payload, SnapshotOut,
     SnapshotWriter, StateMachine, Target,
 };
 use quorate_replica::RaftLog;
@@ -75,6 +75,7 @@ impl Network for Endpoint {
     fn append_stream(
         &self,
         target: Target,
+        _: Lane,
         requests: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, NetworkError>>, NetworkError>> {
         let endpoint = self.clone();

@@ -1,5 +1,5 @@
-//! Carries `raft-log`'s opaque messages over gRPC: bulk log, heartbeats and votes, and snapshots each
-//! on a connection of their own. All groups share the first two.
+//! Carries `raft-log`'s opaque messages over gRPC: the bulk log of each lane, heartbeats and votes, and
+//! snapshots each on a connection of their own.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use quorate_proto::internal::SnapshotFrame;
 use quorate_proto::internal::raft_client::RaftClient;
-use quorate_raft_log::{Network, NetworkError, ReplicaId, Target};
+use quorate_raft_log::{Lane, Network, NetworkError, ReplicaId, Target};
 
 use super::append_links::AppendLinks;
 use super::control_links::ControlLinks;
@@ -28,6 +28,7 @@ pub struct Transport {
     /// Replicas of the meta group as this node's identity names them: needed before the meta state is.
     meta_replicas: Vec<(u64, ReplicaId)>,
     appends: AppendLinks,
+    low_appends: AppendLinks,
     controls: Arc<ControlLinks>,
 }
 
@@ -35,7 +36,8 @@ impl Transport {
     /// Finds replicas by the current view and, for the meta group, by the node's identity.
     pub fn new(peers: Arc<Peers>, view: Arc<CurrentView>, meta_replicas: Vec<(u64, ReplicaId)>) -> Transport {
         Transport {
-            appends: AppendLinks::new(peers.clone()),
+            appends: AppendLinks::new(peers.clone(), Purpose::Log),
+            low_appends: AppendLinks::new(peers.clone(), Purpose::LowLog),
             controls: Arc::new(ControlLinks::new(peers.clone())),
             peers,
             view,
@@ -93,11 +95,16 @@ impl Network for Transport {
     fn append_stream(
         &self,
         target: Target,
+        lane: Lane,
         requests: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, NetworkError>>, NetworkError>> {
+        let links = match lane {
+            Lane::High => &self.appends,
+            Lane::Low => &self.low_appends,
+        };
         let opened = self
             .node_of(target)
-            .and_then(|node| self.appends.open(node, target, requests));
+            .and_then(|node| links.open(node, target, requests));
         std::future::ready(opened).boxed()
     }
 
@@ -158,5 +165,27 @@ impl<T> Stream for Messages<T> {
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<T>> {
         self.0.poll_next_unpin(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::meta::test_cluster;
+
+    /// It never yields, so nothing is dialled.
+    #[tokio::test]
+    async fn each_lane_has_its_own_connection_for_entries() {
+        for lane in [Lane::High, Lane::Low] {
+            let peers = Peers::new(1, test_cluster().nodes.into_values());
+            let transport = Transport::new(peers.clone(), Arc::default(), vec![(2, 7)]);
+            let target = Target {
+                group: META_GROUP,
+                replica: 7,
+            };
+            drop(transport.append_stream(target, lane, futures_util::stream::pending().boxed()));
+            let used = [Purpose::Log, Purpose::LowLog].map(|purpose| peers.has_channel(2, purpose));
+            assert_eq!(used, [lane == Lane::High, lane == Lane::Low]);
+        }
     }
 }

@@ -18,7 +18,8 @@ use quorate_cluster::{
     CurrentView, Db, Gate, MetaKind, Peers, ShardKind, Supervisor, SupervisorContext, open_meta,
 };
 use quorate_raft_log::{
-    GroupConfig, GroupId, Hooks, LogKey, LogOptions, Network, NetworkError, ReplicaId, RocksDevice, Target,
+    GroupConfig, GroupId, Hooks, Lane, LogKey, LogOptions, Network, NetworkError, ReplicaId, RocksDevice,
+    Target,
 };
 use quorate_replica::{Group, RaftLog, Shards};
 use quorate_ring::{Ring, ShardWeight};
@@ -96,6 +97,7 @@ impl Network for Loopback {
     fn append_stream(
         &self,
         target: Target,
+        _: Lane,
         requests: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, NetworkError>>, NetworkError>> {
         let has_room = Arc::new(|_: usize| true);

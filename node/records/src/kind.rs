@@ -14,7 +14,7 @@ use quorate_cluster::groups::{
     storage_error,
 };
 use quorate_cluster::meta::SPAN_GROUPS;
-use quorate_raft_log::{GroupId, LogKey, LogPosition, StateMachine, run_blocking};
+use quorate_raft_log::{GroupId, Lane, LogKey, LogPosition, StateMachine, run_blocking};
 use quorate_records::{Options, Position, Store, StoreError, Verified, verify_directory};
 use quorate_runtime::at_low_priority;
 use tokio_util::sync::CancellationToken;
@@ -23,6 +23,7 @@ use crate::machine::Machine;
 use crate::placement::Placement;
 
 static SPEC: KindSpec = KindSpec {
+    lane: Lane::Low,
     has_spares: true,
     schedules_flushes: true,
     is_dispensable: true,

@@ -132,6 +132,10 @@ pub(crate) async fn propose(
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, ApiError> {
-    let stopping = |_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping");
     tokio::task::spawn_blocking(work).await.map_err(stopping)
+}
+
+/// The error for blocking work that was cancelled.
+pub(crate) fn stopping(_: impl std::error::Error) -> ApiError {
+    ApiError::new(ErrorCode::ShuttingDown, "the node is stopping")
 }

@@ -11,7 +11,7 @@ use quorate_api::{ApiError, Caller, ReadLevel, ReadOptions};
 use quorate_fault::mutant;
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
-use quorate_raft_log::GroupId;
+use quorate_raft_log::{GroupId, Lane, run_in_lane};
 use quorate_read::{GroupRead, Holders, ReadKind, Target, TenantLimits};
 use quorate_records_api::{Listed, MAX_LISTED};
 use quorate_runtime::{Bound, Clock as _, FairQueue, QueueOptions, SystemClock};
@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use crate::execute::execute;
 use crate::kind::store_of;
 use crate::message::{Read, ReadQuery, Request, Response};
-use crate::node::{Node, blocking};
+use crate::node::{Node, stopping};
 use crate::placement::Placement;
 
 /// A replica that hasn't caught up after this time gives way to another.
@@ -227,7 +227,7 @@ impl Reads {
             .config
             .read
             .memory_bytes_per_query(services.memory.bytes());
-        let answered = blocking(move || {
+        let answered = run_in_lane(Lane::Low, move || {
             let _permit = permit;
             let answered = execute(
                 &store.reader(&read.tenant, stop).reserving(reserve),
@@ -237,7 +237,8 @@ impl Reads {
             // A search takes the refusal for the end of its time.
             refusal.get().cloned().map_or(answered, Err)
         })
-        .await?;
+        .await
+        .map_err(stopping)?;
         if answered
             .as_ref()
             .is_err_and(|error| error.code == ErrorCode::Internal)

@@ -174,7 +174,7 @@ impl<R: AsyncRuntime> Group<R> {
         let guard = !recovered.is_empty() && !mutant!("no_vote_guard");
         let raft_config = config.openraft(format!("group {}", log.group), !guard)?;
         let view = Arc::new(LogView::new(log, parts.device, parts.tail_bytes, recovered));
-        let store = LogStore::<R>::new(view.clone(), parts.writer, config.max_append_bytes);
+        let store = LogStore::<R>::new(view.clone(), parts.writer, config.lane, config.max_append_bytes);
         let contact = Arc::new(Contact::new());
         let peers = Arc::new(Peers {
             group: log.group,
@@ -199,7 +199,7 @@ impl<R: AsyncRuntime> Group<R> {
             Arc::new(raft_config),
             PeerFactory(peers.clone()),
             store,
-            Machine::new(state.clone()),
+            Machine::new(state.clone(), config.lane),
         )
         .await
         .map_err(|e| OpenError::Raft {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use parking_lot::Mutex;
+use quorate_lanes::Lane;
 use rocksdb::{DBWithThreadMode, MultiThreaded, Options};
 use tempfile::TempDir;
 
@@ -40,7 +41,8 @@ pub(crate) fn store(device: Arc<dyn LogDevice>, options: &LogOptions) -> LogStor
     let never = Arc::new(|reason: &str| panic!("{reason}"));
     let writer = Arc::new(LogWriter::start::<Rt>(device.clone(), options, never).unwrap());
     let view = Arc::new(LogView::new(LOG, device, options.tail_bytes, recovered));
-    LogStore::new(view, writer, GroupConfig::default().max_append_bytes)
+    let config = GroupConfig::default();
+    LogStore::new(view, writer, config.lane, config.max_append_bytes)
 }
 
 #[derive(PartialEq)]
@@ -79,8 +81,8 @@ impl StoreBuilder<TypeConfig<Rt>, LogStore<Rt>, Machine<Rt>, ()> for Arc<Builder
             tail_bytes: self.tail_bytes,
             ..LogOptions::default()
         };
-        let machine =
-            Machine::new(MachineState::open(TestMachine::open_flushing(MachineDisk::default())).unwrap());
+        let machine = MachineState::open(TestMachine::open_flushing(MachineDisk::default())).unwrap();
+        let machine = Machine::new(machine, Lane::High);
         if self.device == Device::Memory {
             return Ok(((), store(MemDisk::new().mount(), &options), machine));
         }

@@ -53,6 +53,21 @@ pub enum DeviceOp {
     Rider(Vec<RiderRow>),
 }
 
+impl DeviceOp {
+    /// The log that it changes; `None` for a rider.
+    pub(super) fn log(&self) -> Option<LogKey> {
+        match self {
+            DeviceOp::Append(log, _)
+            | DeviceOp::Vote(log, _)
+            | DeviceOp::Committed(log, _)
+            | DeviceOp::Truncate(log, _)
+            | DeviceOp::Purge(log, ..)
+            | DeviceOp::Erase(log) => Some(*log),
+            DeviceOp::Rider(_) => None,
+        }
+    }
+}
+
 /// What a device knows of a replica after a restart.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RecoveredLog {

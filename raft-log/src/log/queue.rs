@@ -3,15 +3,21 @@
 //! An operation that must become durable wakes the writer. One that only needs its place in the order, like
 //! a commit index, waits for the next that does: a write of its own would cost a system call and two context
 //! switches for nothing.
+//!
+//! A sync takes longer with each byte, so a batch takes few entries of the low lane, and later operations overtake the rest
+//! until their deadline. The operations of one log keep their order, and a rider overtakes nothing (RFT-18).
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
 use parking_lot::{Condvar, Mutex};
+use quorate_lanes::Lane;
 use tokio::sync::Notify;
 
 use super::request::Request;
+use crate::config::LogOptions;
+use crate::position::LogKey;
 
 /// About how long operations that need no sync wait for one that does.
 const MAX_DELAY: Duration = Duration::from_secs(1);
@@ -20,8 +26,8 @@ const MAX_DELAY: Duration = Duration::from_secs(1);
 /// halves the number of syncs.
 const GATHER: Duration = Duration::from_millis(1);
 
-#[derive(Default)]
 pub(super) struct Queue {
+    options: LogOptions,
     state: Mutex<State>,
     /// Wakes a writer that is a thread.
     thread: Condvar,
@@ -31,7 +37,10 @@ pub(super) struct Queue {
 
 #[derive(Default)]
 struct State {
-    waiting: VecDeque<Request>,
+    /// Each with the `busy` time at which it came.
+    waiting: VecDeque<(Request, Duration)>,
+    /// The time that all batches have taken. It is the clock for deadlines, since nothing waits long while the writer is idle.
+    busy: Duration,
     /// The number of queued operations that need a sync.
     urgent: usize,
     closed: bool,
@@ -46,6 +55,20 @@ enum Look {
 }
 
 impl Queue {
+    pub(super) fn new(options: &LogOptions) -> Queue {
+        Queue {
+            options: options.clone(),
+            state: Mutex::default(),
+            thread: Condvar::new(),
+            task: Notify::new(),
+        }
+    }
+
+    /// Notes how long the last batch took.
+    pub(super) fn wrote(&self, took: Duration) {
+        self.state.lock().busy += took;
+    }
+
     /// Adds an operation. False if the writer has ended.
     pub(super) fn push(&self, request: Request) -> bool {
         let mut state = self.state.lock();
@@ -55,7 +78,8 @@ impl Queue {
         // The first of several wakes the writer for all.
         let wakes = request.sync && state.urgent == 0;
         state.urgent += usize::from(request.sync);
-        state.waiting.push_back(request);
+        let came = state.busy;
+        state.waiting.push_back((request, came));
         drop(state);
         if wakes {
             self.thread.notify_one();
@@ -82,13 +106,12 @@ impl Queue {
         drop(waiting);
     }
 
-    /// The next operations, in order, of about `max_bytes`; `None` once the queue is closed and empty. Blocks
-    /// the thread.
-    pub(super) fn next_blocking(&self, max_bytes: usize) -> Option<Vec<Request>> {
+    /// The next batch; `None` once the queue is closed and empty. Blocks the thread.
+    pub(super) fn next_blocking(&self) -> Option<Vec<Request>> {
         let mut state = self.state.lock();
         let mut may_wait = true;
         loop {
-            match state.look(max_bytes, may_wait) {
+            match state.look(&self.options, may_wait) {
                 Look::Batch(batch) => return Some(batch),
                 Look::Closed => return None,
                 Look::NothingUrgent => may_wait = !self.thread.wait_for(&mut state, MAX_DELAY).timed_out(),
@@ -100,10 +123,10 @@ impl Queue {
     }
 
     /// Like [`next_blocking`](Self::next_blocking), for a task.
-    pub(super) async fn next<R: AsyncRuntime>(&self, max_bytes: usize) -> Option<Vec<Request>> {
+    pub(super) async fn next<R: AsyncRuntime>(&self) -> Option<Vec<Request>> {
         let mut may_wait = true;
         loop {
-            let look = self.state.lock().look(max_bytes, may_wait);
+            let look = self.state.lock().look(&self.options, may_wait);
             match look {
                 Look::Batch(batch) => return Some(batch),
                 Look::Closed => return None,
@@ -114,7 +137,7 @@ impl Queue {
 }
 
 impl State {
-    fn look(&mut self, max_bytes: usize, may_wait: bool) -> Look {
+    fn look(&mut self, options: &LogOptions, may_wait: bool) -> Look {
         if self.waiting.is_empty() && self.closed {
             return Look::Closed;
         }
@@ -122,16 +145,45 @@ impl State {
         if self.waiting.is_empty() || !due {
             return Look::NothingUrgent;
         }
+        Look::Batch(self.take_batch(options))
+    }
+
+    /// Takes at least one operation, if any waits.
+    fn take_batch(&mut self, options: &LogOptions) -> Vec<Request> {
+        let is_high_append = |request: &Request| request.lane == Lane::High && request.bytes > 0;
+        let high_waits = self.waiting.iter().any(|(request, _)| is_high_append(request));
         let mut batch = Vec::with_capacity(self.waiting.len());
-        let mut bytes = 0;
-        while bytes < max_bytes
-            && let Some(request) = self.waiting.pop_front()
+        let (mut high_bytes, mut low_bytes) = (0, 0);
+        let (mut overtaken, mut overtaken_logs) = (VecDeque::new(), Vec::<LogKey>::new());
+        while high_bytes < options.max_batch_bytes
+            && let Some((request, came)) = self.waiting.pop_front()
         {
-            bytes += request.bytes;
-            self.urgent -= usize::from(request.sync);
-            batch.push(request);
+            let log = request.op.log();
+            let is_in_order = log.map_or(overtaken.is_empty(), |log| !overtaken_logs.contains(&log));
+            let fits = match request.lane {
+                Lane::High => true,
+                Lane::Low if self.busy - came >= options.low_deadline => low_bytes < options.max_batch_bytes,
+                // Appends are taken oldest first, or small ones would keep a large one waiting for its deadline.
+                Lane::Low if !overtaken.is_empty() => false,
+                Lane::Low if low_bytes == 0 && !high_waits => true,
+                Lane::Low => low_bytes + request.bytes <= options.low_batch_bytes,
+            };
+            if is_in_order && fits {
+                match request.lane {
+                    Lane::High => high_bytes += request.bytes,
+                    Lane::Low => low_bytes += request.bytes,
+                }
+                self.urgent -= usize::from(request.sync);
+                batch.push(request);
+            } else {
+                overtaken_logs.extend(log.filter(|_| is_in_order));
+                overtaken.push_back((request, came));
+            }
         }
-        Look::Batch(batch)
+        while let Some(waiting) = overtaken.pop_back() {
+            self.waiting.push_front(waiting);
+        }
+        batch
     }
 }
 
@@ -139,10 +191,126 @@ impl State {
 mod tests {
     use std::sync::Arc;
 
+    use proptest::prelude::*;
+
     use super::*;
     use crate::TokioRuntime;
     use crate::log::DeviceOp;
-    use crate::position::LogKey;
+
+    const DEADLINE: Duration = Duration::from_millis(50);
+
+    fn queue() -> Queue {
+        Queue::new(&LogOptions {
+            max_batch_bytes: 1_000,
+            low_batch_bytes: 100,
+            low_deadline: DEADLINE,
+            ..LogOptions::default()
+        })
+    }
+
+    /// Group 1 is in the high lane, and later ones in the low lane. Group 0 stands for a rider, and no bytes for a vote.
+    fn push(queue: &Queue, group: u32, bytes: usize) {
+        let op = match group {
+            0 => DeviceOp::Rider(Vec::new()),
+            _ => DeviceOp::Committed(LogKey { group, replica: 1 }, None),
+        };
+        let lane = if group > 1 && bytes > 0 {
+            Lane::Low
+        } else {
+            Lane::High
+        };
+        assert!(queue.push(Request {
+            lane,
+            ..Request::new(op, true, bytes)
+        }));
+    }
+
+    /// The groups and bytes of the next batch.
+    fn take(queue: &Queue) -> Vec<(u32, usize)> {
+        let describe = |request: &Request| (request.op.log().map_or(0, |log| log.group), request.bytes);
+        queue.next_blocking().unwrap().iter().map(describe).collect()
+    }
+
+    fn batches(requests: &[(u32, usize)]) -> Vec<Vec<(u32, usize)>> {
+        let queue = queue();
+        requests
+            .iter()
+            .for_each(|(group, bytes)| push(&queue, *group, *bytes));
+        std::iter::from_fn(|| {
+            let is_empty = queue.state.lock().waiting.is_empty();
+            (!is_empty).then(|| take(&queue))
+        })
+        .collect()
+    }
+
+    #[test]
+    fn the_high_lane_overtakes_all_but_a_few_bytes_of_the_low_one() {
+        assert_eq!(
+            batches(&[(2, 60), (3, 40), (2, 1), (3, 500), (2, 500), (1, 10)]),
+            [
+                vec![(2, 60), (3, 40), (1, 10)],
+                vec![(2, 1)],
+                vec![(3, 500)],
+                vec![(2, 500)]
+            ]
+        );
+        assert_eq!(batches(&[(2, 101), (1, 10)]), [[(1, 10)], [(2, 101)]]);
+    }
+
+    #[test]
+    fn a_vote_waits_only_for_its_own_log_and_a_rider_for_all() {
+        assert_eq!(
+            batches(&[(2, 500), (2, 0), (3, 0), (0, 0), (1, 10)]),
+            [vec![(3, 0), (1, 10)], vec![(2, 500), (2, 0), (0, 0)]]
+        );
+    }
+
+    #[test]
+    fn at_its_deadline_the_low_lane_gets_a_full_batch_beside_the_high_one() {
+        let queue = queue();
+        (0..3).for_each(|_| push(&queue, 2, 500));
+        for _ in 0..2 {
+            push(&queue, 1, 10);
+            assert_eq!(take(&queue), [(1, 10)]);
+            queue.wrote(DEADLINE / 2);
+        }
+        push(&queue, 1, 10);
+        assert_eq!(take(&queue), [(2, 500), (2, 500), (1, 10)]);
+    }
+
+    proptest! {
+        /// RFT-18
+        #[test]
+        fn each_log_keeps_its_order_and_nothing_starves(
+            steps in prop::collection::vec((0..5u32, prop_oneof![Just(0), 1..700usize], prop::option::of(0..40u64)), 1..60),
+        ) {
+            let (queue, mut waiting) = (queue(), Vec::new());
+            let (mut steps, mut now) = (steps.into_iter(), Duration::ZERO);
+            loop {
+                let took_ms = match steps.next() {
+                    Some((group, bytes, took_ms)) => {
+                        let bytes = if group == 0 { 0 } else { bytes };
+                        push(&queue, group, bytes);
+                        waiting.push(((group, bytes), now));
+                        took_ms
+                    }
+                    None if waiting.is_empty() => break,
+                    None => Some(0),
+                };
+                let Some(took) = took_ms.map(Duration::from_millis) else { continue };
+                let (batch, (oldest, came)) = (take(&queue), waiting[0]);
+                prop_assert!(!batch.is_empty());
+                prop_assert!(now - came < DEADLINE || batch[0] == oldest);
+                for taken in batch {
+                    let is_next = |((group, _), _): &((u32, usize), Duration)| taken.0 == 0 || *group == taken.0;
+                    prop_assert_eq!(waiting.remove(waiting.iter().position(is_next).unwrap()).0, taken);
+                }
+                queue.wrote(took);
+                now += took;
+            }
+            prop_assert_eq!(queue.state.lock().urgent, 0);
+        }
+    }
 
     fn request(sync: bool, bytes: usize) -> Request {
         let log = LogKey { group: 1, replica: 1 };
@@ -151,17 +319,17 @@ mod tests {
 
     #[tokio::test]
     async fn what_can_wait_goes_with_what_cannot() {
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(queue());
         assert!(queue.push(request(false, 0)) && queue.push(request(false, 0)));
         let taking = queue.clone();
-        let taken = tokio::spawn(async move { taking.next::<TokioRuntime>(1_000).await });
+        let taken = tokio::spawn(async move { taking.next::<TokioRuntime>().await });
         assert!(queue.push(request(true, 10)));
         assert_eq!(taken.await.unwrap().map(|batch| batch.len()), Some(3));
     }
 
     #[test]
     fn a_batch_ends_at_its_size_and_a_closed_queue_is_emptied() {
-        let queue = Queue::default();
+        let queue = queue();
         for _ in 0..5 {
             assert!(queue.push(request(true, 400)));
         }
@@ -169,7 +337,7 @@ mod tests {
         queue.close();
         assert!(!queue.push(request(true, 1)), "nothing is taken any more");
         let mut sizes = Vec::new();
-        while let Some(batch) = queue.next_blocking(1_000) {
+        while let Some(batch) = queue.next_blocking() {
             sizes.push(batch.len());
         }
         assert_eq!(sizes, [3, 3]);
@@ -177,8 +345,8 @@ mod tests {
 
     #[test]
     fn what_can_wait_does_not_wait_for_ever() {
-        let queue = Queue::default();
+        let queue = queue();
         assert!(queue.push(request(false, 0)));
-        assert_eq!(queue.next_blocking(1_000).map(|batch| batch.len()), Some(1));
+        assert_eq!(queue.next_blocking().map(|batch| batch.len()), Some(1));
     }
 }

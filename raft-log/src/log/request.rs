@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
+use quorate_lanes::Lane;
+
 use super::device::DeviceOp;
 use super::view::LogView;
 
@@ -14,7 +16,9 @@ pub(super) struct Request {
     /// Whether a caller waits until it is durable.
     pub(super) sync: bool,
     pub(super) bytes: usize,
-    /// Permits of the queue this request holds.
+    /// Only appends are ever in the low lane.
+    pub(super) lane: Lane,
+    /// Permits of its lane that this request holds.
     pub(super) permits: u32,
     /// The view to notify once this append is written, and the number of the append.
     pub(super) append: Option<(Arc<LogView>, u64)>,
@@ -27,6 +31,7 @@ impl Request {
             op,
             sync,
             bytes,
+            lane: Lane::High,
             permits: 0,
             append: None,
             done: None,

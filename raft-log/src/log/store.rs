@@ -10,6 +10,7 @@ use futures_util::{Stream, TryStreamExt, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{AsyncRuntime, OptionalSend, RaftLogReader};
 use quorate_fault::{crash_point, mutant};
+use quorate_lanes::Lane;
 
 use super::device::{DeviceOp, StoredVote};
 use super::record::{Record, from_record, to_record};
@@ -25,6 +26,7 @@ const APPLY_READ_BYTES: usize = 1 << 20;
 pub(crate) struct LogStore<R> {
     view: Arc<LogView>,
     writer: Arc<LogWriter>,
+    lane: Lane,
     /// Bytes of payload [`RaftLogReader::limited_get_log_entries`] returns at most.
     max_append_bytes: usize,
     /// Only the first store uses it; its clones only read.
@@ -34,16 +36,27 @@ pub(crate) struct LogStore<R> {
 
 impl<R> Clone for LogStore<R> {
     fn clone(&self) -> Self {
-        Self::new(self.view.clone(), self.writer.clone(), self.max_append_bytes)
+        Self::new(
+            self.view.clone(),
+            self.writer.clone(),
+            self.lane,
+            self.max_append_bytes,
+        )
     }
 }
 
 impl<R> LogStore<R> {
-    pub(crate) fn new(view: Arc<LogView>, writer: Arc<LogWriter>, max_append_bytes: usize) -> Self {
+    pub(crate) fn new(
+        view: Arc<LogView>,
+        writer: Arc<LogWriter>,
+        lane: Lane,
+        max_append_bytes: usize,
+    ) -> Self {
         Self {
             votes: Votes::of(view.log.replica),
             view,
             writer,
+            lane,
             max_append_bytes,
             runtime: PhantomData,
         }
@@ -196,12 +209,11 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
     {
         let records: Vec<Record> = entries.into_iter().map(to_record).collect();
         let bytes = records.iter().map(Record::cost).sum();
-        let permits = self.writer.reserve(bytes).await?;
+        let reserved = self.writer.reserve(self.lane, bytes).await?;
         let append = self.view.append(&records)?;
         self.writer.append(
             DeviceOp::Append(self.view.log, records),
-            bytes,
-            permits,
+            reserved,
             (self.view.clone(), append),
             Box::new(move |result| callback.io_completed(result)),
         )

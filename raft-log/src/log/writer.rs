@@ -1,16 +1,17 @@
 //! The one writer of a node's log: gathers the operations of all groups, writes them as one batch,
-//! syncs once, then responds in order. While it syncs the next batch gathers in the queue.
+//! syncs once, then responds in order. While it syncs the next batch gathers in the queue, which also decides what goes first.
 //!
 //! Every batch is synced before the next is written, also one that nobody waits for. It costs a sync where writes
 //! pause, and lets recovery distinguish a torn tail from corruption (`wal/mod.rs`).
 
 use std::io;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use openraft::AsyncRuntime;
 use parking_lot::Mutex;
 use quorate_fault::{crash_point, mutant};
+use quorate_lanes::Lane;
 use tokio::sync::{Semaphore, watch};
 
 use super::device::{DeviceOp, LogDevice, OnFatal};
@@ -25,11 +26,34 @@ use crate::position::LogKey;
 /// The sending side of the writer.
 pub(crate) struct LogWriter {
     queue: Arc<Queue>,
-    room: Arc<Semaphore>,
+    room: Arc<Room>,
     max_queue_bytes: usize,
     counters: Arc<Counters>,
     thread: Mutex<Option<std::thread::JoinHandle<()>>>,
     stalled: watch::Receiver<bool>,
+}
+
+/// The free space in the queue, in KiB so that any size fits tokio's semaphore. Each lane has its own, so that a flood in one
+/// makes no append of the other wait.
+struct Room {
+    high: Semaphore,
+    low: Semaphore,
+}
+
+impl Room {
+    fn of(&self, lane: Lane) -> &Semaphore {
+        match lane {
+            Lane::High => &self.high,
+            Lane::Low => &self.low,
+        }
+    }
+}
+
+/// Room in the queue for one append.
+pub(crate) struct Reserved {
+    lane: Lane,
+    bytes: usize,
+    permits: u32,
 }
 
 impl LogWriter {
@@ -38,9 +62,9 @@ impl LogWriter {
         options: &LogOptions,
         on_fatal: OnFatal,
     ) -> io::Result<Self> {
-        let queue = Arc::new(Queue::default());
-        // Permits are counted in KiB, so that any queue size fits tokio's semaphore.
-        let room = Arc::new(Semaphore::new(options.max_queue_bytes.div_ceil(1024)));
+        let queue = Arc::new(Queue::new(options));
+        let [high, low] = [options.max_queue_bytes.div_ceil(1024); 2].map(Semaphore::new);
+        let room = Arc::new(Room { high, low });
         let counters = Arc::new(Counters::default());
         let stalled = watchdog::start::<R>(&counters, options, on_fatal.clone());
         let worker = Worker {
@@ -48,7 +72,6 @@ impl LogWriter {
             queue: queue.clone(),
             room: room.clone(),
             counters: counters.clone(),
-            max_batch_bytes: options.max_batch_bytes,
             on_fatal,
             failed: None,
         };
@@ -73,23 +96,23 @@ impl LogWriter {
     }
 
     /// Waits until the queue has room for `bytes` of entries, for [`append`](Self::append).
-    pub(crate) async fn reserve(&self, bytes: usize) -> io::Result<u32> {
+    pub(crate) async fn reserve(&self, lane: Lane, bytes: usize) -> io::Result<Reserved> {
         let permits = bytes.min(self.max_queue_bytes).div_ceil(1024) as u32;
-        let permit = self.room.acquire_many(permits).await.map_err(|_| stopped())?;
-        permit.forget();
-        Ok(permits)
+        let permit = self.room.of(lane).acquire_many(permits).await;
+        permit.map_err(|_| stopped())?.forget();
+        Ok(Reserved { lane, bytes, permits })
     }
 
-    /// Queues entries; `done` is called when they are durable. `permits` are from [`reserve`](Self::reserve).
+    /// Queues entries; `done` is called when they are durable.
     pub(crate) fn append(
         &self,
         op: DeviceOp,
-        bytes: usize,
-        permits: u32,
+        Reserved { lane, bytes, permits }: Reserved,
         view: (Arc<LogView>, u64),
         done: Done,
     ) -> io::Result<()> {
         self.push(Request {
+            lane,
             permits,
             append: Some(view),
             done: Some(done),
@@ -162,9 +185,8 @@ fn stopped() -> io::Error {
 struct Worker {
     device: Arc<dyn LogDevice>,
     queue: Arc<Queue>,
-    room: Arc<Semaphore>,
+    room: Arc<Room>,
     counters: Arc<Counters>,
-    max_batch_bytes: usize,
     on_fatal: OnFatal,
     /// Why the writer has stopped writing.
     failed: Option<String>,
@@ -187,6 +209,7 @@ struct Batch {
 }
 
 struct Completion {
+    lane: Lane,
     permits: u32,
     append: Option<(Arc<LogView>, u64)>,
     done: Option<Done>,
@@ -202,6 +225,7 @@ fn gather(requests: Vec<Request>) -> Batch {
         batch.bytes += request.bytes;
         batch.ops.push(request.op);
         batch.completions.push(Completion {
+            lane: request.lane,
             permits: request.permits,
             append: request.append,
             done: request.done,
@@ -230,19 +254,17 @@ fn keep_newest_commits(ops: &mut Vec<DeviceOp>) {
 
 impl Worker {
     fn run_thread(mut self) {
-        while let Some(requests) = self.queue.next_blocking(self.max_batch_bytes) {
+        while let Some(requests) = self.queue.next_blocking() {
             let batch = gather(requests);
             self.counters.writes();
             let started = Instant::now();
             let result = self.write(&batch.ops, true);
-            self.counters
-                .wrote(batch.completions.len(), batch.bytes, started.elapsed());
-            self.complete(batch, result);
+            self.complete(batch, started.elapsed(), result);
         }
     }
 
     async fn run_task<R: AsyncRuntime>(mut self) {
-        while let Some(requests) = self.queue.next::<R>(self.max_batch_bytes).await {
+        while let Some(requests) = self.queue.next::<R>().await {
             let batch = gather(requests);
             self.counters.writes();
             let started = <R::Instant as openraft::Instant>::now();
@@ -254,9 +276,7 @@ impl Worker {
                 }
                 result = self.write(&[], true);
             }
-            let took = openraft::Instant::elapsed(&started);
-            self.counters.wrote(batch.completions.len(), batch.bytes, took);
-            self.complete(batch, result);
+            self.complete(batch, openraft::Instant::elapsed(&started), result);
         }
     }
 
@@ -281,12 +301,14 @@ impl Worker {
         result
     }
 
-    fn complete(&self, batch: Batch, result: io::Result<()>) {
+    fn complete(&self, batch: Batch, took: Duration, result: io::Result<()>) {
+        self.counters.wrote(batch.completions.len(), batch.bytes, took);
+        self.queue.wrote(took);
         for complete in batch.completions {
             if let (Some((view, append)), Ok(())) = (&complete.append, &result) {
                 view.written(*append);
             }
-            self.room.add_permits(complete.permits as usize);
+            self.room.of(complete.lane).add_permits(complete.permits as usize);
             if let Some(done) = complete.done {
                 // io::Error is not Clone: each waiter gets its own.
                 done(
@@ -297,5 +319,23 @@ impl Worker {
                 );
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+    use crate::{MemDisk, TokioRuntime};
+
+    #[tokio::test]
+    async fn a_full_low_lane_leaves_the_high_one_its_room() {
+        let (options, never) = (LogOptions::default(), Arc::new(|reason: &str| panic!("{reason}")));
+        let writer = LogWriter::start::<TokioRuntime>(MemDisk::new().mount(), &options, never).unwrap();
+        let has_room = |lane, bytes| writer.reserve(lane, bytes).now_or_never().is_some();
+        assert!(has_room(Lane::Low, options.max_queue_bytes));
+        assert!(!has_room(Lane::Low, 1));
+        assert!(has_room(Lane::High, options.max_queue_bytes));
     }
 }

@@ -11,6 +11,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapsh
 use openraft::{AsyncRuntime, OptionalSend, RaftSnapshotBuilder, Snapshot};
 use parking_lot::Mutex;
 use quorate_fault::{crash_point, mutant};
+use quorate_lanes::Lane;
 use rand::Rng;
 use tokio::sync::watch;
 
@@ -26,6 +27,8 @@ use crate::type_config::{
 const APPLY_BATCH_ENTRIES: usize = 64;
 /// Commands with at least this many bytes are applied on another thread than the runtime's worker.
 const APPLY_OFFLOAD_BYTES: usize = 64 << 10;
+/// The same in the low lane. Less takes about as long as waking a thread.
+const LOW_APPLY_OFFLOAD_BYTES: usize = 4 << 10;
 
 type Meta = SnapshotMeta<CommittedLeaderId, ReplicaId, ()>;
 type Snap = Snapshot<CommittedLeaderId, ReplicaId, (), SnapshotBody>;
@@ -128,13 +131,15 @@ fn decode(bytes: Option<&Bytes>) -> io::Result<StoredMembership> {
 /// openraft's state machine over [`MachineState`].
 pub(crate) struct Machine<R> {
     state: Arc<MachineState>,
+    lane: Lane,
     runtime: PhantomData<fn() -> R>,
 }
 
 impl<R> Machine<R> {
-    pub(crate) fn new(state: Arc<MachineState>) -> Self {
+    pub(crate) fn new(state: Arc<MachineState>, lane: Lane) -> Self {
         Self {
             state,
+            lane,
             runtime: PhantomData,
         }
     }
@@ -194,8 +199,12 @@ impl<R: AsyncRuntime> RaftStateMachine<TypeConfig<R>> for Machine<R> {
                 R::sleep(pause).await;
             }
             let state = self.state.clone();
-            let replies = if bytes >= APPLY_OFFLOAD_BYTES {
-                offload::run_blocking(move || state.apply(&batch)).await??
+            let offload_bytes = match self.lane {
+                Lane::High => APPLY_OFFLOAD_BYTES,
+                Lane::Low => LOW_APPLY_OFFLOAD_BYTES,
+            };
+            let replies = if bytes >= offload_bytes {
+                offload::run_in_lane(self.lane, move || state.apply(&batch)).await??
             } else {
                 state.apply(&batch)?
             };
@@ -213,12 +222,12 @@ impl<R: AsyncRuntime> RaftStateMachine<TypeConfig<R>> for Machine<R> {
         // Before anything is durable there is nothing to report; an error shows when it is built.
         match self.state.machine.durable() {
             Ok(Durable { position: None, .. }) if !force => None,
-            _ => Some(DurablePosition(Machine::new(self.state.clone()))),
+            _ => Some(DurablePosition(Machine::new(self.state.clone(), self.lane))),
         }
     }
 
     async fn get_snapshot_builder(&mut self) -> DurablePosition<R> {
-        DurablePosition(Machine::new(self.state.clone()))
+        DurablePosition(Machine::new(self.state.clone(), self.lane))
     }
 
     async fn install_snapshot(&mut self, meta: &Meta, snapshot: SnapshotBody) -> Result<(), io::Error> {
@@ -230,6 +239,7 @@ impl<R: AsyncRuntime> RaftStateMachine<TypeConfig<R>> for Machine<R> {
         let at = position(last);
         let bytes = membership::encode_stored(&meta.last_membership);
         let machine = self.state.machine.clone();
+        // Not in the low lane: the switch takes locks that writes and queries wait for.
         offload::run_blocking(move || match snapshot {
             SnapshotBody::Incoming(writer) => writer.finish(at, bytes),
             SnapshotBody::Outgoing(mut chunks) => {

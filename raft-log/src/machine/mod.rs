@@ -50,8 +50,8 @@ pub trait StateMachine: Send + Sync + 'static {
     /// [`staged`](Self::staged) reports.
     fn begin_install(&self) -> io::Result<Box<dyn SnapshotWriter>>;
 
-    /// Whether its snapshots can be large. Those are throttled, and wait until the receiver has a place and disk space for
-    /// them. Others wait for nothing.
+    /// Whether its snapshots can be large. Those are throttled, use the low lane, and wait until the receiver has a place
+    /// and disk space for them. Others wait for nothing.
     fn is_large(&self) -> bool {
         false
     }

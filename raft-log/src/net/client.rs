@@ -201,8 +201,9 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
             let requests = requests
                 .take_while(|r| std::future::ready(r.is_ok()))
                 .filter_map(|r| std::future::ready(r.ok()));
-            let open = self.peers.network.append_stream(self.target, Box::pin(requests));
-            let limit = Duration::from_millis(self.peers.config.append_ack_timeout_ms);
+            let Peers { network, config, .. } = &*self.peers;
+            let open = network.append_stream(self.target, config.lane, Box::pin(requests));
+            let limit = Duration::from_millis(config.append_ack_timeout_ms);
             let responses = match R::timeout(limit, open).await {
                 Ok(opened) => opened.map_err(unreachable)?,
                 Err(_) => return Err(unreachable(NetworkError::Timeout(limit))),

@@ -20,6 +20,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
+use quorate_lanes::Lane;
 use thiserror::Error;
 
 use crate::position::{GroupId, ReplicaId};
@@ -35,6 +36,11 @@ pub(crate) use server::Server;
 pub(crate) use spares::Spares;
 pub use transfers::TransferStats;
 pub(crate) use transfers::Transfers;
+
+/// The lane in which the chunks of a snapshot are read and staged.
+fn snapshot_lane(is_large: bool) -> Lane {
+    if is_large { Lane::Low } else { Lane::High }
+}
 
 /// A replica somewhere in the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -87,10 +93,12 @@ pub trait Network: Send + Sync + 'static {
 
     /// Opens the bulk stream to a replica: one response per request, in order. Ends when `requests`
     /// end or the connection breaks. The peer passes both to
-    /// [`RaftLog::handle_append`](crate::RaftLog::handle_append).
+    /// [`RaftLog::handle_append`](crate::RaftLog::handle_append). A stream of the high lane must never queue behind the
+    /// bytes of the low one.
     fn append_stream(
         &self,
         target: Target,
+        lane: Lane,
         requests: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, NetworkError>>, NetworkError>>;
 

@@ -15,7 +15,7 @@ use quorate_fault::mutant;
 use super::frame::{self, Control, TransferCall, TransferReply, VoteCall, VoteReply};
 use super::snapshot_frame::{self, Frame, Offer, OfferReply, SnapshotHeader, Total};
 use super::transfers::Admitted;
-use super::{Contradictions, NetworkError, Peers};
+use super::{Contradictions, NetworkError, Peers, snapshot_lane};
 use crate::config::GroupConfig;
 use crate::contact::Contact;
 use crate::log::LogView;
@@ -238,7 +238,7 @@ impl<R: AsyncRuntime> Server<R> {
             .await?
             .map_err(refused)?;
         let idle = Duration::from_millis(self.config.snapshot_idle_timeout_ms);
-        let mut total = Total::default();
+        let (mut total, lane) = (Total::default(), snapshot_lane(admitted.is_some()));
         loop {
             let frame = match R::timeout(idle, frames.next()).await {
                 Ok(Some(frame)) => frame?,
@@ -251,7 +251,7 @@ impl<R: AsyncRuntime> Server<R> {
                     if let Some(admitted) = admitted {
                         admitted.receive(chunk.len() as u64).await.map_err(refused)?;
                     }
-                    writer = offload::run_blocking(move || writer.write(chunk).map(|()| writer))
+                    writer = offload::run_in_lane(lane, move || writer.write(chunk).map(|()| writer))
                         .await?
                         .map_err(refused)?;
                 }

@@ -16,10 +16,10 @@ use parking_lot::Mutex;
 use super::frame::{self, Control, FrameError};
 use super::snapshot_frame::{Offer, OfferReply, Total, encode_chunk, encode_end};
 use super::transfers::{Refusal, Transfers, WARNING_INTERVAL};
-use super::{Network, NetworkError, Target};
+use super::{Network, NetworkError, Target, snapshot_lane};
 use crate::config::GroupConfig;
 use crate::machine::SnapshotReader;
-use crate::offload::run_blocking;
+use crate::offload::{run_blocking, run_in_lane};
 
 /// How versions without offers refuse one.
 const UNKNOWN_KIND: &str = "unknown kind";
@@ -262,7 +262,8 @@ impl<R: AsyncRuntime> Frames<R> {
             return Ok(None);
         };
         let skipped_before = reader.skipped_bytes();
-        let (chunk, reader) = run_blocking(move || (reader.next_chunk(), reader)).await?;
+        let lane = snapshot_lane(self.transfers.is_some());
+        let (chunk, reader) = run_in_lane(lane, move || (reader.next_chunk(), reader)).await?;
         if let Some(transfers) = &self.transfers {
             transfers
                 .skipped_bytes

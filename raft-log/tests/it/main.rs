@@ -5,6 +5,7 @@
 mod cluster;
 mod departure;
 mod hazards;
+mod lanes;
 mod matching;
 mod progress;
 mod quiescence;

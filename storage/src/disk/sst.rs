@@ -1,9 +1,11 @@
 //! Writing rows as SST files and handing them to RocksDB, past its log and memtables.
 
 use std::ffi::{c_uchar, c_void};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use quorate_lanes::Pacer;
 use rocksdb::{IngestExternalFileOptions, Options, SstFileWriter};
 
 use crate::disk::flushed::cf;
@@ -37,6 +39,7 @@ struct Current {
     writer: SstFileWriter<'static>,
     path: PathBuf,
     bytes: usize,
+    pacer: Pacer,
 }
 
 impl SstFile {
@@ -80,6 +83,7 @@ impl SstFile {
                     writer,
                     path,
                     bytes: 0,
+                    pacer: Pacer::default(),
                 })
             }
         };
@@ -87,7 +91,11 @@ impl SstFile {
         current
             .writer
             .put(key, value)
-            .map_err(StorageError::rocks(self.shard, "writing an SST file"))
+            .map_err(StorageError::rocks(self.shard, "writing an SST file"))?;
+        // The writer has no sync of its own before the end, but any descriptor of its file serves.
+        let sync = || File::open(&current.path)?.sync_data();
+        let paced = current.pacer.wrote(key.len() + value.len(), sync);
+        paced.map_err(StorageError::io(self.shard, "syncing an SST file"))
     }
 
     /// Ingests the rows put so far; durable on return. Without rows nothing happens.

@@ -3,7 +3,6 @@
 
 mod clock;
 mod fair_queue;
-mod priority;
 mod rate_limits;
 mod ticks;
 mod unpack;
@@ -11,8 +10,8 @@ mod worker;
 
 pub use clock::{Clock, SystemClock};
 pub use fair_queue::{Bound, FairQueue, Permit, QueueError, QueueOptions, QueueStats, Reserve};
-pub use priority::{at_low_priority, lower_priority, off_worker_at_low_priority};
+pub use quorate_lanes::{at_low_priority, lower_priority};
 pub use rate_limits::RateLimits;
 pub use ticks::{next_tick, tick_time, unix_time, until_multiple};
 pub use unpack::{Encoding, LARGE_BODY_BYTES, MemoryAccount, UnpackError};
-pub use worker::off_worker;
+pub use worker::{off_worker, off_worker_at_low_priority};

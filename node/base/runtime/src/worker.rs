@@ -1,5 +1,6 @@
 //! Long work in async code.
 
+use quorate_lanes::at_low_priority;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Runs `work` on this thread. If it is `long`, another thread takes over the other tasks of this worker, so that
@@ -8,6 +9,15 @@ pub fn off_worker<T>(long: bool, work: impl FnOnce() -> T) -> T {
     let many = |handle: Handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread;
     if long && Handle::try_current().is_ok_and(many) {
         tokio::task::block_in_place(work)
+    } else {
+        work()
+    }
+}
+
+/// For async code: runs `work` [at low priority](at_low_priority) if it is `long`, while the worker's other tasks go on.
+pub fn off_worker_at_low_priority<T: Send>(long: bool, work: impl FnOnce() -> T + Send) -> T {
+    if long {
+        off_worker(true, || at_low_priority(work))
     } else {
         work()
     }

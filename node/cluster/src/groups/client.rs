@@ -10,7 +10,7 @@ use quorate_api::ApiError;
 use quorate_fault::mutant;
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use quorate_proto::{ErrorCode, code_of};
-use quorate_raft_log::GroupId;
+use quorate_raft_log::{GroupId, Lane};
 use tokio::time::Instant;
 
 use super::replicas::Replicas;
@@ -71,9 +71,18 @@ impl GroupClient {
         peers: Arc<Peers>,
         view: Arc<CurrentView>,
     ) -> GroupClient {
+        let purpose = match replicas.kind(group).map(|kind| kind.spec().lane) {
+            Some(Lane::Low) => Purpose::LowRequest,
+            Some(Lane::High) | None => Purpose::Read,
+        };
         GroupClient {
             name: replicas.describe(group),
-            network: Arc::new(Grpc { group, peers, view }),
+            network: Arc::new(Grpc {
+                group,
+                purpose,
+                peers,
+                view,
+            }),
         }
     }
 
@@ -147,6 +156,7 @@ impl Directory for GroupClient {
 
 struct Grpc {
     group: GroupId,
+    purpose: Purpose,
     peers: Arc<Peers>,
     view: Arc<CurrentView>,
 }
@@ -193,7 +203,7 @@ impl GroupNetwork for Grpc {
             };
             let response = self.peers.call(
                 node,
-                Purpose::Read,
+                self.purpose,
                 WatchCallRequest { call: request },
                 timeout,
                 |mut peer, mut request| async move {
@@ -209,9 +219,55 @@ impl GroupNetwork for Grpc {
 
 #[cfg(test)]
 mod tests {
+    use std::io;
+
+    use quorate_raft_log::LogKey;
+    use tokio_util::sync::CancellationToken;
+
     use super::*;
+    use crate::groups::{GroupKind, KindSpec, Loaded};
     use crate::meta::test_cluster;
     use crate::peers::now;
+
+    struct Declared(KindSpec);
+
+    impl GroupKind for Declared {
+        fn spec(&self) -> &KindSpec {
+            &self.0
+        }
+
+        fn open(&self, _: LogKey) -> io::Result<Loaded> {
+            unreachable!()
+        }
+
+        fn stored_replicas(&self) -> io::Result<Vec<LogKey>> {
+            unreachable!()
+        }
+
+        fn erase(&self, _: LogKey, _: CancellationToken) -> BoxFuture<'_, io::Result<bool>> {
+            unreachable!()
+        }
+    }
+
+    /// It never yields, so nothing is dialled.
+    #[tokio::test]
+    async fn requests_of_the_low_lane_avoid_the_connection_of_read_indexes() {
+        for lane in [Lane::High, Lane::Low] {
+            let spec = KindSpec {
+                lane,
+                ..KindSpec::new("group", 1..=1)
+            };
+            let replicas = Replicas::new(vec![Arc::new(Declared(spec))]);
+            let peers = Peers::new(1, test_cluster().nodes.into_values());
+            let client = GroupClient::new(1, &replicas, peers.clone(), Arc::default());
+            client
+                .network()
+                .call(2, Bytes::new(), Duration::from_secs(1))
+                .now_or_never();
+            let used = [Purpose::Read, Purpose::LowRequest].map(|purpose| peers.has_channel(2, purpose));
+            assert_eq!(used, [lane == Lane::High, lane == Lane::Low]);
+        }
+    }
 
     #[tokio::test]
     async fn a_node_that_refuses_connections_is_gone_unless_a_relay_reaches_it() {
@@ -222,6 +278,7 @@ mod tests {
         nodes.get_mut(&2).unwrap().grpc = closed.local_addr().unwrap().to_string();
         let network = Grpc {
             group: 1,
+            purpose: Purpose::Read,
             peers: Peers::new(1, nodes.into_values()),
             view: Arc::default(),
         };

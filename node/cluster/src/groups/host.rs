@@ -76,6 +76,7 @@ impl GroupHost {
             }
         })?;
         let mut config = self.config.clone();
+        config.lane = spec.lane;
         if !spec.has_spares {
             config.spare_lag_ms = 0;
         }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use quorate_raft_log::{GroupId, LogKey, StateMachine};
+use quorate_raft_log::{GroupId, Lane, LogKey, StateMachine};
 use quorate_replica::Group;
 use tokio_util::sync::CancellationToken;
 
@@ -21,6 +21,8 @@ pub struct KindSpec {
     pub name: &'static str,
     /// The ids of its groups. The ranges of two kinds must not overlap.
     pub ids: RangeInclusive<GroupId>,
+    /// The lane of its groups: in the journal, on the connections to peers, and for the threads that apply entries.
+    pub lane: Lane,
     /// Whether followers that the majority doesn't need may get entries late. That saves work in groups with many entries.
     pub has_spares: bool,
     /// Whether the kind decides when its replicas are flushed, in place of [`run_flushes`](super::run_flushes).
@@ -43,6 +45,7 @@ impl KindSpec {
         KindSpec {
             name,
             ids,
+            lane: Lane::High,
             has_spares: false,
             schedules_flushes: false,
             uses_disk_reserve: false,

@@ -39,8 +39,10 @@ const LIVENESS_TICK: Duration = Duration::from_secs(1);
 /// What a connection is for. Each purpose has its own, so that none waits behind another's bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Purpose {
-    /// Raft entries.
+    /// Raft entries of the high lane.
     Log,
+    /// Raft entries of the low lane.
+    LowLog,
     /// Raft heartbeats and votes.
     Control,
     /// Raft snapshots.
@@ -49,6 +51,8 @@ pub enum Purpose {
     Forward,
     /// Read indexes, remote reads, cluster formation.
     Read,
+    /// Writes and reads for groups of the low lane.
+    LowRequest,
     /// One check of whether a new connection works.
     Probe,
 }
@@ -107,6 +111,12 @@ impl Peers {
     pub fn connect_by(&self, connect: Connect) {
         // The node's start sets it once.
         let _ = self.connect.set(connect);
+    }
+
+    /// Whether `node` was asked for a connection for `purpose`.
+    #[cfg(test)]
+    pub(crate) fn has_channel(&self, node: u64, purpose: Purpose) -> bool {
+        self.table.read()[&node].channels.contains_key(&purpose)
     }
 
     /// The connection to `node` for `purpose`; it is dialled at its first use.
@@ -187,9 +197,11 @@ impl Peers {
 
     fn open(&self, dial: Dial, purpose: Purpose) -> Result<Channel, Status> {
         let (ping_interval, ping_timeout) = match purpose {
-            Purpose::Read | Purpose::Control | Purpose::Snapshot | Purpose::Probe => QUICK_PINGS,
+            Purpose::Read | Purpose::LowRequest | Purpose::Control | Purpose::Snapshot | Purpose::Probe => {
+                QUICK_PINGS
+            }
             // Raft's messages have short timeouts, and forwarded requests end when their peer is unreachable.
-            Purpose::Log | Purpose::Forward => SLOW_PINGS,
+            Purpose::Log | Purpose::LowLog | Purpose::Forward => SLOW_PINGS,
         };
         let Dial { node, address, .. } = &dial;
         let endpoint = Endpoint::from_shared(format!("http://{address}"))

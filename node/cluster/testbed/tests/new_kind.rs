@@ -15,7 +15,8 @@ use quorate_cluster::groups::{
 };
 use quorate_cluster::{Db, Leaders, View, level, propose_error};
 use quorate_raft_log::{
-    Durable, GroupId, LogKey, LogPosition, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StateMachine,
+    Durable, GroupId, Lane, LogKey, LogPosition, Payload, SnapshotOut, SnapshotReader, SnapshotWriter,
+    StateMachine,
 };
 use quorate_testbed::{LIMIT, Node, Testbed, until};
 use tokio::time::Instant;
@@ -23,7 +24,10 @@ use tokio_util::sync::CancellationToken;
 
 const FIRST: GroupId = 0x7_0000;
 const SECOND: GroupId = FIRST + 1;
-static SPEC: KindSpec = KindSpec::new("counter", FIRST..=FIRST + 0xff);
+static SPEC: KindSpec = KindSpec {
+    lane: Lane::Low,
+    ..KindSpec::new("counter", FIRST..=FIRST + 0xff)
+};
 
 /// Stores one row for each replica, in the default column family.
 struct CounterKind(Arc<Db>);

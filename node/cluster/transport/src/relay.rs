@@ -18,7 +18,7 @@ use tokio::sync::Semaphore;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Request, Response, Status, Streaming};
 
-/// The tunnels that a node relays at a time. A broken link takes up to six each way.
+/// The tunnels that a node relays at a time. A broken link takes up to eight each way.
 pub const MAX_TUNNELS: usize = 128;
 /// The most bytes in a frame, and in the buffer at the near end of a tunnel.
 const BUFFER_BYTES: usize = MAX_FRAME_BYTES as usize;

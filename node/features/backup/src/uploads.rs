@@ -171,7 +171,8 @@ impl Uploads {
                 opened => Some(opened?).filter(|store| store.id() == request.store_id),
             };
             let other = || format!("its {url} is not the one that the other nodes have; mount the same directory on all nodes");
-            let store = store.ok_or_else(|| UploadError::Failed(other()))?;
+            let mut store = store.ok_or_else(|| UploadError::Failed(other()))?;
+            store.pace_beside(&config.data_dir).await;
             Ok::<_, UploadError>(GroupWriter::begin(&store, group, request.previous, request.recheck).await?)
         })
         .await?;

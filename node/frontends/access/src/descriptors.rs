@@ -11,7 +11,7 @@ use crate::connections::SPARE;
 /// What a node has open besides connections and tables of the database: its log, the files that flushes and
 /// merges write, folders, `/proc`, the runtime. About 50 were seen.
 const OWN: u64 = 128;
-/// Connections with one other node: one for each of five purposes, in both directions, and as many again
+/// Connections with one other node: one for each of seven purposes, in both directions, and some more
 /// while they are replaced.
 const OF_A_PEER: u64 = 20;
 /// Tables of the database that should stay open. Beyond it, they are opened when they are read.

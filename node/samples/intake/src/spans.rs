@@ -11,6 +11,8 @@ use quorate_runtime::{Encoding, off_worker_at_low_priority};
 const MEMORY_FACTOR: usize = 2;
 /// A larger body takes long enough to delay the samples that wait for the same worker or core.
 const LONG_BODY_BYTES: usize = 64 << 10;
+/// The same for a compressed body. Spans shrink to about an eighth.
+const LONG_COMPRESSED_BYTES: usize = LONG_BODY_BYTES / 8;
 
 /// What a frontend knows of a request beside its body.
 pub struct Request<'a> {
@@ -40,18 +42,20 @@ pub async fn receive(
 ) -> Result<PartialSuccess, ApiError> {
     let limits = traces.limits(&request.caller.tenant);
     let (max_bytes, charge) = (request.max_decompressed_bytes, &mut request.charge);
-    let decoded = {
+    let sent = body.as_ref();
+    let is_long = request.encoding.is_some() && sent.len() >= LONG_COMPRESSED_BYTES;
+    let decoded = off_worker_at_low_priority(is_long, || {
         let unpacked = request
             .encoding
-            .map(|encoding| encoding.unpack(body.as_ref(), max_bytes, charge));
+            .map(|encoding| encoding.unpack(sent, max_bytes, charge));
         let unpacked = unpacked.transpose()?;
-        let plain = unpacked.as_deref().unwrap_or(body.as_ref());
+        let plain = unpacked.as_deref().unwrap_or(sent);
         // A part is charged in advance, so that a node without room doesn't spend the time to decode.
         charge.grow_by_held(plain.len())?;
         let decoded = decode(request.format, plain, &limits, max_bytes)?;
         charge.grow_by_held(decoded.memory_bytes.saturating_sub(plain.len()))?;
-        decoded
-    };
+        Ok::<_, ApiError>(decoded)
+    })?;
     drop(body);
     let protocol = match request.format {
         SpanFormat::Protobuf | SpanFormat::Json => "otlp",

@@ -1,11 +1,13 @@
 //! A state machine that keeps every command it applied, in order, and is durable only on request.
 
+use std::collections::HashSet;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::{Condvar, Mutex};
+use quorate_lanes::{Lane, thread_lane};
 use quorate_raft_log::{
     Durable, LogPosition, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StagedSnapshot, StateMachine,
 };
@@ -47,6 +49,9 @@ impl MachineDisk {
     }
 }
 
+/// The steps that have run, each with the lane of its thread.
+type Lanes = Arc<Mutex<HashSet<(&'static str, Lane)>>>;
+
 type OnMembership = Box<dyn Fn(&Bytes) + Send + Sync>;
 
 #[derive(Default)]
@@ -55,6 +60,7 @@ pub struct TestMachine {
     disk: MachineDisk,
     /// Bytes per snapshot chunk.
     chunk: usize,
+    pub lanes: Lanes,
     pub fail_apply: AtomicBool,
     pub snapshots_taken: AtomicU64,
     pub snapshots_installed: Arc<AtomicU64>,
@@ -130,7 +136,10 @@ impl StateMachine for TestMachine {
         );
         live.position = Some(position);
         match payload {
-            Payload::Command(command) => live.commands.push(command.clone()),
+            Payload::Command(command) => {
+                self.lanes.lock().insert(("apply", thread_lane()));
+                live.commands.push(command.clone());
+            }
             Payload::Blank => {}
             Payload::Membership(bytes) => {
                 live.membership = Some(bytes.clone());
@@ -162,6 +171,7 @@ impl StateMachine for TestMachine {
             position,
             membership: state.membership.unwrap_or_default(),
             chunks: Box::new(Chunks {
+                lanes: self.lanes.clone(),
                 content: content.freeze(),
                 chunk: self.chunk,
                 skipped: 0,
@@ -172,6 +182,7 @@ impl StateMachine for TestMachine {
 
     fn begin_install(&self) -> io::Result<Box<dyn SnapshotWriter>> {
         Ok(Box::new(Staged {
+            lanes: self.lanes.clone(),
             live: self.live.clone(),
             disk: self.disk.clone(),
             installed: self.snapshots_installed.clone(),
@@ -198,6 +209,7 @@ impl StateMachine for TestMachine {
 }
 
 struct Chunks {
+    lanes: Lanes,
     content: Bytes,
     chunk: usize,
     skipped: u64,
@@ -207,6 +219,7 @@ struct Chunks {
 
 impl SnapshotReader for Chunks {
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
+        self.lanes.lock().insert(("read", thread_lane()));
         if let Some(offset) = self.header.take() {
             self.skipped = offset;
             return Ok(Some(Bytes::copy_from_slice(&offset.to_le_bytes())));
@@ -233,6 +246,7 @@ impl SnapshotReader for Chunks {
 }
 
 struct Staged {
+    lanes: Lanes,
     live: Arc<Mutex<Applied>>,
     disk: MachineDisk,
     installed: Arc<AtomicU64>,
@@ -242,6 +256,7 @@ struct Staged {
 
 impl SnapshotWriter for Staged {
     fn write(&mut self, chunk: Bytes) -> io::Result<()> {
+        self.lanes.lock().insert(("stage", thread_lane()));
         match chunk.first_chunk() {
             Some(offset) if std::mem::take(&mut self.awaits_header) => {
                 self.content.lock().truncate(u64::from_le_bytes(*offset) as usize);
@@ -252,6 +267,7 @@ impl SnapshotWriter for Staged {
     }
 
     fn finish(self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()> {
+        self.lanes.lock().insert(("install", thread_lane()));
         let mut content = self.content.lock().split().freeze();
         let mut commands = Vec::new();
         while let Some((len, _)) = content.split_first_chunk::<4>() {

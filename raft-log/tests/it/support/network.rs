@@ -1,6 +1,6 @@
 //! A network in memory: links can be cut, messages held back and recorded, bulk stalled, snapshots broken.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt, StreamExt, future, stream};
 use parking_lot::Mutex;
-use quorate_raft_log::{AsyncRuntime, GroupId, Network, NetworkError, RaftLog, ReplicaId, Target};
+use quorate_raft_log::{AsyncRuntime, GroupId, Lane, Network, NetworkError, RaftLog, ReplicaId, Target};
 use tokio::sync::watch;
 
 pub type Node = u64;
@@ -27,6 +27,8 @@ pub const NODE_HEARTBEAT: u32 = 11;
 pub struct Hub<R: AsyncRuntime> {
     state: Mutex<State<R>>,
     pub opened_streams: AtomicU64,
+    /// The lanes of those streams.
+    pub lanes: Mutex<HashSet<Lane>>,
     /// Frames of snapshots delivered.
     pub snapshot_frames: watch::Sender<u64>,
 }
@@ -70,6 +72,7 @@ impl<R: AsyncRuntime> Hub<R> {
         Arc::new(Self {
             state: Mutex::new(state),
             opened_streams: AtomicU64::new(0),
+            lanes: Mutex::default(),
             snapshot_frames,
         })
     }
@@ -209,9 +212,11 @@ impl<R: AsyncRuntime> Network for Link<R> {
     fn append_stream(
         &self,
         target: Target,
+        lane: Lane,
         requests: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, NetworkError>>, NetworkError>> {
         self.hub.opened_streams.fetch_add(1, SeqCst);
+        self.hub.lanes.lock().insert(lane);
         let (hub, from) = (self.hub.clone(), self.node);
         async move {
             let (to, log) = hub.reach(from, target)?;

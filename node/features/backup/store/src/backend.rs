@@ -18,11 +18,12 @@ use object_store::prefix::PrefixStore;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode, RetryError};
 use quorate_config::{StoreConfig, StoreUrl};
 use quorate_fault::mutant;
+use quorate_lanes::PIECE_BYTES;
 use tokio::task::spawn_blocking;
 
-use crate::bucket;
 use crate::error::StoreError;
 use crate::object::MAX_OBJECT_BYTES;
+use crate::{bucket, paced};
 
 /// For a request with all its retries. It also ends the wait for a file system that hangs.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
@@ -46,6 +47,8 @@ pub(crate) struct Backend {
     objects: Arc<dyn ObjectStore>,
     /// `None` for a bucket.
     directory: Option<PathBuf>,
+    /// Whether the directory shares its disk with the journal of this node.
+    pub(crate) is_paced: bool,
     url: Arc<str>,
     #[cfg(test)]
     pub(crate) faults: Arc<crate::tests::Faults>,
@@ -81,10 +84,21 @@ impl Backend {
                 StoreUrl::Directory(path) => Some(path.clone()),
                 StoreUrl::Bucket { .. } => None,
             },
+            is_paced: false,
             url: url.to_string().into(),
             #[cfg(test)]
             faults: Arc::default(),
         })
+    }
+
+    /// Paces the writes of large objects if they go to the file system of `data_dir`. Elsewhere that would only slow them.
+    pub(crate) async fn pace_beside(&mut self, data_dir: &std::path::Path) {
+        let Some(directory) = &self.directory else { return };
+        let paths = [directory.clone(), data_dir.to_owned()];
+        let devices = spawn_blocking(|| paths.map(|path| path.metadata().map(|found| found.dev())));
+        // The next request reports a directory that is gone or hangs.
+        let devices = tokio::time::timeout(TIMEOUT, devices).await;
+        self.is_paced = matches!(devices, Ok(Ok([Ok(store), Ok(node)])) if store == node);
     }
 
     pub(crate) fn url(&self) -> &str {
@@ -165,6 +179,14 @@ impl Backend {
     /// Writes an object unless it exists, and says whether it didn't. `false` may also mean that a first try has arrived.
     pub(crate) async fn create(&self, path: &str, bytes: Bytes) -> Result<bool, StoreError> {
         let put = async {
+            if let Some(directory) = self.directory.clone()
+                && self.is_paced
+                && bytes.len() > PIECE_BYTES
+            {
+                let path = path.to_owned();
+                let created = spawn_blocking(move || paced::create(&directory, &path, &bytes)).await?;
+                return created.map(Some).map_err(of_directory);
+            }
             match self
                 .objects
                 .put_opts(&path.into(), bytes.into(), PutMode::Create.into())
@@ -248,10 +270,7 @@ impl Backend {
             let read = async {
                 spawn_blocking(move || own_entries(&path))
                     .await?
-                    .map_err(|error| Error::Generic {
-                        store: "directory",
-                        source: error.into(),
-                    })
+                    .map_err(of_directory)
             };
             for (name, found) in self.request(("list", &folder), read).await? {
                 if found.is_dir() {
@@ -262,6 +281,13 @@ impl Backend {
             }
         }
         Ok(sizes)
+    }
+}
+
+fn of_directory(error: io::Error) -> Error {
+    Error::Generic {
+        store: "directory",
+        source: error.into(),
     }
 }
 

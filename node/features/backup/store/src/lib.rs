@@ -14,6 +14,7 @@ mod lifecycle;
 mod manifest;
 mod object;
 mod owner;
+mod paced;
 mod recheck;
 mod retention;
 mod store;

@@ -193,6 +193,11 @@ impl BackupStore {
             .await
     }
 
+    /// Has threads of the low lane pace their writes if the store is a directory on the file system of a node's `data_dir`.
+    pub async fn pace_beside(&mut self, data_dir: &std::path::Path) {
+        self.backend.pace_beside(data_dir).await;
+    }
+
     /// Where it is.
     pub fn url(&self) -> &str {
         self.backend.url()

@@ -1,0 +1,18 @@
+//! The two lanes of a node's work, and what the low one means for a thread: less CPU, and paced writes to the disk.
+//!
+//! `docs/internals/adr/0035-lanes.md` says how the journal and the connections to peers follow the lanes.
+
+mod pacing;
+mod threads;
+
+pub use pacing::{PIECE_BYTES, PacedFile, Pacer};
+pub use threads::{at_low_priority, lower_priority, thread_lane};
+
+/// The priority of work.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Lane {
+    /// Samples, alerts, and what keeps the cluster together.
+    High,
+    /// Records, large snapshots and backups. They give way to the high lane, but always keep a share.
+    Low,
+}

@@ -1,0 +1,68 @@
+//! Threads of the low lane.
+
+use std::cell::Cell;
+
+use crate::Lane;
+
+/// With it, a thread gets a tenth of a core that others want too. `SCHED_IDLE` would leave it next to nothing, and with it
+/// whoever waits for a lock that it holds.
+const NICENESS: i32 = 10;
+
+thread_local! {
+    static LANE: Cell<Lane> = const { Cell::new(Lane::High) };
+}
+
+/// The lane of this thread.
+pub fn thread_lane() -> Lane {
+    LANE.get()
+}
+
+/// Moves this thread to the low lane, for good: a process without privileges can't raise its priority again.
+pub fn lower_priority() {
+    LANE.set(Lane::Low);
+    if let Err(error) = rustix::process::setpriority_process(Some(rustix::thread::gettid()), NICENESS) {
+        tracing::debug!(%error, "a thread for background work keeps the usual priority");
+    }
+}
+
+/// Runs `work` on a new thread of the low lane, and blocks until it has ended. This thread does the work if it is in that
+/// lane already, or if no other can be started.
+pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    if thread_lane() == Lane::Low {
+        return work();
+    }
+    let mut work = Some(work);
+    let mut run = || work.take().expect("only one of the two threads runs it")();
+    let ended = std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().name("background".into());
+        let started = thread.spawn_scoped(scope, || {
+            lower_priority();
+            run()
+        });
+        started.map(|thread| thread.join())
+    });
+    match ended {
+        Ok(joined) => joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+        Err(_) => run(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_new_thread_has_the_lower_priority() {
+        let niceness = || rustix::process::getpriority_process(Some(rustix::thread::gettid())).unwrap();
+        let before = niceness();
+        assert!(at_low_priority(niceness) >= NICENESS);
+        assert_eq!(at_low_priority(thread_lane), Lane::Low);
+        assert_eq!((niceness(), thread_lane()), (before, Lane::High));
+    }
+
+    #[test]
+    fn a_thread_of_the_low_lane_starts_no_other() {
+        let id = || std::thread::current().id();
+        at_low_priority(|| assert_eq!(at_low_priority(id), id()));
+    }
+}
