@@ -2,10 +2,13 @@
 
 use std::cell::Cell;
 
+use rustix::process::{getpid, getpriority_process, setpriority_process};
+use rustix::thread::gettid;
+
 use crate::Lane;
 
-/// With it, a thread gets a tenth of a core that others want too. `SCHED_IDLE` would leave it next to nothing, and with it
-/// whoever waits for a lock that it holds.
+/// With this much more niceness than its process, a thread gets a tenth of a core that others want too. `SCHED_IDLE` would
+/// leave it next to nothing, and with it whoever waits for a lock that it holds.
 const NICENESS: i32 = 10;
 
 thread_local! {
@@ -20,7 +23,8 @@ pub fn thread_lane() -> Lane {
 /// Moves this thread to the low lane, for good: a process without privileges can't raise its priority again.
 pub fn lower_priority() {
     LANE.set(Lane::Low);
-    if let Err(error) = rustix::process::setpriority_process(Some(rustix::thread::gettid()), NICENESS) {
+    let lower = |usual| setpriority_process(Some(gettid()), usual + NICENESS);
+    if let Err(error) = getpriority_process(Some(getpid())).and_then(lower) {
         tracing::debug!(%error, "a thread for background work keeps the usual priority");
     }
 }
@@ -53,9 +57,9 @@ mod tests {
 
     #[test]
     fn only_the_new_thread_has_the_lower_priority() {
-        let niceness = || rustix::process::getpriority_process(Some(rustix::thread::gettid())).unwrap();
+        let niceness = || getpriority_process(Some(gettid())).unwrap();
         let before = niceness();
-        assert!(at_low_priority(niceness) >= NICENESS);
+        assert_eq!(at_low_priority(niceness), (before + NICENESS).min(19));
         assert_eq!(at_low_priority(thread_lane), Lane::Low);
         assert_eq!((niceness(), thread_lane()), (before, Lane::High));
     }
