@@ -14,6 +14,8 @@ use crate::network::{Address, CLIENTS};
 use crate::operator;
 use crate::plan::{Client, Duty};
 use crate::random::Random;
+use crate::records::metrics;
+use crate::records::orders::{Choice, RecordOrder, Sender, TENANTS};
 use crate::runtime::NodeRuntime as R;
 use crate::world::World;
 use crate::world::node::{self, Query, Running, WriteResponse};
@@ -26,6 +28,8 @@ const CALL_LIMIT: Duration = Duration::from_millis(1_300);
 const TRY_LIMIT: Duration = Duration::from_secs(6);
 /// How long a healed node may take until it answers a linearizable read.
 const SERVE_LIMIT: Duration = Duration::from_secs(10);
+/// After how many milliseconds of virtual time spans may expire.
+const SPAN_RETENTION_MS: i64 = 2_500;
 
 /// A running client.
 pub struct Worker {
@@ -33,6 +37,7 @@ pub struct Worker {
     client: Client,
     random: Random,
     batches: Batches,
+    spans: Sender,
     requests: u64,
     target: Address,
     /// How long it waits for a response.
@@ -51,6 +56,7 @@ impl Worker {
             client,
             random,
             batches,
+            spans: Sender::new(client.number),
             requests: 0,
             target: 1,
             wait_limit: CALL_LIMIT,
@@ -63,7 +69,9 @@ impl Worker {
         while R::now() < until {
             let pause = self.random.between(1, self.client.pause.as_millis() as u64);
             R::sleep(Duration::from_millis(pause)).await;
-            if self.random.permille(700) {
+            if self.client.duty == Duty::Count {
+                self.count().await;
+            } else if self.random.permille(700) {
                 if self.world.writes_are_held() {
                     continue;
                 }
@@ -132,9 +140,26 @@ impl Worker {
     fn order(&mut self) -> Order {
         let now_ms = self.world.now_ms();
         match self.client.duty {
+            Duty::Write if self.world.plan.has_records => Order::Records(self.spans.write(&mut self.random)),
             Duty::Write => Order::Write(self.batches.next(now_ms)),
-            Duty::Operate => operator::order(&mut self.random, &self.world.plan, now_ms),
+            _ if self.world.plan.has_records => {
+                let store = self.world.running(self.target).and_then(|running| running.held.records());
+                let expired_ms = now_ms - SPAN_RETENTION_MS * self.world.plan.pace;
+                Order::Records(RecordOrder::of_operator(&mut self.random, store.as_deref(), expired_ms))
+            }
+            _ => operator::order(&mut self.random, &self.world.plan, now_ms),
         }
+    }
+
+    /// Has a node take a step of span metrics. Most often that is the leader; another one plays a leader that was replaced.
+    async fn count(&mut self) {
+        let any = self.random.between(1, self.world.plan.last_node());
+        let node = self.world.leader().filter(|_| self.random.permille(800)).unwrap_or(any);
+        let Some(Running { life, group, held, .. }) = self.world.running(node) else { return };
+        let Some(store) = held.records() else { return };
+        let random = Random::new(self.random.bits());
+        // It fails when the process ends.
+        let _ = life.spawn(metrics::step(self.world.clone(), node, group, store, random)).await;
     }
 
     async fn write(&mut self, order: Order) -> bool {
@@ -160,7 +185,15 @@ impl Worker {
             match response {
                 Some(WriteResponse::Done(at, command, reply)) => {
                     self.world.trace(format_args!("{name} to node {node}: {at}"));
-                    let outcomes = decode_outcome(&reply).unwrap_or_default();
+                    let outcomes = match &order {
+                        Order::Records(order) => {
+                            if reply != order.reply() {
+                                self.world.violate("wrong_outcome", format!("{name} got the reply {reply:?}"));
+                            }
+                            Vec::new()
+                        }
+                        _ => decode_outcome(&reply).unwrap_or_default(),
+                    };
                     let outcomes: Vec<Expected> = outcomes.iter().map(Expected::from).collect();
                     let mut samples = Vec::new();
                     if let Order::Write(parts) = &order {
@@ -221,6 +254,7 @@ impl Worker {
             selector,
             window,
             linearizable: self.random.permille(600),
+            choice: (self.world.plan.has_records).then(|| Choice::new(&mut self.random, &TENANTS)),
         }
     }
 
@@ -241,8 +275,8 @@ impl Worker {
         let response = call(&self.world, node, self.wait_limit, move |running| {
             node::read(
                 world,
-                running.group.clone(),
-                running.shard.clone(),
+                node,
+                running.clone(),
                 request,
                 NODE_LIMIT,
             )
@@ -271,6 +305,9 @@ impl Worker {
             }
         }
         observer.showed(index);
+        if query.choice.is_some() {
+            return true;
+        }
         let (start_ms, end_ms) = query.window;
         let expected = observer
             .model

@@ -59,12 +59,17 @@ struct Arguments {
     /// nodes, and the others random cuts of five.
     #[arg(long, conflicts_with_all = ["faults", "clients", "for_ms"])]
     network: bool,
+    /// Simulate a group of records in place of the shard.
+    #[arg(long, conflicts_with = "network")]
+    records: bool,
 }
 
 impl Arguments {
     fn plan(&self) -> fn(u64) -> Plan {
         if self.network {
             Plan::of_network_case
+        } else if self.records {
+            Plan::of_records
         } else {
             Plan::new
         }
@@ -215,11 +220,11 @@ fn report(
             let broken = run(plan, catalogue, RunOptions::default()).ok()?.violation?;
             (broken.checker == violation.checker).then_some(broken.detail)
         };
-        let shrunk = shrink(seed, selection, SHRINK_LIMIT, fails);
+        let shrunk = shrink(&arguments.plan()(seed), selection, SHRINK_LIMIT, fails);
         (shrunk.selection, shrunk.detail, shrunk.runs)
     };
     let plan = arguments.plan()(seed).select(&smallest);
-    let again = self::arguments(seed, &smallest) + if arguments.network { " --network" } else { "" };
+    let again = self::arguments(seed, &smallest) + if arguments.network { " --network" } else { "" } + if arguments.records { " --records" } else { "" };
     if arguments.json {
         let schedule: Vec<String> = plan
             .faults

@@ -9,6 +9,7 @@ use quorate_storage::{
     encode_quota_entry, encode_quota_return_entry, encode_retentions_entry, encode_write_entry,
 };
 
+use crate::records::orders::RecordOrder;
 use crate::series::{Catalogue, Selector, Series, TENANTS};
 use crate::value::{Value, histogram_of};
 
@@ -73,6 +74,8 @@ pub enum Order {
     Retentions(BTreeMap<usize, u64>),
     /// Deletes samples.
     Delete(Erasure),
+    /// A command of a group of records.
+    Records(RecordOrder),
 }
 
 /// An entry as it was built.
@@ -93,6 +96,7 @@ impl Content {
                 let parts: Vec<Bytes> = parts.iter().map(|part| encode_part(part, catalogue)).collect();
                 encode_write_entry(now_ms, &parts)
             }
+            Order::Records(order) => order.encode(now_ms),
             Order::Limits(limits) => encode_limits_entry(now_ms, limits),
             Order::Quota(tenant, quota) => encode_quota_entry(now_ms, TENANTS[*tenant], *quota),
             Order::Return(tenant, epoch) => encode_quota_return_entry(now_ms, TENANTS[*tenant], *epoch),

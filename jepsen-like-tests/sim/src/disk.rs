@@ -22,9 +22,11 @@ use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
 
 use crate::random::Random;
+use crate::records::files::Files;
 
 /// Bytes that a disk writes at once.
 const SECTOR: u64 = 512;
+const RECORDS: &str = "records";
 
 /// The database of a node.
 pub type Db = DBWithThreadMode<MultiThreaded>;
@@ -66,6 +68,7 @@ struct DiskState {
     wal_may_be_new: bool,
     /// Bytes of the write-ahead log that a failed sync lost.
     lost: Option<(PathBuf, Range<u64>)>,
+    records: Files,
     syncs: u64,
     failed_syncs: u64,
 }
@@ -89,6 +92,7 @@ impl Disk {
             synced: None,
             wal_may_be_new: true,
             lost: None,
+            records: Files::default(),
             syncs: 0,
             failed_syncs: 0,
         };
@@ -111,6 +115,23 @@ impl Disk {
 
     fn image(&self, number: u64) -> PathBuf {
         self.root.join(number.to_string())
+    }
+
+    /// The directory that has one for each replica of records.
+    pub fn records(&self) -> PathBuf {
+        self.image(self.state.lock().image).join(RECORDS)
+    }
+
+    /// Notes that a file or directory is synced, if it is among the records of this disk.
+    pub fn sync_records(&self, path: &Path) -> io::Result<()> {
+        let root = self.records();
+        path.strip_prefix(&root).map_or(Ok(()), |path| self.state.lock().records.sync(&root, path))
+    }
+
+    /// Makes the next crash start from the files of records as they are now.
+    pub fn freeze_records(&self) -> io::Result<()> {
+        let root = self.records();
+        self.state.lock().records.freeze(&root)
     }
 
     /// Opens the database as a node does.
@@ -174,6 +195,8 @@ impl Disk {
                 fs::copy(file.path(), new.join(folder).join(file.file_name()))?;
             }
         }
+        let DiskState { records, random, .. } = &mut *state;
+        records.crash((&old.join(RECORDS), &new.join(RECORDS)), survival, random)?;
         let lost = match survival {
             Survival::Written => 0,
             Survival::Synced => state.lose_unsynced(&new.join("db"))?,
@@ -200,6 +223,7 @@ impl Disk {
     pub fn wipe(&self) {
         let mut state = self.state.lock();
         state.image += 1;
+        state.records = Files::default();
         state.synced = None;
         state.lost = None;
     }

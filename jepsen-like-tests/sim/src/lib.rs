@@ -5,7 +5,7 @@
 //! nodes. Every task belongs to a process that can end between any two of its polls ([`runtime`]). While it
 //! runs, an [`observer`] checks invariants at every step against a plain [`model`] of what a shard must hold.
 //! In the end everything is healed, must serve again, and is read from end to end, twice. What fails is
-//! [shrunk](shrink).
+//! [shrunk](shrink). Some plans run a group of [`records`] in place of the shard.
 //!
 //! What it can't see stands in `docs/internals/adr/0005-simulated-core.md`.
 
@@ -29,6 +29,7 @@ pub mod operator;
 pub mod plan;
 mod quiescence;
 pub mod random;
+pub mod records;
 pub mod replication;
 pub mod run;
 pub mod runtime;

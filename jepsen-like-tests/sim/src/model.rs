@@ -218,7 +218,7 @@ impl Model {
                 let share = self.tenants[*tenant].quota.get_or_insert(Share::of(active, true));
                 share.returned = share.returned.max(share.granted.saturating_sub(active));
             }
-            Order::Quota(..) | Order::Return(..) => {}
+            Order::Quota(..) | Order::Return(..) | Order::Records(_) => {}
             Order::Delete(erasure) => self.delete(index, erasure),
         }
         self.advance(index, content.now_ms);

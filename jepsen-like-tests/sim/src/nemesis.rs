@@ -125,6 +125,7 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
                 state.crash_near(point, polls, crash.death());
             });
         }
+        Fault::CrashBeforeSync(crash) => world.arm(crash),
         Fault::Transfers { times } => transfers(&world, times).await,
         Fault::RollingRestart => rolling_restart(&world).await,
         Fault::CrashInSnapshot {

@@ -6,10 +6,11 @@ use quorate_raft_log::{DeviceOp, LogDevice, LogKey, LogPosition, RecoveredLog, R
 use quorate_storage::ApplyOutcome;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::content::Content;
+use crate::content::{Content, Order};
 use crate::extras::Extras;
 use crate::model::{Expected, Model, Samples};
 use crate::network::Address;
+use crate::records::model::RecordModel;
 use crate::replication::Replication;
 use crate::series::{SUMS, Series};
 use crate::value::Value;
@@ -64,6 +65,8 @@ pub struct Observer {
     applied: Vec<Applied>,
     /// What the shard must hold.
     pub model: Model,
+    /// What a group of records must hold.
+    pub records: RecordModel,
     /// What each node applied last since its process began.
     last: BTreeMap<Address, Option<u64>>,
     /// Logical checksums by index, with the node that had it first.
@@ -167,6 +170,10 @@ impl Observer {
         }
         let outcome = match kind {
             Kind::Command(digest) => match self.commands.get(&digest) {
+                Some(Content { now_ms, order: Order::Records(order) }) => {
+                    self.records.apply(at.index, *now_ms, order);
+                    Vec::new()
+                }
                 Some(content) => self.model.apply(at.index, content),
                 None => {
                     let detail = format!("node {node} applied a command at {at} that nobody proposed");

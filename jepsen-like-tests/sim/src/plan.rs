@@ -10,6 +10,7 @@ use crate::disk::DiskBehaviour;
 use crate::network::{Address, Conditions};
 use crate::network_case::Case;
 use crate::random::Random;
+use crate::records::files::Work;
 use crate::runtime::Death;
 
 /// The node that a fault hits.
@@ -114,6 +115,19 @@ pub struct MoveCrash {
     pub down: Duration,
 }
 
+/// A crash inside a call of a store of records, just before a sync.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SyncCrash {
+    /// What the store is doing.
+    pub work: Work,
+    /// How many syncs of such work pass first, on any node.
+    pub after_syncs: u64,
+    /// How it crashes.
+    pub crash: Crash,
+    /// How long it stays down.
+    pub down: Duration,
+}
+
 /// A point of a node's work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Point {
@@ -189,6 +203,8 @@ pub enum Fault {
         /// How long it stays down.
         down: Duration,
     },
+    /// A process ends inside a call of its store of records.
+    CrashBeforeSync(SyncCrash),
     /// Links are worse for a while.
     BadLinks {
         /// The conditions meanwhile.
@@ -263,10 +279,12 @@ pub enum Fault {
 /// What a client does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Duty {
-    /// It writes samples.
+    /// It writes samples, or spans.
     Write,
-    /// It deletes samples, and changes limits, quotas and retentions.
+    /// It deletes samples, and changes limits, quotas and retentions. Of spans, it deletes some and lets others expire.
     Operate,
+    /// It has the leader take the steps of span metrics.
+    Count,
 }
 
 /// A client in a plan.
@@ -312,6 +330,8 @@ pub struct Plan {
     pub clients: Vec<Client>,
     /// What is wrong with the network, in a run that checks availability. It has no other faults.
     pub network: Option<Case>,
+    /// Whether the group holds records, and not the samples of a shard.
+    pub has_records: bool,
 }
 
 /// Which parts of a plan to keep; `None` keeps all.
@@ -387,6 +407,7 @@ impl Plan {
             faults,
             clients,
             network: None,
+            has_records: false,
         }
     }
 
@@ -415,6 +436,45 @@ impl Plan {
                 pause: Duration::from_millis(200),
             }],
             network: Some(case),
+            ..plan
+        }
+    }
+
+    /// The plan of a seed for a group of records. It has the faults of [`Plan::new`], and more that hit the store's files.
+    pub fn of_records(seed: u64) -> Self {
+        let (mut plan, r) = (Plan::new(seed), &mut Random::new(seed).fork("records", 0));
+        let last_ms = plan.lasts.as_millis() as u64;
+        // This node comes back behind the purged log, and its first snapshot is interrupted.
+        let behind = Fault::CrashInSnapshot {
+            node: r.between(1, plan.nodes),
+            down: millis(r, 1_000, 3_000),
+            frame: r.between(1, 5),
+            polls: r.below(30),
+        };
+        plan.faults.push((millis(r, 1_000, last_ms / 2), behind));
+        for work in Work::ALL {
+            let crash = SyncCrash {
+                work,
+                after_syncs: r.below(if work == Work::Flush { 6 } else { 3 }),
+                crash: crash(r),
+                down: millis(r, 0, 800),
+            };
+            if r.permille(700) {
+                plan.faults.push((millis(r, 800, last_ms / 2), Fault::CrashBeforeSync(crash)));
+            }
+        }
+        plan.faults.sort_by_key(|(at, _)| *at);
+        let duties = [(Duty::Write, 80), (Duty::Write, 200), (Duty::Operate, 600), (Duty::Count, 500), (Duty::Count, 500)];
+        let clients = duties.into_iter().zip(0..).map(|((duty, pause_ms), number)| Client {
+            duty,
+            number,
+            pause: Duration::from_millis(pause_ms),
+        });
+        Self {
+            flush_every: Duration::from_millis(*r.pick(&[300, 700, 1_500])),
+            keep_entries: *r.pick(&[0, 0, 5, 50]),
+            clients: clients.collect(),
+            has_records: true,
             ..plan
         }
     }

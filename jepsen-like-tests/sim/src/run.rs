@@ -16,9 +16,10 @@ use crate::network::Conditions;
 use crate::observer::Violation;
 use crate::plan::{Client, Duty, Plan};
 use crate::quiescence;
+use crate::records::replica::check_all;
 use crate::runtime::{Death, Life, NodeRuntime as R};
 use crate::series::Catalogue;
-use crate::world::node::{self, WriteResponse};
+use crate::world::node::{self, Held, WriteResponse};
 use crate::world::{Counts, World};
 
 /// How long the healed cluster may take to agree again.
@@ -84,6 +85,12 @@ pub fn run(plan: Plan, catalogue: &Arc<Catalogue>, options: RunOptions) -> anyho
     let simulation = async move {
         let life = Life::current().unwrap_or_else(|| panic!("the world has no life"));
         let world = World::new(plan, &root, life, catalogue, options.keep_trace)?;
+        let watching = Arc::downgrade(&world);
+        quorate_fault::watch_syncs(move |path| {
+            if let Some(world) = watching.upgrade() {
+                world.before_sync(path);
+            }
+        });
         Ok::<_, anyhow::Error>(history(world).await)
     };
     let (outcome, schedule) = R::simulate(seed, options.keep_schedule, simulation);
@@ -109,6 +116,7 @@ async fn history(world: Arc<World>) -> Outcome {
     }
     let observer = world.observer();
     let mut trace = world.trace_of();
+    world.counts().records.add(&observer.records.counts);
     Outcome {
         violation: observer.violation().cloned(),
         simulated: R::now(),
@@ -135,7 +143,9 @@ async fn act(world: &Arc<World>) {
     if !world.plan.has_moves() {
         world.spawn(nemesis::reconcile(world.clone()));
     }
-    propose_limits(world).await;
+    if !world.plan.has_records {
+        propose_limits(world).await;
+    }
     if let Some(case) = &world.plan.network {
         availability::play(world, case).await;
         return prove(world, "after healing").await;
@@ -163,6 +173,10 @@ async fn act(world: &Arc<World>) {
         }
     }
     prove(world, "after the last power cut").await;
+    // The traps are about the log alone, so the runs of the shard cover them.
+    if world.plan.has_records {
+        return;
+    }
     for trap in quiescence::traps(world.plan.seed) {
         quiescence::spring(world, trap).await;
         prove(world, &format!("after {trap:?}")).await;
@@ -197,6 +211,7 @@ async fn heal(world: &Arc<World>) {
         ..world.plan.conditions
     };
     world.hub.set_conditions(calm);
+    world.disarm();
     for node in world.all_nodes() {
         world.with_node(node, |state| {
             state.set_down(Duration::from_millis(100));
@@ -229,7 +244,13 @@ async fn prove(world: &Arc<World>, when: &str) {
         let Some(running) = world.running(node) else {
             return world.violate("not_live", format!("{when}: node {node} went away"));
         };
-        let shard = &running.shard;
+        let shard = match &running.held {
+            Held::Shard(shard) => shard,
+            Held::Records(store) => {
+                check_all(world, node, store, &format!("the proof {when}"));
+                continue;
+            }
+        };
         let read = node::scan(world, shard)
             .and_then(|all| Ok((all, Extras::of(shard, &world.catalogue)?, shard.checksum()?)));
         let (all, extras, sum): (Samples, Extras, _) = match read {

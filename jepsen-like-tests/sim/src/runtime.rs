@@ -38,13 +38,15 @@ pub enum Death {
     Stopped,
 }
 
-/// The panic payload of a process that aborts. Like a real abort, it runs no panic hook.
-struct Abort(String);
-
 /// Ends the life whose task runs now, as `std::process::abort` would.
 pub fn abort(reason: &str) {
+    die(Death::Aborted(reason.to_owned()));
+}
+
+/// Ends the life whose task runs now, in the middle of a poll. It runs no panic hook.
+pub fn die(death: Death) {
     if !std::thread::panicking() {
-        resume_unwind(Box::new(Abort(reason.to_owned())));
+        resume_unwind(Box::new(death));
     }
 }
 
@@ -340,8 +342,8 @@ impl<T: Send> Future for Task<T> {
 }
 
 fn death_by_panic(payload: Box<dyn Any + Send>) -> Death {
-    let payload = match payload.downcast::<Abort>() {
-        Ok(abort) => return Death::Aborted(abort.0),
+    let payload = match payload.downcast::<Death>() {
+        Ok(death) => return *death,
         Err(payload) => payload,
     };
     Death::Panicked(match payload.downcast_ref::<String>() {

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use crate::move_counts::MoveCounts;
 use crate::observer::Violation;
 use crate::plan::Plan;
+use crate::records::RecordCounts;
 use crate::run::{Outcome, RunOptions, run};
 use crate::series::Catalogue;
 
@@ -32,6 +33,8 @@ pub struct Summary {
     pub near: u64,
     /// Moves, and the crashes in their steps.
     pub moves: MoveCounts,
+    /// What happened to replicas of records.
+    pub records: RecordCounts,
     /// Acknowledged requests and samples.
     pub acked: (u64, u64),
     /// Reads that were compared, and linearizable ones among them.
@@ -63,6 +66,7 @@ impl Summary {
         self.snapshot_crashes += counts.snapshot_crashes;
         self.near += counts.near;
         self.moves.add(&counts.moves);
+        self.records.add(&counts.records);
         self.acked.0 += outcome.acked.0;
         self.acked.1 += outcome.acked.1;
         self.reads.0 += outcome.reads.0;
@@ -106,11 +110,15 @@ impl std::fmt::Display for Summary {
         )?;
         writeln!(f, "{}", self.moves)?;
         let (deletions, retired, refused) = self.storage;
+        if self.records == RecordCounts::default() {
         writeln!(
             f,
             "{deletions} deletions, {} series ended, {retired} retired, {refused} refused because of a limit",
             self.ended
         )?;
+        } else {
+            writeln!(f, "{}", self.records)?;
+        }
         write!(
             f,
             "{} entries, {} requests with {} samples acknowledged; {} reads compared, {} of them linearizable; \

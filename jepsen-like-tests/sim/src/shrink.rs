@@ -16,27 +16,26 @@ pub struct Shrunk {
 }
 
 struct Search<F> {
-    seed: u64,
+    plan: Plan,
     /// The violation of a plan's run, if it still breaks the rule.
     fails: F,
     deadline: Instant,
     best: Shrunk,
 }
 
-/// Shrinks the plan of a seed for at most `budget`. `fails` runs a plan and returns what it saw if that breaks
+/// Shrinks a plan for at most `budget`. `fails` runs a plan and returns what it saw if that breaks
 /// the same rule.
 pub fn shrink(
-    seed: u64,
+    plan: &Plan,
     from: Selection,
     budget: Duration,
     fails: impl FnMut(Plan) -> Option<String>,
 ) -> Shrunk {
-    let plan = Plan::new(seed);
     let all = |kept: Option<Vec<usize>>, count: usize| kept.unwrap_or_else(|| (0..count).collect());
     let faults = all(from.faults.clone(), plan.faults.len());
     let clients = all(from.clients.clone(), plan.clients.len());
     let mut search = Search {
-        seed,
+        plan: plan.clone(),
         fails,
         deadline: Instant::now() + budget,
         best: Shrunk {
@@ -58,7 +57,7 @@ impl<F: FnMut(Plan) -> Option<String>> Search<F> {
             return false;
         }
         self.best.runs += 1;
-        let Some(detail) = (self.fails)(Plan::new(self.seed).select(&selection)) else {
+        let Some(detail) = (self.fails)(self.plan.clone().select(&selection)) else {
             return false;
         };
         self.best.selection = selection;
@@ -147,7 +146,7 @@ mod tests {
                 && plan.lasts >= Duration::from_secs(2);
             needed.then(|| "broken".to_owned())
         };
-        let shrunk = shrink(seed, Selection::default(), Duration::from_secs(60), fails);
+        let shrunk = shrink(&whole, Selection::default(), Duration::from_secs(60), fails);
         assert_eq!(shrunk.selection.faults, Some(vec![1, 4]));
         assert_eq!(shrunk.selection.clients, Some(vec![1]));
         let lasts = shrunk.selection.lasts.unwrap();
@@ -168,7 +167,7 @@ mod tests {
     #[test]
     fn what_never_fails_again_stays_whole() {
         let seed = busy_seed();
-        let shrunk = shrink(seed, Selection::default(), Duration::from_secs(60), |_| None);
+        let shrunk = shrink(&Plan::new(seed), Selection::default(), Duration::from_secs(60), |_| None);
         assert_eq!(shrunk.selection, Selection::default());
         assert_eq!(arguments(seed, &shrunk.selection), format!("--seed {seed}"));
     }

@@ -6,21 +6,22 @@ use quorate_sim::plan::Plan;
 use quorate_sim::run::{Outcome, RunOptions, run};
 use quorate_sim::series::Catalogue;
 
-fn recorded(seed: u64) -> Outcome {
+fn recorded(plan: Plan) -> Outcome {
     let options = RunOptions {
         keep_trace: true,
         keep_schedule: true,
     };
-    run(Plan::new(seed), &Arc::new(Catalogue::new()), options).unwrap()
+    run(plan, &Arc::new(Catalogue::new()), options).unwrap()
 }
 
 #[test]
 fn two_runs_of_a_seed_are_identical_to_the_byte() {
-    for seed in 0..6 {
+    for plan in (0..6).map(Plan::new).chain([Plan::of_records(0)]) {
+        let seed = plan.seed;
         let (first, second) = std::thread::scope(|scope| {
             // On two threads at once, so that nothing of the other run may leak in either.
-            let other = scope.spawn(|| recorded(seed));
-            (recorded(seed), other.join().unwrap())
+            let other = scope.spawn(|| recorded(plan.clone()));
+            (recorded(plan.clone()), other.join().unwrap())
         });
         let (trace, again) = (first.trace.unwrap(), second.trace.unwrap());
         for (number, (line, other)) in trace.lines().zip(again.lines()).enumerate() {
@@ -40,6 +41,6 @@ fn two_runs_of_a_seed_are_identical_to_the_byte() {
 
 #[test]
 fn seeds_differ() {
-    let (one, two) = (recorded(1), recorded(2));
+    let (one, two) = (recorded(Plan::new(1)), recorded(Plan::new(2)));
     assert_ne!(one.digest, two.digest);
 }

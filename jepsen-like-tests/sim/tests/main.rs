@@ -6,4 +6,5 @@ mod determinism;
 mod disk_errors;
 mod harness;
 mod moves;
+mod records;
 mod seeds;

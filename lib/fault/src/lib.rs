@@ -1,10 +1,14 @@
 //! Planted bugs and crash points, for tests that have to notice them (`docs/internals/planted-bugs.md`). Without the
 //! feature `mutants` both macros are nothing: no bug, no crash, and no name of one is in the program.
+//! The simulation also follows the syncs of files through this crate.
 
 #[cfg(feature = "mutants")]
 mod switched;
+mod syncs;
+
 #[cfg(feature = "mutants")]
 pub use switched::{CRASH_POINTS, MUTANTS, check, crash, is_due, is_on, lists};
+pub use syncs::{before_sync, watch_syncs};
 
 /// Whether the planted bug of this name is switched on.
 #[cfg(not(feature = "mutants"))]

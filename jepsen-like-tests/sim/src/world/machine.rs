@@ -9,13 +9,32 @@ use quorate_storage::{ApplyOutcome, Shard};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::World;
+use super::node::check_recovered;
 use crate::disk::Disk;
 use crate::network::Address;
 use crate::observer::Kind;
 use crate::series::TENANTS;
 
 /// Checksums are compared at every index that is a multiple of this.
-const CHECKSUM_EVERY: u64 = 32;
+pub const CHECKSUM_EVERY: u64 = 32;
+
+impl World {
+    /// Reports an entry that a node applies.
+    pub fn applied(&self, node: Address, at: LogPosition, entry: &Payload<'_>, outcome: &ApplyOutcome) -> io::Result<()> {
+        let kind = match entry {
+            Payload::Command(entry) => Kind::Command(xxh3_64(entry)),
+            Payload::Blank => Kind::Blank,
+            Payload::Membership(membership) => Kind::Membership(xxh3_64(membership)),
+        };
+        let mut observer = self.observer();
+        observer.applied(node, at, kind, outcome);
+        if let Payload::Membership(membership) = entry {
+            let (voters, _) = describe_membership(membership).map_err(io::Error::other)?;
+            observer.replicated(|copies| copies.membership(at.index, voters));
+        }
+        Ok(())
+    }
+}
 
 /// Watches the state machine of a node's shard.
 pub struct Watched {
@@ -34,11 +53,7 @@ impl Observer for Watched {
         let Some(world) = self.world.upgrade() else {
             return Ok(());
         };
-        let kind = match entry {
-            Payload::Command(entry) => Kind::Command(xxh3_64(entry)),
-            Payload::Blank => Kind::Blank,
-            Payload::Membership(membership) => Kind::Membership(xxh3_64(membership)),
-        };
+        world.applied(self.node, at, entry, outcome)?;
         let compare = at.index.is_multiple_of(CHECKSUM_EVERY);
         let checksum = if compare {
             Some(self.shard.checksum().map_err(io::Error::other)?.checksum)
@@ -47,11 +62,6 @@ impl Observer for Watched {
         };
         let registered = TENANTS.map(|tenant| self.shard.tenant_series(tenant).0);
         let mut observer = world.observer();
-        observer.applied(self.node, at, kind, outcome);
-        if let Payload::Membership(membership) = entry {
-            let (voters, _) = describe_membership(membership).map_err(io::Error::other)?;
-            observer.replicated(|copies| copies.membership(at.index, voters));
-        }
         observer.registered(self.node, at.index, &registered);
         if let Some(checksum) = checksum {
             observer.checksum(self.node, at.index, checksum);
@@ -78,12 +88,8 @@ impl Observer for Watched {
             self.disk.note_synced()?;
         }
         if let Some(world) = self.world.upgrade() {
-            world.trace(format_args!(
-                "node {} installed a snapshot up to {position}",
-                self.node
-            ));
-            world.observer().installed(self.node, position.index);
-            world.snapshot_installed(self.node, position.index, &self.shard);
+            world.snapshot_installed(self.node, position);
+            check_recovered(&world, self.node, &self.shard, "an installed snapshot");
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 pub mod machine;
 pub mod node;
+mod syncs;
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -13,8 +14,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 use quorate_cluster::meta::ReplicaInfo;
-use quorate_raft_log::{AsyncRuntime, ReplicaId, Role};
-use quorate_storage::Shard;
+use quorate_raft_log::{AsyncRuntime, LogPosition, ReplicaId, Role};
 use tokio::sync::Notify;
 
 use crate::disk::{Db, Disk, Survival};
@@ -24,10 +24,12 @@ use crate::network::{Address, Hub, Surroundings};
 use crate::observer::Observer;
 use crate::plan::{Plan, Point};
 use crate::random::Random;
+use crate::records::RecordCounts;
 use crate::runtime::{Death, Life, NodeRuntime as R};
 use crate::series::Catalogue;
 use crate::trace::Trace;
 use node::Running;
+use syncs::Syncs;
 
 /// Unix milliseconds at which a run begins.
 pub const BASE_MS: i64 = 1_700_000_000_000;
@@ -59,6 +61,8 @@ pub struct Counts {
     pub wipes: u64,
     /// Moves, and the crashes in their steps.
     pub moves: MoveCounts,
+    /// What happened to replicas of records.
+    pub records: RecordCounts,
     /// Leaderships handed over.
     pub transfers: u64,
     /// Other faults.
@@ -123,6 +127,7 @@ pub struct World {
     observer: Mutex<Observer>,
     trace: Mutex<Trace>,
     counts: Mutex<Counts>,
+    syncs: Mutex<Syncs>,
     next_replica: Mutex<ReplicaId>,
     /// Set when processes that end are not started again.
     closing: AtomicBool,
@@ -171,6 +176,7 @@ impl World {
             observer: Mutex::default(),
             trace: Mutex::new(Trace::new(keep_trace)),
             counts: Mutex::default(),
+            syncs: Mutex::default(),
             next_replica: Mutex::new(100 + nodes),
             closing: AtomicBool::new(false),
             writes_held: AtomicBool::new(false),
@@ -458,14 +464,16 @@ impl World {
     }
 
     /// A node replaced its state by a snapshot's.
-    pub fn snapshot_installed(&self, node: Address, index: u64, shard: &Shard) {
+    pub fn snapshot_installed(&self, node: Address, position: LogPosition) {
+        let index = position.index;
+        self.trace(format_args!("node {node} installed a snapshot up to {position}"));
+        self.observer().installed(node, index);
         self.counts().snapshots += 1;
         self.at_point(node, Point::Install);
         self.observer.lock().stands(node, Some(index));
         let replica = self.with_node(node, |state| state.replica);
         self.observer()
             .replicated(|copies| copies.installed(replica, index));
-        node::check_recovered(self, node, shard, "an installed snapshot");
     }
 }
 

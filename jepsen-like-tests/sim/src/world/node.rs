@@ -8,7 +8,7 @@ use anyhow::{Context, ensure};
 use bytes::Bytes;
 use quorate_raft_log::{
     AsyncRuntime, DeviceOp, Group, Hooks, LogDevice, LogKey, LogOptions, LogPosition, ProposeError, RaftLog,
-    ReplicaId, WriterMode,
+    ReplicaId, StateMachine, WriterMode,
 };
 use quorate_replica::{ShardMachine, flush, swap};
 use quorate_series::{Matcher, SampleColumns};
@@ -25,6 +25,9 @@ use crate::model::Samples;
 use crate::network::{Address, Attached, GROUP, Link};
 use crate::plan::Point;
 use crate::random::Random;
+use crate::records::files::Work;
+use crate::records::orders::Choice;
+use crate::records::replica::{self as records, Store};
 use crate::runtime::{Life, NodeRuntime as R, abort};
 use crate::series::{Selector, TENANTS};
 use crate::value::Value;
@@ -38,22 +41,58 @@ pub struct Running {
     pub log: Arc<RaftLog<R>>,
     /// Its Raft group.
     pub group: Group<R>,
-    /// Its shard.
-    pub shard: Arc<Shard>,
+    /// What its replica stores.
+    pub held: Held,
     gate: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// What a replica stores.
+#[derive(Clone)]
+pub enum Held {
+    /// Samples.
+    Shard(Arc<Shard>),
+    /// Spans.
+    Records(Arc<Store>),
+}
+
+impl Held {
+    /// The store, if it is one of records.
+    pub fn records(self) -> Option<Arc<Store>> {
+        match self {
+            Held::Shard(_) => None,
+            Held::Records(store) => Some(store),
+        }
+    }
+
+    fn machine(self, world: &Arc<World>, node: Address, disk: Arc<Disk>) -> Arc<dyn StateMachine> {
+        match self {
+            Held::Shard(shard) => {
+                let watched = Arc::new(Watched {
+                    shard: shard.clone(),
+                    disk,
+                    node,
+                    world: Arc::downgrade(world),
+                });
+                Arc::new(ShardMachine::new(shard, watched))
+            }
+            Held::Records(store) => Arc::new(records::Watched::new(world, node, store)),
+        }
+    }
 }
 
 /// Reports all writes of the log to the observer.
 struct Writes {
     world: Weak<World>,
     node: Address,
-    shard: Weak<Shard>,
+    /// `None` while a replica is erased.
+    machine: Option<Weak<dyn StateMachine>>,
 }
 
 impl Watcher for Writes {
     fn writing(&self, device: &dyn LogDevice, ops: &[DeviceOp]) {
-        if let (Some(world), Some(shard)) = (self.world.upgrade(), self.shard.upgrade()) {
-            let durable = shard.durable().position.map(|position| position.index);
+        let machine = self.machine.as_ref().and_then(Weak::upgrade);
+        if let (Some(world), Some(Ok(durable))) = (self.world.upgrade(), machine.map(|machine| machine.durable())) {
+            let durable = durable.position.map(|position| position.index);
             world.observer().writing(self.node, device, ops, durable);
             for op in ops {
                 match op {
@@ -77,16 +116,24 @@ pub async fn open(
 ) -> anyhow::Result<Running> {
     let mounted = disk.mount().context("opening the database")?;
     world.mounted(node, mounted.db.clone());
-    let shard = mounted.store.open_shard(GROUP, replica)?;
-    let durable = shard.durable().position.map(|position| position.index);
+    let held = if world.plan.has_records {
+        Held::Records(records::open(&disk.records().join(replica.to_string()))?)
+    } else {
+        Held::Shard(mounted.store.open_shard(GROUP, replica)?)
+    };
+    let machine = held.clone().machine(&world, node, disk.clone());
+    let durable = machine.durable()?.position.map(|position| position.index);
     world.observer().stands(node, durable);
-    check_recovered(&world, node, &shard, "a restart");
+    match &held {
+        Held::Shard(shard) => check_recovered(&world, node, shard, "a restart"),
+        Held::Records(store) => records::check_all(&world, node, store, "a restart"),
+    }
     let watcher = Arc::new(Writes {
         world: Arc::downgrade(&world),
         node,
-        shard: Arc::downgrade(&shard),
+        machine: Some(Arc::downgrade(&machine)),
     });
-    let device = FaultyDevice::new(&mounted, disk.clone(), watcher)?;
+    let device = FaultyDevice::new(&mounted, disk, watcher)?;
     let found = device.recover(LogKey {
         group: GROUP,
         replica,
@@ -111,13 +158,6 @@ pub async fn open(
             gate: gate.clone(),
         },
     );
-    let watched = Arc::new(Watched {
-        shard: shard.clone(),
-        disk,
-        node,
-        world: Arc::downgrade(&world),
-    });
-    let machine = Arc::new(ShardMachine::new(shard.clone(), watched));
     let config = world.plan.group_config();
     let group = log.open_group(GROUP, replica, machine, config).await?;
     if is_initial_member {
@@ -128,7 +168,7 @@ pub async fn open(
         life,
         log,
         group,
-        shard,
+        held,
         gate,
     };
     drop(R::spawn(flushes(
@@ -137,6 +177,10 @@ pub async fn open(
         running.clone(),
         world.plan.flush_every,
     )));
+    if let Some(store) = running.held.clone().records() {
+        let random = Random::new(world.plan.seed).fork("compactions", node);
+        drop(R::spawn(records::compactions(Arc::downgrade(&world), node, store, random)));
+    }
     Ok(running)
 }
 
@@ -170,14 +214,18 @@ pub async fn erase(
     let watcher = Arc::new(Writes {
         world: Arc::downgrade(&world),
         node,
-        shard: Weak::new(),
+        machine: None,
     });
     let log = open_log(&world, node, FaultyDevice::new(&mounted, disk.clone(), watcher)?)?;
     world.at_point(node, Point::Erase);
-    let is_gone = mounted
-        .store
-        .drop_shard(GROUP, replica, &mut || ControlFlow::Continue(()))?;
-    ensure!(is_gone, "rows are left");
+    if world.plan.has_records {
+        let dir = disk.records().join(replica.to_string());
+        world.working(node, Work::Erasure, || Store::erase(&dir))?;
+        ensure!(!dir.exists(), "files are left");
+    } else {
+        let is_gone = mounted.store.drop_shard(GROUP, replica, &mut || ControlFlow::Continue(()))?;
+        ensure!(is_gone, "rows are left");
+    }
     disk.note_ingested();
     log.erase_group(GROUP, replica).await?;
     let left = log.stored_replicas().await?;
@@ -273,7 +321,14 @@ pub async fn flush_and_purge(world: &World, node: Address, running: &Running) {
     }
 }
 
-async fn flush_steps(world: &World, node: Address, running: &Running) -> Result<Option<u64>, StorageError> {
+async fn flush_steps(world: &World, node: Address, running: &Running) -> anyhow::Result<Option<u64>> {
+    let shard = match &running.held {
+        Held::Shard(shard) => shard,
+        Held::Records(store) => {
+            world.at_point(node, Point::Flush);
+            return Ok(records::flush(world, node, store)?);
+        }
+    };
     let _alone = running.gate.lock().await;
     let written = |pending: &PendingFlush| {
         world.with_node(node, |state| state.disk.note_ingested());
@@ -283,21 +338,20 @@ async fn flush_steps(world: &World, node: Address, running: &Running) -> Result<
         ));
         world.at_point(node, Point::Flush);
     };
-    let Some(index) = flush(&running.shard, &running.log, written).await? else {
+    let Some(index) = flush(shard, &running.log, written).await? else {
         return Ok(None);
     };
     world.counts().flushes += 1;
     world.trace(format_args!("node {node} flushed up to {index}"));
     if index % FLUSHES_PER_COMPACTION == 0 {
-        merge(world, node, running).await?;
+        merge(world, node, shard, &running.log).await?;
     }
     Ok(Some(index))
 }
 
 /// Compacts all flushed data.
-async fn merge(world: &World, node: Address, running: &Running) -> Result<(), StorageError> {
-    let Some(merged) = running
-        .shard
+async fn merge(world: &World, node: Address, shard: &Arc<Shard>, log: &RaftLog<R>) -> Result<(), StorageError> {
+    let Some(merged) = shard
         .compact(Compaction::All, &mut |_| ControlFlow::Continue(()))?
     else {
         return Ok(());
@@ -305,7 +359,7 @@ async fn merge(world: &World, node: Address, running: &Running) -> Result<(), St
     world.with_node(node, |state| state.disk.note_ingested());
     world.trace(format_args!("node {node} merged {} blocks", merged.inputs()));
     world.at_point(node, Point::Flush);
-    swap(&running.shard, merged, &running.log).await.map(drop)
+    swap(shard, merged, log).await.map(drop)
 }
 
 /// A node's response to a write.
@@ -356,13 +410,16 @@ pub struct Query {
     pub window: (i64, i64),
     /// Whether to ask the leader for the read index first.
     pub linearizable: bool,
+    /// The spans, in a group of records.
+    pub choice: Option<Choice>,
 }
 
-/// Reads, and what had been applied at that moment. `None` if the read index could not be had in time.
+/// Reads, and what had been applied at that moment. `None` if the read index could not be had in time. A store of records
+/// has no samples: it is searched for spans, and the result is checked here.
 pub async fn read(
     world: Arc<World>,
-    group: Group<R>,
-    shard: Arc<Shard>,
+    node: Address,
+    Running { group, held, .. }: Running,
     query: Query,
     limit: Duration,
 ) -> Option<Result<(Option<u64>, Samples), StorageError>> {
@@ -371,6 +428,10 @@ pub async fn read(
         group.wait_applied(index, limit).await.ok()?;
     }
     let mut samples = Samples::new();
+    let shard = match held {
+        Held::Shard(shard) => shard,
+        Held::Records(store) => return Some(Ok((records::search(&world, node, &store, &query.choice?), samples))),
+    };
     let applied = shard.applied().map(|StoragePosition { index, .. }| index);
     let selected = select(
         &world,

@@ -1,0 +1,149 @@
+//! What a crash leaves of the files of records. A file's content is durable once the file is synced, and a name, or its
+//! removal, once its directory is. A power cut keeps or loses each other change, independently of the rest.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::disk::Survival;
+use crate::random::Random;
+
+/// What a store is doing with its files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Work {
+    /// It flushes.
+    Flush,
+    /// It compacts.
+    Compaction,
+    /// It stages a file of a snapshot.
+    Receipt,
+    /// It switches to a snapshot.
+    Install,
+    /// It is being erased.
+    Erasure,
+}
+
+impl Work {
+    /// All kinds of work.
+    pub const ALL: [Work; 5] = [Self::Flush, Self::Compaction, Self::Receipt, Self::Install, Self::Erasure];
+}
+
+/// Files with their content, and directories without one, by their path below the root.
+type Listing = BTreeMap<PathBuf, Option<Vec<u8>>>;
+
+/// What is known to be durable below a root directory.
+#[derive(Default)]
+pub struct Files {
+    /// The digests of the contents that were synced. They follow a file through a rename.
+    contents: BTreeSet<u64>,
+    /// What each directory held when it was last synced.
+    durable: Listing,
+    /// The files at the moment of a crash inside a call. Destructors change them before the crash is settled.
+    frozen: Option<Listing>,
+}
+
+impl Files {
+    /// Notes that the file or directory `path` below `root` is synced.
+    pub fn sync(&mut self, root: &Path, path: &Path) -> io::Result<()> {
+        if root.join(path).is_dir() {
+            self.durable.retain(|other, _| other.parent() != Some(path));
+            self.durable.extend(list(root, path)?);
+        } else {
+            self.contents.insert(xxh3_64(&fs::read(root.join(path))?));
+        }
+        Ok(())
+    }
+
+    /// Makes the next crash start from the files as they are now.
+    pub fn freeze(&mut self, root: &Path) -> io::Result<()> {
+        self.frozen = Some(list_all(root, Path::new(""))?);
+        Ok(())
+    }
+
+    /// Writes below `new` what a crash leaves of the files below `old`.
+    pub fn crash(&mut self, (old, new): (&Path, &Path), survival: Survival, random: &mut Random) -> io::Result<()> {
+        let mut left = match self.frozen.take() {
+            Some(frozen) => frozen,
+            None if old.is_dir() => list_all(old, Path::new(""))?,
+            None => return Ok(()),
+        };
+        if survival == Survival::Synced {
+            left = self.cut_power(&left, random);
+            self.contents.extend(left.values().flatten().map(|content| xxh3_64(content)));
+            self.durable.clone_from(&left);
+        }
+        fs::create_dir_all(new)?;
+        left.iter().try_for_each(|(path, content)| match content {
+            Some(content) => fs::write(new.join(path), content),
+            None => fs::create_dir(new.join(path)),
+        })
+    }
+
+    fn cut_power(&self, written: &Listing, random: &mut Random) -> Listing {
+        let mut left = Listing::new();
+        // A directory sorts before what it holds.
+        for path in BTreeSet::from_iter(written.keys().chain(self.durable.keys())) {
+            let has_parent = (path.parent()).is_some_and(|parent| parent == Path::new("") || left.contains_key(parent));
+            let Some(mut entry) = random.pick(&[written, &self.durable]).get(path).filter(|_| has_parent).cloned() else {
+                continue;
+            };
+            if let Some(content) = &mut entry
+                && !self.contents.contains(&xxh3_64(content))
+            {
+                content.truncate(random.between(0, content.len() as u64) as usize);
+            }
+            left.insert(path.clone(), entry);
+        }
+        left
+    }
+}
+
+fn list(root: &Path, directory: &Path) -> io::Result<Listing> {
+    let read = |entry: io::Result<fs::DirEntry>| {
+        let entry = entry?;
+        let content = entry.file_type()?.is_file().then(|| fs::read(entry.path()));
+        Ok((directory.join(entry.file_name()), content.transpose()?))
+    };
+    fs::read_dir(root.join(directory))?.map(read).collect()
+}
+
+fn list_all(root: &Path, directory: &Path) -> io::Result<Listing> {
+    let mut all = Listing::new();
+    for (path, content) in list(root, directory)? {
+        if content.is_none() {
+            all.extend(list_all(root, &path)?);
+        }
+        all.insert(path, content);
+    }
+    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// All that crashes leave of a file that was written with these syncs. `None` if it is gone.
+    fn outcomes(syncs: &[&str], survival: Survival) -> Vec<Option<String>> {
+        let crash = |seed| {
+            let (dir, mut files) = (tempfile::tempdir().unwrap(), Files::default());
+            let (old, new) = (dir.path().join("old"), dir.path().join("new"));
+            fs::create_dir(&old).unwrap();
+            fs::write(old.join("file"), "x").unwrap();
+            syncs.iter().for_each(|path| files.sync(&old, Path::new(path)).unwrap());
+            files.crash((&old, &new), survival, &mut Random::new(seed)).unwrap();
+            fs::read_to_string(new.join("file")).ok()
+        };
+        Vec::from_iter(BTreeSet::from_iter((0..16).map(crash)))
+    }
+
+    #[test]
+    fn a_file_survives_a_power_cut_only_if_it_and_its_directory_were_synced() {
+        let (whole, empty) = (|| Some("x".to_owned()), Some(String::new()));
+        assert_eq!(outcomes(&[], Survival::Written), [whole()]);
+        assert_eq!(outcomes(&["file", ""], Survival::Synced), [whole()]);
+        assert_eq!(outcomes(&["file"], Survival::Synced), [None, whole()]);
+        assert_eq!(outcomes(&[""], Survival::Synced), [empty, whole()]);
+    }
+}

@@ -1,0 +1,60 @@
+//! Takes the steps of span metrics as a leader does: it commits a step, counts its spans, and commits that it is done.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_raft_log::{AsyncRuntime, Group};
+use quorate_records::{Checkpoint, Extension};
+
+use super::orders::RecordOrder;
+use super::replica::{Store, arrivals, verify};
+use crate::content::Order;
+use crate::network::Address;
+use crate::random::Random;
+use crate::runtime::NodeRuntime as R;
+use crate::world::World;
+use crate::world::node::{self, WriteResponse};
+
+const LIMIT: Duration = Duration::from_secs(1);
+const STEP_SPANS: usize = 60;
+/// Steps that begin after this entry have an extension, as if the format level were raised there.
+const EXTENDED_AFTER: u64 = 20;
+
+/// Takes one step, or finishes the pending one. It pauses between its stages, so that other leaders overtake it.
+pub async fn step(world: Arc<World>, node: Address, group: Group<R>, store: Arc<Store>, mut random: Random) {
+    let commit = async |checkpoint| {
+        let order = Order::Records(RecordOrder::Checkpoint(checkpoint));
+        let response = node::write(world.clone(), node, group.clone(), order, LIMIT).await;
+        matches!(response, WriteResponse::Done(..)) && store.checkpoint() == checkpoint
+    };
+    let mut step = store.checkpoint();
+    if step.pending.is_none() {
+        if store.last_arrival() <= step.index {
+            return;
+        }
+        step.pending = Some((store.arrivals(step.index, STEP_SPANS), world.clock_ms(node)));
+        step.extension = (step.index > EXTENDED_AFTER).then(|| Extension {
+            calls_after_index: step.extension.map_or(0, |previous| previous.calls_through_index),
+            calls_through_index: step.index,
+            revision: random.below(1_000),
+        });
+        R::sleep(Duration::from_millis(random.below(100))).await;
+        if !commit(step).await {
+            return;
+        }
+    }
+    let Some((through, time_ms)) = step.pending else { return };
+    world.trace(format_args!("node {node} counts {step:?}"));
+    verify(&world, node, &store, "a step of span metrics", |model, index| {
+        model.counted(step)?;
+        model.check_spans(index, (step.index, through), &arrivals(&store, (step.index, through))?)
+    });
+    R::sleep(Duration::from_millis(random.below(100))).await;
+    commit(Checkpoint {
+        index: through,
+        time_ms,
+        pending: None,
+        ..step
+    })
+    .await;
+}

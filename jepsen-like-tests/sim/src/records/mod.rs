@@ -1,0 +1,63 @@
+//! A group of records in place of the shard: production's store of spans under its state machine, in the same world and
+//! under the same faults. Its files lose what was not synced, and a process can end before any sync.
+
+pub mod files;
+pub mod metrics;
+pub mod model;
+pub mod orders;
+pub mod replica;
+
+use std::fmt;
+
+use files::Work;
+
+/// What happened to the replicas of records, counted.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct RecordCounts {
+    /// Parts that came again and were not stored.
+    pub repeats: u64,
+    /// Spans that deletions have hidden.
+    pub deleted: u64,
+    /// Spans that watermarks have hidden.
+    pub expired: u64,
+    /// Steps of compaction.
+    pub compactions: u64,
+    /// Installed snapshots that left out files which an interrupted one had brought.
+    pub resumed: u64,
+    /// Steps of span metrics that were counted again.
+    pub repeated_steps: u64,
+    /// Crashes before a sync, in the order of [`Work::ALL`].
+    pub crashes: [u64; Work::ALL.len()],
+}
+
+impl RecordCounts {
+    /// Adds those of another run.
+    pub fn add(&mut self, other: &RecordCounts) {
+        self.repeats += other.repeats;
+        self.deleted += other.deleted;
+        self.expired += other.expired;
+        self.compactions += other.compactions;
+        self.resumed += other.resumed;
+        self.repeated_steps += other.repeated_steps;
+        for (sum, crashes) in self.crashes.iter_mut().zip(other.crashes) {
+            *sum += crashes;
+        }
+    }
+}
+
+impl fmt::Display for RecordCounts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{} parts repeated, {} spans deleted, {} expired; {} compactions, {} snapshots resumed, {} steps of span \
+             metrics repeated; crashes before a sync: {:?}",
+            self.repeats,
+            self.deleted,
+            self.expired,
+            self.compactions,
+            self.resumed,
+            self.repeated_steps,
+            Vec::from_iter(Work::ALL.iter().zip(self.crashes))
+        )
+    }
+}

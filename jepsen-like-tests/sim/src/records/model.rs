@@ -1,0 +1,213 @@
+//! What a group of records must hold after each index, and the checks against that.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use quorate_records::Checkpoint;
+use quorate_span::{Span, TraceId};
+
+use super::RecordCounts;
+use super::orders::{Choice, Part, RecordOrder, span, trace_of};
+use crate::observer::Violation;
+
+/// A part that comes again within this time of the log is stored once.
+const REMEMBERED_MS: u64 = 3_600_000;
+/// The stores remember at most this many parts.
+pub const REMEMBERED_PARTS: usize = 200;
+
+/// Spans by tenant and number, each with the first entry that has brought it.
+pub type Spans = BTreeMap<(String, u64), (u64, Span)>;
+
+/// One stored copy of a span.
+struct Row {
+    tenant: &'static str,
+    number: u64,
+    index: u64,
+    /// The entry that has hidden it, and the checker that reports its return.
+    hidden: Option<(u64, &'static str)>,
+}
+
+/// The spans and the checkpoint of a group, through all of its log.
+#[derive(Default)]
+pub struct RecordModel {
+    rows: Vec<Row>,
+    now_ms: i64,
+    /// Recent parts with their times. A deletion leaves only the times of its tenant's.
+    remembered: VecDeque<(Option<Part>, i64)>,
+    /// By the entry that has set each.
+    checkpoints: BTreeMap<u64, Checkpoint>,
+    /// The steps of span metrics that were counted, by the index after which each begins.
+    steps: BTreeMap<u64, Checkpoint>,
+    /// What the log has held so far.
+    pub counts: RecordCounts,
+}
+
+fn broken<T>(checker: &'static str, detail: String) -> Result<T, Violation> {
+    Err(Violation { checker, detail })
+}
+
+impl RecordModel {
+    /// Takes the next command of the log.
+    pub fn apply(&mut self, index: u64, now_ms: i64, order: &RecordOrder) {
+        self.now_ms = if *order == RecordOrder::SetBack { now_ms } else { now_ms.max(self.now_ms) };
+        while (self.remembered.front()).is_some_and(|(_, at_ms)| at_ms.abs_diff(self.now_ms) > REMEMBERED_MS) {
+            self.remembered.pop_front();
+        }
+        match order {
+            RecordOrder::Write(parts) => parts.iter().for_each(|part| self.store(index, part)),
+            RecordOrder::Watermark(tenant, through) => {
+                let is_expired = |row: &Row| row.index <= *through && tenant.is_none_or(|tenant| tenant == row.tenant);
+                self.counts.expired += self.hide((index, "unexpired"), is_expired);
+            }
+            RecordOrder::Delete(choice) => {
+                self.counts.deleted += self.hide((index, "undeleted"), |row| choice.takes(row.tenant, row.number));
+                for (part, _) in &mut self.remembered {
+                    part.take_if(|part| part.tenant == choice.tenant);
+                }
+            }
+            RecordOrder::Checkpoint(new) => {
+                let old = self.checkpoint(index);
+                let begins_step = new.index == old.index && old.pending.is_none() && new.pending.is_some();
+                if new.index > old.index || begins_step {
+                    self.checkpoints.insert(index, *new);
+                }
+            }
+            RecordOrder::SetBack => {}
+        }
+    }
+
+    fn store(&mut self, index: u64, part: &Part) {
+        if self.remembered.iter().any(|(known, _)| known.as_ref() == Some(part)) {
+            self.counts.repeats += 1;
+            return;
+        }
+        self.remembered.push_back((Some(part.clone()), self.now_ms));
+        if self.remembered.len() > REMEMBERED_PARTS {
+            self.remembered.pop_front();
+        }
+        self.rows.extend(part.numbers.clone().map(|number| Row {
+            tenant: part.tenant,
+            number,
+            index,
+            hidden: None,
+        }));
+    }
+
+    fn hide(&mut self, by: (u64, &'static str), is_chosen: impl Fn(&Row) -> bool) -> u64 {
+        let mut count = 0;
+        for row in self.rows.iter_mut().filter(|row| row.hidden.is_none() && is_chosen(row)) {
+            row.hidden = Some(by);
+            count += 1;
+        }
+        count
+    }
+
+    fn checkpoint(&self, index: u64) -> Checkpoint {
+        let last = self.checkpoints.range(..=index).next_back();
+        last.map(|(_, checkpoint)| *checkpoint).unwrap_or_default()
+    }
+
+    fn visible(&self, index: u64) -> impl Iterator<Item = &Row> {
+        let arrived = self.rows.iter().take_while(move |row| row.index <= index);
+        arrived.filter(move |row| row.hidden.is_none_or(|(at, _)| at > index))
+    }
+
+    /// Checks how many spans a replica has stored of an entry.
+    pub fn check_stored(&self, index: u64, stored: u64) -> Result<(), Violation> {
+        let before = |index| self.rows.partition_point(|row| row.index < index) as u64;
+        let expected = before(index + 1) - before(index);
+        if stored == expected {
+            return Ok(());
+        }
+        let checker = if stored > expected { "repeated" } else { "lost" };
+        broken(checker, format!("it has stored {stored} spans, not {expected}"))
+    }
+
+    /// Checks a replica's checkpoint after an index.
+    pub fn check_checkpoint(&self, index: u64, got: Checkpoint) -> Result<(), Violation> {
+        let expected = self.checkpoint(index);
+        if got == expected {
+            return Ok(());
+        }
+        broken("wrong_checkpoint", format!("it has {got:?}, not {expected:?}"))
+    }
+
+    /// Checks the spans of the entries after `after` through `through` that a replica shows after `index`.
+    pub fn check_spans(&self, index: u64, (after, through): (u64, u64), got: &Spans) -> Result<(), Violation> {
+        let mut expected = BTreeMap::new();
+        for row in self.visible(index).filter(|row| row.index > after && row.index <= through) {
+            expected.entry((row.tenant, row.number)).or_insert(row.index);
+        }
+        for ((tenant, number), (arrival, found)) in got {
+            let key = (tenant.as_str(), *number);
+            let what = || format!("span {number} of tenant {tenant}, from entry {arrival}");
+            if expected.remove(&key) != Some(*arrival) {
+                let row = self.rows.iter().find(|row| (row.tenant, row.number) == key && row.index == *arrival);
+                return match row.map(|row| row.hidden.filter(|(at, _)| *at <= index)) {
+                    Some(Some((at, checker))) => broken(checker, format!("it shows {}, which entry {at} hides", what())),
+                    Some(None) => broken("lost", format!("it lacks an earlier copy of {}", what())),
+                    None => broken("invented", format!("it shows {}", what())),
+                };
+            }
+            if *found != span(*number) {
+                return broken("altered", format!("{} is {found:?}", what()));
+            }
+        }
+        match expected.first_key_value() {
+            Some(((tenant, number), arrival)) => broken("lost", format!("it lacks span {number} of tenant {tenant}, from entry {arrival}")),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks how many spans a replica has after an index, with the copies that reads leave out.
+    pub fn check_copies(&self, index: u64, got: u64) -> Result<(), Violation> {
+        let expected = self.visible(index).count() as u64;
+        if got == expected {
+            return Ok(());
+        }
+        let checker = if got > expected { "repeated" } else { "lost" };
+        broken(checker, format!("it has {got} copies of spans, not {expected}"))
+    }
+
+    /// Checks the traces that a search has found after an index.
+    pub fn check_search(&self, index: u64, choice: &Choice, got: &BTreeSet<TraceId>) -> Result<(), Violation> {
+        let chosen = self.visible(index).filter(|row| choice.takes(row.tenant, row.number));
+        let expected = BTreeSet::from_iter(chosen.map(|row| trace_of(row.number)));
+        if *got == expected {
+            return Ok(());
+        }
+        broken("wrong_search", format!("{choice:?} finds {got:?}, not {expected:?}"))
+    }
+
+    /// Takes the pending step of a checkpoint as counted. It has to follow the last step, or to equal an earlier one.
+    pub fn counted(&mut self, step: Checkpoint) -> Result<(), Violation> {
+        let last = self.steps.values().next_back().and_then(|last| last.pending);
+        let next = last.map_or(0, |(through, _)| through);
+        if self.steps.get(&step.index) == Some(&step) {
+            self.counts.repeated_steps += 1;
+        } else if step.index == next {
+            self.steps.insert(next, step);
+        } else {
+            let checker = if step.index > next { "range_skipped" } else { "range_recounted" };
+            return broken(checker, format!("it counts {step:?}, and the entries through {next} were counted"));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_follows_the_last_one_or_equals_an_earlier_one() {
+        let mut model = RecordModel::default();
+        let mut count = |index, through, time_ms| {
+            let pending = Some((through, time_ms));
+            let counted = model.counted(Checkpoint { index, pending, ..Checkpoint::default() });
+            counted.err().map(|violation| violation.checker)
+        };
+        assert_eq!([count(0, 5, 1), count(5, 9, 2), count(0, 5, 1)], [None; 3]);
+        assert_eq!(count(10, 12, 3), Some("range_skipped"));
+        assert_eq!([count(8, 12, 3), count(5, 9, 3)], [Some("range_recounted"); 2]);
+    }
+}

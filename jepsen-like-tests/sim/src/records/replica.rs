@@ -1,0 +1,242 @@
+//! A node's replica of records: production's state machine with the observer around it, its flushes and compactions.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_raft_log::{
+    AsyncRuntime, Durable, LogPosition, Payload, SnapshotOut, SnapshotWriter, StagedSnapshot, StateMachine,
+};
+use quorate_record_machine::Machine;
+pub use quorate_records::Store;
+use quorate_records::{Options, StoreError, Wanted};
+use quorate_storage::ApplyOutcome;
+
+use super::files::Work;
+use super::model::{REMEMBERED_PARTS, RecordModel, Spans};
+use super::orders::Choice;
+use crate::network::Address;
+use crate::observer::Violation;
+use crate::random::Random;
+use crate::runtime::{NodeRuntime as R, abort};
+use crate::world::World;
+use crate::world::machine::CHECKSUM_EVERY;
+
+/// Opens a store whose row groups and blocks are so small that a run has many.
+pub fn open(dir: &Path) -> Result<Arc<Store>, StoreError> {
+    let options = Options {
+        row_group_spans: 16,
+        min_compacted_blocks: 2,
+        max_block_bytes: 32 << 10,
+        max_fingerprints: REMEMBERED_PARTS,
+        ..Options::default()
+    };
+    Store::open(dir, options)
+}
+
+/// The index that a store has applied. The first entry is a membership, so it is as good as none.
+fn applied(store: &Store) -> u64 {
+    store.applied().map_or(0, |position| position.index)
+}
+
+/// Runs a check of a store, which gets the model and the store's index, and reports what it finds.
+pub fn verify(
+    world: &World,
+    node: Address,
+    store: &Store,
+    what: &str,
+    check: impl FnOnce(&mut RecordModel, u64) -> Result<(), Violation>,
+) {
+    let index = applied(store);
+    let checked = check(&mut world.observer().records, index);
+    if let Err(Violation { checker, detail }) = checked {
+        world.violate(checker, format!("node {node} at index {index}, after {what}: {detail}"));
+    }
+}
+
+fn unreadable(error: StoreError) -> Violation {
+    Violation {
+        checker: "crashed",
+        detail: error.to_string(),
+    }
+}
+
+/// The spans of the entries after `after` through `through`.
+pub fn arrivals(store: &Store, (after, through): (u64, u64)) -> Result<Spans, Violation> {
+    let (mut all, no_lookback_ms) = (Spans::new(), i64::MIN);
+    let visited = store.visit_arrivals(after, through, no_lookback_ms, &|_| Wanted::Everything, &mut |tenant, spans| {
+        for (arrival, span) in spans {
+            all.insert((tenant.to_owned(), span.span_id.0), (arrival.index, span.clone()));
+        }
+    });
+    visited.map(|()| all).map_err(unreadable)
+}
+
+/// Compares all that a store holds with the model, and its checksum with those of other replicas at its index.
+pub fn check_all(world: &World, node: Address, store: &Store, what: &str) {
+    let mut sum = 0;
+    verify(world, node, store, what, |model, index| {
+        model.check_checkpoint(index, store.checkpoint())?;
+        model.check_spans(index, (0, index), &arrivals(store, (0, index))?)?;
+        let checksum = store.checksum().map_err(unreadable)?;
+        sum = checksum.sum as u64;
+        model.check_copies(index, checksum.spans)
+    });
+    world.observer().checksum(node, applied(store), sum);
+}
+
+/// Searches a store, compares the result with the model, and returns the store's index.
+pub fn search(world: &World, node: Address, store: &Store, choice: &Choice) -> Option<u64> {
+    verify(world, node, store, "a search", |model, index| {
+        let (reader, filter) = (store.reader(choice.tenant, Arc::new(|| false)), choice.filter());
+        let found = reader.candidates(&filter, choice.window()).map(|found| found.map(|(_, id)| id));
+        let found: Result<BTreeSet<_>, _> = found.collect();
+        model.check_search(index, choice, &found.map_err(unreadable)?)
+    });
+    world.observer().reads += 1;
+    store.applied().map(|position| position.index)
+}
+
+/// Flushes, and returns the index up to which the log may be purged.
+pub fn flush(world: &World, node: Address, store: &Store) -> Result<Option<u64>, StoreError> {
+    if let Some(index) = world.working(node, Work::Flush, || store.flush())? {
+        world.counts().flushes += 1;
+        world.trace(format_args!("node {node} flushed up to {index}"));
+    }
+    Ok(store.durable().0.map(|position| position.index))
+}
+
+/// Takes a step of compaction from time to time, until the process ends.
+pub async fn compactions(world: Weak<World>, node: Address, store: Arc<Store>, mut random: Random) {
+    loop {
+        R::sleep(Duration::from_millis(random.between(10, 800))).await;
+        let Some(world) = world.upgrade() else { return };
+        let lots = RefCell::new(&mut random);
+        // Where a compaction polls, another thread may flush, or stop it.
+        let stop = || match lots.borrow_mut().below(200) {
+            0 => true,
+            1..4 => store.flush().is_err_and(|error| {
+                abort(&format!("a flush failed: {error}"));
+                true
+            }),
+            _ => false,
+        };
+        match world.working(node, Work::Compaction, || store.compact(&stop)) {
+            Ok(true) => {
+                world.counts().records.compactions += 1;
+                world.trace(format_args!("node {node} compacted: {:?}", store.stats()));
+                check_all(&world, node, &store, "a compaction");
+            }
+            Ok(false) => {}
+            Err(error) => abort(&format!("a compaction failed: {error}")),
+        }
+    }
+}
+
+/// Production's state machine. It reports what that applies and installs.
+#[derive(Clone)]
+pub struct Watched {
+    machine: Arc<dyn StateMachine>,
+    store: Arc<Store>,
+    node: Address,
+    world: Weak<World>,
+}
+
+impl Watched {
+    /// The state machine of a node's store.
+    pub fn new(world: &Arc<World>, node: Address, store: Arc<Store>) -> Watched {
+        Watched {
+            machine: Arc::new(Machine::new(store.clone())),
+            store,
+            node,
+            world: Arc::downgrade(world),
+        }
+    }
+
+    fn world(&self) -> io::Result<Arc<World>> {
+        self.world.upgrade().ok_or_else(|| io::Error::other("the run is over"))
+    }
+}
+
+impl StateMachine for Watched {
+    fn durable(&self) -> io::Result<Durable> {
+        self.machine.durable()
+    }
+
+    fn apply(&self, at: LogPosition, payload: Payload<'_>, want_reply: bool) -> io::Result<Bytes> {
+        let (world, node, store) = (self.world()?, self.node, &*self.store);
+        world.applied(node, at, &payload, &ApplyOutcome::default())?;
+        let before = store.stats().spans;
+        let reply = self.machine.apply(at, payload, want_reply)?;
+        verify(&world, node, store, "an entry", |model, index| {
+            model.check_stored(index, store.stats().spans - before)?;
+            model.check_checkpoint(index, store.checkpoint())
+        });
+        if at.index.is_multiple_of(CHECKSUM_EVERY) {
+            check_all(&world, node, store, "an entry");
+        }
+        world.trace(format_args!("node {node} applied {at}"));
+        Ok(reply)
+    }
+
+    fn snapshot(&self) -> io::Result<SnapshotOut> {
+        self.machine.snapshot()
+    }
+
+    fn begin_install(&self) -> io::Result<Box<dyn SnapshotWriter>> {
+        let writer = self.machine.begin_install()?;
+        self.world()?.observer().begins_install(self.node);
+        Ok(Box::new(Incoming {
+            writer,
+            received_bytes: 0,
+            installing: Installing(self.clone()),
+        }))
+    }
+
+    fn is_large(&self) -> bool {
+        self.machine.is_large()
+    }
+
+    fn staged(&self) -> io::Result<StagedSnapshot> {
+        self.machine.staged()
+    }
+}
+
+/// Lives until a snapshot is installed or abandoned.
+struct Installing(Watched);
+
+impl Drop for Installing {
+    fn drop(&mut self) {
+        if let Ok(world) = self.0.world() {
+            world.observer().ends_install(self.0.node);
+        }
+    }
+}
+
+struct Incoming {
+    writer: Box<dyn SnapshotWriter>,
+    received_bytes: u64,
+    installing: Installing,
+}
+
+impl SnapshotWriter for Incoming {
+    fn write(&mut self, chunk: Bytes) -> io::Result<()> {
+        let watched = &self.installing.0;
+        self.received_bytes += chunk.len() as u64;
+        (watched.world()?).working(watched.node, Work::Receipt, || self.writer.write(chunk))
+    }
+
+    fn finish(self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()> {
+        let Incoming { writer, received_bytes, installing } = *self;
+        let (world, Watched { node, store, .. }) = (installing.0.world()?, &installing.0);
+        world.working(*node, Work::Install, || writer.finish(position, membership))?;
+        world.counts().records.resumed += u64::from(received_bytes < store.stats().disk_bytes);
+        world.snapshot_installed(*node, position);
+        check_all(&world, *node, store, "an installed snapshot");
+        Ok(())
+    }
+}

@@ -1,0 +1,48 @@
+//! A group of records in place of the shard.
+
+use std::ops::Range;
+
+use quorate_sim::plan::Plan;
+use quorate_sim::seeds::{Summary, run_seeds};
+
+const QUICK_SEEDS: u64 = 8;
+
+fn check_seeds(seeds: Range<u64>) -> Summary {
+    let summary = run_seeds(Plan::of_records, seeds, None, 1).unwrap();
+    if let Some((seed, violation)) = &summary.failed {
+        panic!(
+            "seed {seed} broke {}: {}\nagain, and smaller: make sim ARGS=\"--records --seed {seed}\"",
+            violation.checker, violation.detail
+        );
+    }
+    // What never happened proves nothing.
+    let (records, (_, flushes, snapshots, _)) = (summary.records, summary.others);
+    let counts = [
+        flushes,
+        snapshots,
+        summary.crashes.1,
+        summary.moves.finished,
+        summary.reads.1,
+        summary.compared,
+        records.repeats,
+        records.deleted,
+        records.expired,
+        records.compactions,
+        records.repeated_steps,
+        records.crashes.iter().sum(),
+    ];
+    assert!(!counts.contains(&0), "{summary}");
+    summary
+}
+
+#[test]
+fn the_first_seeds_of_records_break_no_rule() {
+    check_seeds(0..QUICK_SEEDS);
+}
+
+#[test]
+#[ignore = "long: make test-long"]
+fn records_survive_crashes_in_every_kind_of_work() {
+    let summary = check_seeds(QUICK_SEEDS..300);
+    assert!(summary.records.resumed > 0 && !summary.records.crashes.contains(&0), "{summary}");
+}

@@ -1,0 +1,20 @@
+//! Lets the simulation, which runs on one thread, learn what is durable and crash a node inside a call of its store.
+
+use std::cell::RefCell;
+use std::path::Path;
+
+type Watcher = Box<dyn Fn(&Path)>;
+
+thread_local! {
+    static WATCHER: RefCell<Option<Watcher>> = const { RefCell::new(None) };
+}
+
+/// Has [`before_sync`] call `watcher` on this thread, in place of an earlier one.
+pub fn watch_syncs(watcher: impl Fn(&Path) + 'static) {
+    WATCHER.set(Some(Box::new(watcher)));
+}
+
+/// Says that a file or directory is about to be synced.
+pub fn before_sync(path: &Path) {
+    WATCHER.with_borrow(|watcher| watcher.iter().for_each(|watcher| watcher(path)));
+}
