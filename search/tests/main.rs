@@ -11,3 +11,4 @@ mod properties;
 mod published;
 mod refusals;
 mod results;
+mod shared_ids;

@@ -86,11 +86,7 @@ export function requestRange(query: string, grid: Grid, options: RangeOptions): 
   const { start, step, count } = grid;
   const params = { query, start, end: start + step * (count - 1), step, ...options.with };
   if (!isTraceMetrics(query)) return requestQuery('query_range', params, options);
-  // Tempo's API refuses a range without a length.
-  return request(
-    traceMetricsUrl('query_range', { ...params, start: Math.min(start, params.end - step) }),
-    options,
-  );
+  return request(traceMetricsUrl('query_range', params), options);
 }
 
 export async function queryRange(query: string, grid: Grid, options: RangeOptions = {}): Promise<Matrix> {

@@ -34,9 +34,18 @@ export function traceFunctionOf(query: string): { name: string; operand: string 
 
 export const isTraceMetrics = (query: string) => !!traceFunctionOf(query);
 
+/** In seconds. An instant query has no step. */
+interface Range {
+  start: number;
+  end: number;
+  step?: number;
+}
+
 /** The URL of a query, from the parameters of PromQL's route of the same name. */
-export function traceMetricsUrl(path: string, params: Record<string, unknown>): string {
-  const given = Object.entries(params).flatMap(([name, value]) =>
+export function traceMetricsUrl(path: string, params: Record<string, unknown> & Range): string {
+  // Tempo's API refuses a range without a length.
+  const start = Math.min(params.start, params.end - (params.step ?? 0));
+  const given = Object.entries({ ...params, start }).flatMap(([name, value]) =>
     value === undefined ? [] : [[name === 'query' ? 'q' : name, String(value)]],
   );
   return `./tempo/api/metrics/${path}?${new URLSearchParams(given)}`;

@@ -21,7 +21,7 @@ const { lengthOf, treeOf } = await load('tree');
 const { fitted, halved, viewOf, within } = await load('zoom');
 const { boundUnitOf, formatValue, rateText, unitOf } = await loaderOf('.')('units');
 const { fromText } = await loaderOf('.')('matrix');
-const { isTraceMetrics } = await loaderOf('.')('trace_metrics');
+const { isTraceMetrics, traceMetricsUrl } = await loaderOf('.')('trace_metrics');
 
 const START_MS = 1_800_000_000_000;
 const grown = (resourceSpans) => treeOf(spansOf(resourceSpans));
@@ -119,10 +119,27 @@ const [SERVER, CLIENT, CONSUMER] = [{ kind: 2 }, { kind: 3 }, { kind: 5 }];
 
 test('a server that shares the id of its client is its child, and has the children', () => {
   assert.deepEqual(outline(grown(skewed(START_MS))), ['0 call', '1 serve', '2 query']);
-  const { roots } = small([1, 0, 0, 9], [2, 1, 1, 8, CLIENT], [2, 1, 2, 7, SERVER], [3, 2, 3, 4]);
+});
+
+// A test of the crate `search` reads the same cases. Each has the index of every span's parent.
+const sharing = JSON.parse(readFileSync(new URL('shared_ids.json', import.meta.url)));
+for (const { name, spans, shown } of sharing)
+  test(`shared ids: ${name}`, () => {
+    const kinds = { client: CLIENT, server: SERVER };
+    const rows = spans.map(([kind, id, parent], at) => [id, parent, at, at + 1, kinds[kind]]);
+    const nodes = [...small(...rows).byKey.values()];
+    assert.deepEqual(
+      nodes.map(({ parent }) => (parent ? nodes.indexOf(parent) : null)),
+      shown,
+    );
+  });
+
+test('the range of a TraceQL metrics query has at least one step', () => {
+  const startOf = (params) => new URLSearchParams(traceMetricsUrl('', params).split('?')[1]).get('start');
+  const ranges = [{ end: 60, step: 15 }, { end: 90, step: 15 }, { end: 60 }];
   assert.deepEqual(
-    rowsOf(roots, new Set()).map(({ depth, node }) => `${depth} ${node.span.kind}`),
-    ['0 unspecified', '1 client', '2 server', '3 unspecified'],
+    ranges.map((range) => startOf({ start: 60, ...range })),
+    ['45', '60', '60'],
   );
 });
 

@@ -142,8 +142,7 @@ async function fetchTraceQl(
 ): Promise<Fetched> {
   const isRange = typeof at !== 'number';
   const endMs = isRange ? at.startMs + (at.count - 1) * at.stepMs : at;
-  // Tempo's API refuses a range without a length.
-  const startMs = isRange ? Math.min(at.startMs, endMs - at.stepMs) : (traced?.fromMs ?? 0);
+  const startMs = isRange ? at.startMs : (traced?.fromMs ?? 0);
   const steps = isRange && { step: at.stepMs / 1e3, exemplars: traced?.exemplars };
   const params = { query, start: startMs / 1e3, end: endMs / 1e3, ...steps };
   const response = await request(traceMetricsUrl(isRange ? 'query_range' : 'query', params), { signal });

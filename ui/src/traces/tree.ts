@@ -69,13 +69,14 @@ function nodesOf(spans: Span[], startUnixNs: bigint): Map<string, SpanNode> {
   return byKey;
 }
 
-/** Of several spans with one id, the first gets the children. A server that shares its client's id comes between. */
+/**
+ * Of several spans with one id, the first gets the children. A server that shares its client's id comes between, and
+ * of several such the last, as in Jaeger.
+ */
 function linkParents(nodes: SpanNode[], byKey: Map<string, SpanNode>) {
-  const firstOf = (kind: string) =>
-    new Map(
-      nodes.flatMap((node) => (node.span.kind === kind ? [[node.span.id, node] as const] : [])).reverse(),
-    );
-  const [clients, servers] = [firstOf('client'), firstOf('server')];
+  const withIds = (kind: string) =>
+    nodes.flatMap((node) => (node.span.kind === kind ? [[node.span.id, node] as const] : []));
+  const [clients, servers] = [new Map(withIds('client').reverse()), new Map(withIds('server'))];
   for (const node of nodes) {
     const { id, parentId, kind } = node.span;
     if (kind === 'server' && clients.has(id)) {
