@@ -4,7 +4,7 @@ use std::fs;
 
 use super::{KEY, Store, delete, metric, samples, write};
 use crate::support::nodes::Nodes;
-use crate::support::{assert_contains, wait_until};
+use crate::support::{assert_contains, tsdb_admin, wait_for, wait_until};
 
 /// Asserts that a restore ends with this reason. Returns the node, which can be started again.
 fn refused_restore(store: &Store, reason: &str) -> Nodes {
@@ -98,6 +98,32 @@ fn a_damaged_backup_keeps_no_other_from_being_copied() {
     nodes.run("backup create");
     nodes.run(&format!("backup delete {damaged} --yes {flag}"));
     nodes.run(&format!("backup verify {flag}"));
+}
+
+#[test]
+fn a_deletion_that_lacks_nodes_says_what_has_changed_and_what_to_do() {
+    let store = Store::directory();
+    let mut nodes = store.nodes(&[]).bootstrapped(3, 1);
+    // The meta group keeps its majority, and a shard loses its only replica.
+    nodes.kill(3);
+    let request = [("match[]", "noise"), ("no_backup", "true"), ("timeout", "1s")];
+    wait_until("a deletion to reach the shards", || {
+        let (status, text) = tsdb_admin(nodes.http(1), "delete_series", &request);
+        assert!(status >= 500, "{status} {text}");
+        text.contains("some of the samples may be deleted already, so repeat the deletion")
+    });
+
+    nodes.kill(2);
+    let text = wait_for("the node to miss the majority", || {
+        Some(delete(&nodes, "api", false).1).filter(|text| text.contains("no majority"))
+    });
+    assert_contains!(
+        text,
+        "nothing was changed",
+        "Retry when `quorate cluster status` shows a leader"
+    );
+    // It would fail without a backup too.
+    assert!(!text.contains("no_backup"), "{text}");
 }
 
 #[test]

@@ -144,6 +144,13 @@ async fn what_a_release_stored_is_answered_alike() {
                 if !features::is_recorded(&release) {
                     refuses_what_needs_level_6(&cluster);
                 }
+                let rate = [("q", "{} | rate()"), ("since", "1h")];
+                let (status, said) =
+                    crate::support::get(cluster.http(0), "/tempo/api/metrics/query_range", &rate);
+                assert!(
+                    status == 503 && said.contains("a TraceQL metrics query needs the newest formats"),
+                    "{status} {said}"
+                );
                 for limit in ["max_concurrent_queries=100", "max_query_range=100y"] {
                     assert_needs_finalize(&cluster, &format!("limits set {limit}"));
                 }
