@@ -216,7 +216,9 @@ impl Step<'_> {
             .manifest
             .masks
             .of(&row_group.tenant, &row_group.extent, purged_before);
-        mask.keep_visible(&table, &mut selection)?;
+        if mask.deletions.is_empty() || !quorate_fault::mutant!("span_deletion_lost_in_compaction") {
+            mask.keep_visible(&table, &mut selection)?;
+        }
         Ok((table, selection))
     }
 

@@ -77,6 +77,7 @@ impl Checkpoint {
     /// Whether it is further than another. That of a leader which was replaced meanwhile is not.
     pub(crate) fn is_after(self, other: Checkpoint) -> bool {
         (self.index, self.pending.is_some()) > (other.index, other.pending.is_some())
+            || quorate_fault::mutant!("span_checkpoint_goes_back")
     }
 }
 

@@ -47,6 +47,7 @@ pub(crate) fn sync_directory(path: &Path) -> Result<()> {
     } else {
         path
     };
+    quorate_fault::before_sync(path);
     File::open(path)
         .and_then(|directory| directory.sync_all())
         .map_err(StoreError::io(path))
@@ -202,6 +203,9 @@ impl Directory {
         file.write(bytes)?;
         file.sync()?;
         file.rename(&self.manifest_path())?;
+        if mutant!("span_log_purged_before_manifest") {
+            return Ok(());
+        }
         sync_directory(&self.path)?;
         self.uses.lock().named = named;
         Ok(())
@@ -234,7 +238,9 @@ impl Directory {
 
     /// Syncs a file and gives it its name.
     pub(crate) fn finish(self: &Arc<Self>, mut file: NewFile) -> Result<Arc<Pinned>> {
-        file.sync()?;
+        if !mutant!("span_block_not_synced") {
+            file.sync()?;
+        }
         let pinned = self.pin(file.id());
         file.rename(&pinned.path)?;
         Ok(pinned)
@@ -275,8 +281,9 @@ impl NewFile {
     }
 
     pub(crate) fn sync(&mut self) -> Result<()> {
-        let synced = self.out.flush().and_then(|()| self.out.get_ref().sync_all());
-        synced.map_err(StoreError::io(&self.path))
+        self.out.flush().map_err(StoreError::io(&self.path))?;
+        quorate_fault::before_sync(&self.path);
+        self.out.get_ref().sync_all().map_err(StoreError::io(&self.path))
     }
 
     pub(crate) fn rename(mut self, to: &Path) -> Result<()> {

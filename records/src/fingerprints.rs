@@ -67,6 +67,9 @@ impl Fingerprints {
                 }
             }
         }
+        if quorate_fault::mutant!("span_fingerprints_not_loaded") {
+            loaded.numbers.clear();
+        }
         if loaded.validity.numbers == validity.numbers {
             Ok(loaded)
         } else {

@@ -180,6 +180,9 @@ impl Install {
         }
         let loaded = decoded.load(|id| directory.pin(id)).and_then(State::load);
         let mut new = loaded.map_err(of_snapshot)?;
+        if quorate_fault::mutant!("span_deletion_lost_in_snapshot") {
+            Arc::make_mut(&mut new.masks).deletions.clear();
+        }
         remove(&store.staged_path())?;
 
         let _committing = store.committing.lock();

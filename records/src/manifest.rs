@@ -93,6 +93,7 @@ impl Manifest {
                 .iter()
                 .map(|listed| listed.block.summary.tenants.get(&**tenant));
             let oldest = holdings.flatten().next();
+            let oldest = oldest.filter(|_| !quorate_fault::mutant!("span_watermark_dropped_early"));
             *first_index > next_index || oldest.is_some_and(|holding| holding.extent.index.min < *first_index)
         });
         Arc::new(masks)
@@ -107,7 +108,11 @@ impl Manifest {
         });
         put_option(out, progress.membership.as_deref(), put_bytes);
         put_i64(out, progress.now_ms);
-        put_checkpoint(out, &progress.checkpoint);
+        let mut checkpoint = progress.checkpoint;
+        checkpoint
+            .extension
+            .take_if(|_| quorate_fault::mutant!("span_checkpoint_extension_lost"));
+        put_checkpoint(out, &checkpoint);
         put_masks(out, &self.masks);
         put_range(out, &self.validity.numbers);
         put_u64(out, self.validity.cleared_before.len() as u64);
@@ -222,7 +227,13 @@ fn put_masks(out: &mut Vec<u8>, masks: &Masks) {
     put_u64(out, deletions.len() as u64);
     for deletion in deletions {
         put_u64(out, deletion.index);
-        put_deletion(out, &deletion.tenant, &deletion.filter, deletion.window);
+        let filter = match &deletion.filter {
+            quorate_span::Filter::Not(inner) if quorate_fault::mutant!("span_deletion_negation_lost") => {
+                inner
+            }
+            filter => filter,
+        };
+        put_deletion(out, &deletion.tenant, filter, deletion.window);
     }
 }
 

@@ -143,9 +143,16 @@ impl Worker {
             Duty::Write if self.world.plan.has_records => Order::Records(self.spans.write(&mut self.random)),
             Duty::Write => Order::Write(self.batches.next(now_ms)),
             _ if self.world.plan.has_records => {
-                let store = self.world.running(self.target).and_then(|running| running.held.records());
+                let store = self
+                    .world
+                    .running(self.target)
+                    .and_then(|running| running.held.records());
                 let expired_ms = now_ms - SPAN_RETENTION_MS * self.world.plan.pace;
-                Order::Records(RecordOrder::of_operator(&mut self.random, store.as_deref(), expired_ms))
+                Order::Records(RecordOrder::of_operator(
+                    &mut self.random,
+                    store.as_deref(),
+                    expired_ms,
+                ))
             }
             _ => operator::order(&mut self.random, &self.world.plan, now_ms),
         }
@@ -154,12 +161,23 @@ impl Worker {
     /// Has a node take a step of span metrics. Most often that is the leader; another one plays a leader that was replaced.
     async fn count(&mut self) {
         let any = self.random.between(1, self.world.plan.last_node());
-        let node = self.world.leader().filter(|_| self.random.permille(800)).unwrap_or(any);
-        let Some(Running { life, group, held, .. }) = self.world.running(node) else { return };
+        let node = self
+            .world
+            .leader()
+            .filter(|_| self.random.permille(800))
+            .unwrap_or(any);
+        let Some(Running {
+            life, group, held, ..
+        }) = self.world.running(node)
+        else {
+            return;
+        };
         let Some(store) = held.records() else { return };
         let random = Random::new(self.random.bits());
         // It fails when the process ends.
-        let _ = life.spawn(metrics::step(self.world.clone(), node, group, store, random)).await;
+        let _ = life
+            .spawn(metrics::step(self.world.clone(), node, group, store, random))
+            .await;
     }
 
     async fn write(&mut self, order: Order) -> bool {
@@ -188,7 +206,8 @@ impl Worker {
                     let outcomes = match &order {
                         Order::Records(order) => {
                             if reply != order.reply() {
-                                self.world.violate("wrong_outcome", format!("{name} got the reply {reply:?}"));
+                                self.world
+                                    .violate("wrong_outcome", format!("{name} got the reply {reply:?}"));
                             }
                             Vec::new()
                         }
@@ -273,13 +292,7 @@ impl Worker {
         let (acked, shown) = self.world.observer().floor();
         let (world, request) = (self.world.clone(), query.clone());
         let response = call(&self.world, node, self.wait_limit, move |running| {
-            node::read(
-                world,
-                node,
-                running.clone(),
-                request,
-                NODE_LIMIT,
-            )
+            node::read(world, node, running.clone(), request, NODE_LIMIT)
         })
         .await;
         let (index, samples) = match response.flatten() {

@@ -224,7 +224,9 @@ fn report(
         (shrunk.selection, shrunk.detail, shrunk.runs)
     };
     let plan = arguments.plan()(seed).select(&smallest);
-    let again = self::arguments(seed, &smallest) + if arguments.network { " --network" } else { "" } + if arguments.records { " --records" } else { "" };
+    let again = self::arguments(seed, &smallest)
+        + if arguments.network { " --network" } else { "" }
+        + if arguments.records { " --records" } else { "" };
     if arguments.json {
         let schedule: Vec<String> = plan
             .faults

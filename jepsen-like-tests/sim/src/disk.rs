@@ -125,7 +125,8 @@ impl Disk {
     /// Notes that a file or directory is synced, if it is among the records of this disk.
     pub fn sync_records(&self, path: &Path) -> io::Result<()> {
         let root = self.records();
-        path.strip_prefix(&root).map_or(Ok(()), |path| self.state.lock().records.sync(&root, path))
+        path.strip_prefix(&root)
+            .map_or(Ok(()), |path| self.state.lock().records.sync(&root, path))
     }
 
     /// Makes the next crash start from the files of records as they are now.

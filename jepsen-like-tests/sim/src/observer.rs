@@ -170,7 +170,10 @@ impl Observer {
         }
         let outcome = match kind {
             Kind::Command(digest) => match self.commands.get(&digest) {
-                Some(Content { now_ms, order: Order::Records(order) }) => {
+                Some(Content {
+                    now_ms,
+                    order: Order::Records(order),
+                }) => {
                     self.records.apply(at.index, *now_ms, order);
                     Vec::new()
                 }

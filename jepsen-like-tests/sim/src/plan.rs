@@ -460,16 +460,26 @@ impl Plan {
                 down: millis(r, 0, 800),
             };
             if r.permille(700) {
-                plan.faults.push((millis(r, 800, last_ms / 2), Fault::CrashBeforeSync(crash)));
+                plan.faults
+                    .push((millis(r, 800, last_ms / 2), Fault::CrashBeforeSync(crash)));
             }
         }
         plan.faults.sort_by_key(|(at, _)| *at);
-        let duties = [(Duty::Write, 80), (Duty::Write, 200), (Duty::Operate, 600), (Duty::Count, 500), (Duty::Count, 500)];
-        let clients = duties.into_iter().zip(0..).map(|((duty, pause_ms), number)| Client {
-            duty,
-            number,
-            pause: Duration::from_millis(pause_ms),
-        });
+        let duties = [
+            (Duty::Write, 80),
+            (Duty::Write, 200),
+            (Duty::Operate, 600),
+            (Duty::Count, 500),
+            (Duty::Count, 500),
+        ];
+        let clients = duties
+            .into_iter()
+            .zip(0..)
+            .map(|((duty, pause_ms), number)| Client {
+                duty,
+                number,
+                pause: Duration::from_millis(pause_ms),
+            });
         Self {
             flush_every: Duration::from_millis(*r.pick(&[300, 700, 1_500])),
             keep_entries: *r.pick(&[0, 0, 5, 50]),

@@ -111,11 +111,11 @@ impl std::fmt::Display for Summary {
         writeln!(f, "{}", self.moves)?;
         let (deletions, retired, refused) = self.storage;
         if self.records == RecordCounts::default() {
-        writeln!(
-            f,
-            "{deletions} deletions, {} series ended, {retired} retired, {refused} refused because of a limit",
-            self.ended
-        )?;
+            writeln!(
+                f,
+                "{deletions} deletions, {} series ended, {retired} retired, {refused} refused because of a limit",
+                self.ended
+            )?;
         } else {
             writeln!(f, "{}", self.records)?;
         }

@@ -167,7 +167,12 @@ mod tests {
     #[test]
     fn what_never_fails_again_stays_whole() {
         let seed = busy_seed();
-        let shrunk = shrink(&Plan::new(seed), Selection::default(), Duration::from_secs(60), |_| None);
+        let shrunk = shrink(
+            &Plan::new(seed),
+            Selection::default(),
+            Duration::from_secs(60),
+            |_| None,
+        );
         assert_eq!(shrunk.selection, Selection::default());
         assert_eq!(arguments(seed, &shrunk.selection), format!("--seed {seed}"));
     }

@@ -44,5 +44,8 @@ fn the_first_seeds_of_records_break_no_rule() {
 #[ignore = "long: make test-long"]
 fn records_survive_crashes_in_every_kind_of_work() {
     let summary = check_seeds(QUICK_SEEDS..300);
-    assert!(summary.records.resumed > 0 && !summary.records.crashes.contains(&0), "{summary}");
+    assert!(
+        summary.records.resumed > 0 && !summary.records.crashes.contains(&0),
+        "{summary}"
+    );
 }

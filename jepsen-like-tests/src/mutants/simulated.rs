@@ -130,6 +130,28 @@ const NETWORK_BUGS: [Simulated; 9] = [
     bug("unreachable_leader_stays", &["unavailable"]),
 ];
 
+/// The planted bugs of the store of records. They are tried on the simulation's groups of records.
+const RECORD_BUGS: [Simulated; 9] = [
+    // TRC-1: a manifest names a file whose content was not synced.
+    bug("span_block_not_synced", &["crashed"]),
+    // TRC-5: the manifest leaves out the extension of a checkpoint.
+    bug("span_checkpoint_extension_lost", &["wrong_checkpoint"]),
+    // TRC-5: the checkpoint of a leader that was replaced meanwhile replaces a further one.
+    bug("span_checkpoint_goes_back", &["wrong_checkpoint"]),
+    // TRC-6: a compaction takes a deletion for done without erasing its spans.
+    bug("span_deletion_lost_in_compaction", &["undeleted"]),
+    // TRC-6: the receiver of a snapshot forgets the pending deletions.
+    bug("span_deletion_lost_in_snapshot", &["undeleted"]),
+    // TRC-6: the manifest has the opposite of a negated deletion.
+    bug("span_deletion_negation_lost", &["undeleted", "lost"]),
+    // TRC-2: after a restart or a snapshot, a replica doesn't recognize the parts that came before.
+    bug("span_fingerprints_not_loaded", &["repeated"]),
+    // TRC-1: the log is purged although the name of the new manifest was not synced.
+    bug("span_log_purged_before_manifest", &["crashed"]),
+    // TRC-6: a tenant's watermark is dropped while blocks still hold its expired spans.
+    bug("span_watermark_dropped_early", &["unexpired", "wrong_search"]),
+];
+
 /// The planted bugs of the rules group, which has a simulation of its own among the tests of its crate.
 const RULER_BUGS: [Simulated; 8] = [
     // An acknowledgement is confirmed before it is in the log.
@@ -152,7 +174,11 @@ const RULER_BUGS: [Simulated; 8] = [
 
 /// The planted bugs of all simulations.
 pub fn all_simulated() -> impl Iterator<Item = &'static Simulated> {
-    SIMULATED.iter().chain(&NETWORK_BUGS).chain(&RULER_BUGS)
+    SIMULATED
+        .iter()
+        .chain(&NETWORK_BUGS)
+        .chain(&RECORD_BUGS)
+        .chain(&RULER_BUGS)
 }
 
 /// The mutant of this name.
@@ -169,10 +195,11 @@ pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
         return simulate_ruler(bug).await;
     }
     let began = Instant::now();
-    let is_of_network = NETWORK_BUGS.iter().any(|other| other.name == bug.name);
+    let is_among = |bugs: &[Simulated]| bugs.iter().any(|other| other.name == bug.name);
     let output = Command::new(program)
         .args(["--seeds", &format!("0..{SEEDS}"), "--json", "--no-shrink"])
-        .args(is_of_network.then_some("--network"))
+        .args(is_among(&NETWORK_BUGS).then_some("--network"))
+        .args(is_among(&RECORD_BUGS).then_some("--records"))
         .env("QUORATE_MUTANT", bug.name)
         .stdin(Stdio::null())
         .kill_on_drop(true)

@@ -521,6 +521,11 @@ pub const TESTED: &[Tested] = &[
         "three_replicas_keep_each_acknowledged_span_once",
     ),
     (
+        "span_metrics_follow_latest_settings",
+        "node/records/src/span_metrics/tests.rs",
+        "a_repeated_step_keeps_the_settings_with_which_it_began",
+    ),
+    (
         "span_damage_forgotten",
         "records/tests/scrub.rs",
         "a_store_that_has_met_damage_says_so_and_sends_no_snapshot",

@@ -27,7 +27,13 @@ pub enum Work {
 
 impl Work {
     /// All kinds of work.
-    pub const ALL: [Work; 5] = [Self::Flush, Self::Compaction, Self::Receipt, Self::Install, Self::Erasure];
+    pub const ALL: [Work; 5] = [
+        Self::Flush,
+        Self::Compaction,
+        Self::Receipt,
+        Self::Install,
+        Self::Erasure,
+    ];
 }
 
 /// Files with their content, and directories without one, by their path below the root.
@@ -63,7 +69,12 @@ impl Files {
     }
 
     /// Writes below `new` what a crash leaves of the files below `old`.
-    pub fn crash(&mut self, (old, new): (&Path, &Path), survival: Survival, random: &mut Random) -> io::Result<()> {
+    pub fn crash(
+        &mut self,
+        (old, new): (&Path, &Path),
+        survival: Survival,
+        random: &mut Random,
+    ) -> io::Result<()> {
         let mut left = match self.frozen.take() {
             Some(frozen) => frozen,
             None if old.is_dir() => list_all(old, Path::new(""))?,
@@ -71,7 +82,8 @@ impl Files {
         };
         if survival == Survival::Synced {
             left = self.cut_power(&left, random);
-            self.contents.extend(left.values().flatten().map(|content| xxh3_64(content)));
+            self.contents
+                .extend(left.values().flatten().map(|content| xxh3_64(content)));
             self.durable.clone_from(&left);
         }
         fs::create_dir_all(new)?;
@@ -85,8 +97,14 @@ impl Files {
         let mut left = Listing::new();
         // A directory sorts before what it holds.
         for path in BTreeSet::from_iter(written.keys().chain(self.durable.keys())) {
-            let has_parent = (path.parent()).is_some_and(|parent| parent == Path::new("") || left.contains_key(parent));
-            let Some(mut entry) = random.pick(&[written, &self.durable]).get(path).filter(|_| has_parent).cloned() else {
+            let has_parent =
+                (path.parent()).is_some_and(|parent| parent == Path::new("") || left.contains_key(parent));
+            let Some(mut entry) = random
+                .pick(&[written, &self.durable])
+                .get(path)
+                .filter(|_| has_parent)
+                .cloned()
+            else {
                 continue;
             };
             if let Some(content) = &mut entry
@@ -131,8 +149,12 @@ mod tests {
             let (old, new) = (dir.path().join("old"), dir.path().join("new"));
             fs::create_dir(&old).unwrap();
             fs::write(old.join("file"), "x").unwrap();
-            syncs.iter().for_each(|path| files.sync(&old, Path::new(path)).unwrap());
-            files.crash((&old, &new), survival, &mut Random::new(seed)).unwrap();
+            syncs
+                .iter()
+                .for_each(|path| files.sync(&old, Path::new(path)).unwrap());
+            files
+                .crash((&old, &new), survival, &mut Random::new(seed))
+                .unwrap();
             fs::read_to_string(new.join("file")).ok()
         };
         Vec::from_iter(BTreeSet::from_iter((0..16).map(crash)))

@@ -43,11 +43,17 @@ pub async fn step(world: Arc<World>, node: Address, group: Group<R>, store: Arc<
             return;
         }
     }
-    let Some((through, time_ms)) = step.pending else { return };
+    let Some((through, time_ms)) = step.pending else {
+        return;
+    };
     world.trace(format_args!("node {node} counts {step:?}"));
     verify(&world, node, &store, "a step of span metrics", |model, index| {
         model.counted(step)?;
-        model.check_spans(index, (step.index, through), &arrivals(&store, (step.index, through))?)
+        model.check_spans(
+            index,
+            (step.index, through),
+            &arrivals(&store, (step.index, through))?,
+        )
     });
     R::sleep(Duration::from_millis(random.below(100))).await;
     commit(Checkpoint {

@@ -6,6 +6,8 @@ pub mod metrics;
 pub mod model;
 pub mod orders;
 pub mod replica;
+#[path = "../../../../node/records/src/machine.rs"]
+mod tmp;
 
 use std::fmt;
 

@@ -48,18 +48,25 @@ fn broken<T>(checker: &'static str, detail: String) -> Result<T, Violation> {
 impl RecordModel {
     /// Takes the next command of the log.
     pub fn apply(&mut self, index: u64, now_ms: i64, order: &RecordOrder) {
-        self.now_ms = if *order == RecordOrder::SetBack { now_ms } else { now_ms.max(self.now_ms) };
-        while (self.remembered.front()).is_some_and(|(_, at_ms)| at_ms.abs_diff(self.now_ms) > REMEMBERED_MS) {
+        self.now_ms = if *order == RecordOrder::SetBack {
+            now_ms
+        } else {
+            now_ms.max(self.now_ms)
+        };
+        while (self.remembered.front()).is_some_and(|(_, at_ms)| at_ms.abs_diff(self.now_ms) > REMEMBERED_MS)
+        {
             self.remembered.pop_front();
         }
         match order {
             RecordOrder::Write(parts) => parts.iter().for_each(|part| self.store(index, part)),
             RecordOrder::Watermark(tenant, through) => {
-                let is_expired = |row: &Row| row.index <= *through && tenant.is_none_or(|tenant| tenant == row.tenant);
+                let is_expired =
+                    |row: &Row| row.index <= *through && tenant.is_none_or(|tenant| tenant == row.tenant);
                 self.counts.expired += self.hide((index, "unexpired"), is_expired);
             }
             RecordOrder::Delete(choice) => {
-                self.counts.deleted += self.hide((index, "undeleted"), |row| choice.takes(row.tenant, row.number));
+                self.counts.deleted +=
+                    self.hide((index, "undeleted"), |row| choice.takes(row.tenant, row.number));
                 for (part, _) in &mut self.remembered {
                     part.take_if(|part| part.tenant == choice.tenant);
                 }
@@ -76,7 +83,11 @@ impl RecordModel {
     }
 
     fn store(&mut self, index: u64, part: &Part) {
-        if self.remembered.iter().any(|(known, _)| known.as_ref() == Some(part)) {
+        if self
+            .remembered
+            .iter()
+            .any(|(known, _)| known.as_ref() == Some(part))
+        {
             self.counts.repeats += 1;
             return;
         }
@@ -94,7 +105,11 @@ impl RecordModel {
 
     fn hide(&mut self, by: (u64, &'static str), is_chosen: impl Fn(&Row) -> bool) -> u64 {
         let mut count = 0;
-        for row in self.rows.iter_mut().filter(|row| row.hidden.is_none() && is_chosen(row)) {
+        for row in self
+            .rows
+            .iter_mut()
+            .filter(|row| row.hidden.is_none() && is_chosen(row))
+        {
             row.hidden = Some(by);
             count += 1;
         }
@@ -132,18 +147,31 @@ impl RecordModel {
     }
 
     /// Checks the spans of the entries after `after` through `through` that a replica shows after `index`.
-    pub fn check_spans(&self, index: u64, (after, through): (u64, u64), got: &Spans) -> Result<(), Violation> {
+    pub fn check_spans(
+        &self,
+        index: u64,
+        (after, through): (u64, u64),
+        got: &Spans,
+    ) -> Result<(), Violation> {
         let mut expected = BTreeMap::new();
-        for row in self.visible(index).filter(|row| row.index > after && row.index <= through) {
+        for row in self
+            .visible(index)
+            .filter(|row| row.index > after && row.index <= through)
+        {
             expected.entry((row.tenant, row.number)).or_insert(row.index);
         }
         for ((tenant, number), (arrival, found)) in got {
             let key = (tenant.as_str(), *number);
             let what = || format!("span {number} of tenant {tenant}, from entry {arrival}");
             if expected.remove(&key) != Some(*arrival) {
-                let row = self.rows.iter().find(|row| (row.tenant, row.number) == key && row.index == *arrival);
+                let row = self
+                    .rows
+                    .iter()
+                    .find(|row| (row.tenant, row.number) == key && row.index == *arrival);
                 return match row.map(|row| row.hidden.filter(|(at, _)| *at <= index)) {
-                    Some(Some((at, checker))) => broken(checker, format!("it shows {}, which entry {at} hides", what())),
+                    Some(Some((at, checker))) => {
+                        broken(checker, format!("it shows {}, which entry {at} hides", what()))
+                    }
                     Some(None) => broken("lost", format!("it lacks an earlier copy of {}", what())),
                     None => broken("invented", format!("it shows {}", what())),
                 };
@@ -153,7 +181,10 @@ impl RecordModel {
             }
         }
         match expected.first_key_value() {
-            Some(((tenant, number), arrival)) => broken("lost", format!("it lacks span {number} of tenant {tenant}, from entry {arrival}")),
+            Some(((tenant, number), arrival)) => broken(
+                "lost",
+                format!("it lacks span {number} of tenant {tenant}, from entry {arrival}"),
+            ),
             None => Ok(()),
         }
     }
@@ -169,13 +200,23 @@ impl RecordModel {
     }
 
     /// Checks the traces that a search has found after an index.
-    pub fn check_search(&self, index: u64, choice: &Choice, got: &BTreeSet<TraceId>) -> Result<(), Violation> {
-        let chosen = self.visible(index).filter(|row| choice.takes(row.tenant, row.number));
+    pub fn check_search(
+        &self,
+        index: u64,
+        choice: &Choice,
+        got: &BTreeSet<TraceId>,
+    ) -> Result<(), Violation> {
+        let chosen = self
+            .visible(index)
+            .filter(|row| choice.takes(row.tenant, row.number));
         let expected = BTreeSet::from_iter(chosen.map(|row| trace_of(row.number)));
         if *got == expected {
             return Ok(());
         }
-        broken("wrong_search", format!("{choice:?} finds {got:?}, not {expected:?}"))
+        broken(
+            "wrong_search",
+            format!("{choice:?} finds {got:?}, not {expected:?}"),
+        )
     }
 
     /// Takes the pending step of a checkpoint as counted. It has to follow the last step, or to equal an earlier one.
@@ -187,8 +228,15 @@ impl RecordModel {
         } else if step.index == next {
             self.steps.insert(next, step);
         } else {
-            let checker = if step.index > next { "range_skipped" } else { "range_recounted" };
-            return broken(checker, format!("it counts {step:?}, and the entries through {next} were counted"));
+            let checker = if step.index > next {
+                "range_skipped"
+            } else {
+                "range_recounted"
+            };
+            return broken(
+                checker,
+                format!("it counts {step:?}, and the entries through {next} were counted"),
+            );
         }
         Ok(())
     }
@@ -203,7 +251,11 @@ mod tests {
         let mut model = RecordModel::default();
         let mut count = |index, through, time_ms| {
             let pending = Some((through, time_ms));
-            let counted = model.counted(Checkpoint { index, pending, ..Checkpoint::default() });
+            let counted = model.counted(Checkpoint {
+                index,
+                pending,
+                ..Checkpoint::default()
+            });
             counted.err().map(|violation| violation.checker)
         };
         assert_eq!([count(0, 5, 1), count(5, 9, 2), count(0, 5, 1)], [None; 3]);

@@ -38,7 +38,10 @@ pub fn span(number: u64) -> Span {
         span_id: SpanId(number),
         name: NAMES[number as usize % NAMES.len()].into(),
         start_ns: 2 * (number % SLOTS) + 1,
-        attributes: shade_of(number).into_iter().map(|shade| Attribute::new(SHADE, shade)).collect(),
+        attributes: shade_of(number)
+            .into_iter()
+            .map(|shade| Attribute::new(SHADE, shade))
+            .collect(),
         ..Span::default()
     }
 }
@@ -67,7 +70,7 @@ impl Choice {
     pub fn new(random: &mut Random, tenants: &[&'static str]) -> Choice {
         let first = random.below(SLOTS);
         Choice {
-            tenant: random.pick(tenants),
+            tenant: random.pick::<&str>(tenants),
             shade: random.below(SHADES).cast_signed(),
             is_negated: random.permille(400),
             slots: first..first + random.between(1, SLOTS / 2),
@@ -84,7 +87,11 @@ impl Choice {
     /// Its condition, for the store.
     pub fn filter(&self) -> Filter {
         let equal = Filter::equal(Field::Attribute(Scope::Span, SHADE.into()), self.shade);
-        if self.is_negated { Filter::Not(Box::new(equal)) } else { equal }
+        if self.is_negated {
+            Filter::Not(Box::new(equal))
+        } else {
+            equal
+        }
     }
 
     /// Its time slots, for the store.
@@ -148,8 +155,12 @@ impl RecordOrder {
         let tenant = random.permille(600).then(|| *random.pick(&TENANTS));
         let watermark = match random.below(10) {
             0 => return Self::SetBack,
-            1 => store.and_then(|store| store.watermark_for_bytes(8 << 10)).map(|index| Self::Watermark(None, index)),
-            2..5 => store.and_then(|store| store.watermark_for_age(tenant, expired_ms)).map(|index| Self::Watermark(tenant, index)),
+            1 => store
+                .and_then(|store| store.watermark_for_bytes(8 << 10))
+                .map(|index| Self::Watermark(None, index)),
+            2..5 => store
+                .and_then(|store| store.watermark_for_age(tenant, expired_ms))
+                .map(|index| Self::Watermark(tenant, index)),
             _ => None,
         };
         watermark.unwrap_or_else(|| Self::Delete(Choice::new(random, &TENANTS[..2])))
@@ -183,7 +194,7 @@ impl Sender {
         let numbers = self.next..self.next + random.between(1, 4);
         self.next = numbers.end;
         let part = Part {
-            tenant: random.pick(&TENANTS),
+            tenant: random.pick::<&str>(&TENANTS),
             numbers,
         };
         self.sent.push_front(part.clone());

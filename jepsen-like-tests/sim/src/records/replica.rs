@@ -7,11 +7,11 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use super::tmp::Machine;
 use bytes::Bytes;
 use quorate_raft_log::{
     AsyncRuntime, Durable, LogPosition, Payload, SnapshotOut, SnapshotWriter, StagedSnapshot, StateMachine,
 };
-use quorate_record_machine::Machine;
 pub use quorate_records::Store;
 use quorate_records::{Options, StoreError, Wanted};
 use quorate_storage::ApplyOutcome;
@@ -54,7 +54,10 @@ pub fn verify(
     let index = applied(store);
     let checked = check(&mut world.observer().records, index);
     if let Err(Violation { checker, detail }) = checked {
-        world.violate(checker, format!("node {node} at index {index}, after {what}: {detail}"));
+        world.violate(
+            checker,
+            format!("node {node} at index {index}, after {what}: {detail}"),
+        );
     }
 }
 
@@ -68,11 +71,17 @@ fn unreadable(error: StoreError) -> Violation {
 /// The spans of the entries after `after` through `through`.
 pub fn arrivals(store: &Store, (after, through): (u64, u64)) -> Result<Spans, Violation> {
     let (mut all, no_lookback_ms) = (Spans::new(), i64::MIN);
-    let visited = store.visit_arrivals(after, through, no_lookback_ms, &|_| Wanted::Everything, &mut |tenant, spans| {
-        for (arrival, span) in spans {
-            all.insert((tenant.to_owned(), span.span_id.0), (arrival.index, span.clone()));
-        }
-    });
+    let visited = store.visit_arrivals(
+        after,
+        through,
+        no_lookback_ms,
+        &|_| Wanted::Everything,
+        &mut |tenant, spans| {
+            for (arrival, span) in spans {
+                all.insert((tenant.to_owned(), span.span_id.0), (arrival.index, span.clone()));
+            }
+        },
+    );
     visited.map(|()| all).map_err(unreadable)
 }
 
@@ -93,7 +102,9 @@ pub fn check_all(world: &World, node: Address, store: &Store, what: &str) {
 pub fn search(world: &World, node: Address, store: &Store, choice: &Choice) -> Option<u64> {
     verify(world, node, store, "a search", |model, index| {
         let (reader, filter) = (store.reader(choice.tenant, Arc::new(|| false)), choice.filter());
-        let found = reader.candidates(&filter, choice.window()).map(|found| found.map(|(_, id)| id));
+        let found = reader
+            .candidates(&filter, choice.window())
+            .map(|found| found.map(|(_, id)| id));
         let found: Result<BTreeSet<_>, _> = found.collect();
         model.check_search(index, choice, &found.map_err(unreadable)?)
     });
@@ -158,7 +169,9 @@ impl Watched {
     }
 
     fn world(&self) -> io::Result<Arc<World>> {
-        self.world.upgrade().ok_or_else(|| io::Error::other("the run is over"))
+        self.world
+            .upgrade()
+            .ok_or_else(|| io::Error::other("the run is over"))
     }
 }
 
@@ -231,7 +244,11 @@ impl SnapshotWriter for Incoming {
     }
 
     fn finish(self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()> {
-        let Incoming { writer, received_bytes, installing } = *self;
+        let Incoming {
+            writer,
+            received_bytes,
+            installing,
+        } = *self;
         let (world, Watched { node, store, .. }) = (installing.0.world()?, &installing.0);
         world.working(*node, Work::Install, || writer.finish(position, membership))?;
         world.counts().records.resumed += u64::from(received_bytes < store.stats().disk_bytes);

@@ -20,7 +20,13 @@ pub const CHECKSUM_EVERY: u64 = 32;
 
 impl World {
     /// Reports an entry that a node applies.
-    pub fn applied(&self, node: Address, at: LogPosition, entry: &Payload<'_>, outcome: &ApplyOutcome) -> io::Result<()> {
+    pub fn applied(
+        &self,
+        node: Address,
+        at: LogPosition,
+        entry: &Payload<'_>,
+        outcome: &ApplyOutcome,
+    ) -> io::Result<()> {
         let kind = match entry {
             Payload::Command(entry) => Kind::Command(xxh3_64(entry)),
             Payload::Blank => Kind::Blank,

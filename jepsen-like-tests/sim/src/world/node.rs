@@ -91,7 +91,9 @@ struct Writes {
 impl Watcher for Writes {
     fn writing(&self, device: &dyn LogDevice, ops: &[DeviceOp]) {
         let machine = self.machine.as_ref().and_then(Weak::upgrade);
-        if let (Some(world), Some(Ok(durable))) = (self.world.upgrade(), machine.map(|machine| machine.durable())) {
+        if let (Some(world), Some(Ok(durable))) =
+            (self.world.upgrade(), machine.map(|machine| machine.durable()))
+        {
             let durable = durable.position.map(|position| position.index);
             world.observer().writing(self.node, device, ops, durable);
             for op in ops {
@@ -179,7 +181,12 @@ pub async fn open(
     )));
     if let Some(store) = running.held.clone().records() {
         let random = Random::new(world.plan.seed).fork("compactions", node);
-        drop(R::spawn(records::compactions(Arc::downgrade(&world), node, store, random)));
+        drop(R::spawn(records::compactions(
+            Arc::downgrade(&world),
+            node,
+            store,
+            random,
+        )));
     }
     Ok(running)
 }
@@ -223,7 +230,9 @@ pub async fn erase(
         world.working(node, Work::Erasure, || Store::erase(&dir))?;
         ensure!(!dir.exists(), "files are left");
     } else {
-        let is_gone = mounted.store.drop_shard(GROUP, replica, &mut || ControlFlow::Continue(()))?;
+        let is_gone = mounted
+            .store
+            .drop_shard(GROUP, replica, &mut || ControlFlow::Continue(()))?;
         ensure!(is_gone, "rows are left");
     }
     disk.note_ingested();
@@ -350,10 +359,13 @@ async fn flush_steps(world: &World, node: Address, running: &Running) -> anyhow:
 }
 
 /// Compacts all flushed data.
-async fn merge(world: &World, node: Address, shard: &Arc<Shard>, log: &RaftLog<R>) -> Result<(), StorageError> {
-    let Some(merged) = shard
-        .compact(Compaction::All, &mut |_| ControlFlow::Continue(()))?
-    else {
+async fn merge(
+    world: &World,
+    node: Address,
+    shard: &Arc<Shard>,
+    log: &RaftLog<R>,
+) -> Result<(), StorageError> {
+    let Some(merged) = shard.compact(Compaction::All, &mut |_| ControlFlow::Continue(()))? else {
         return Ok(());
     };
     world.with_node(node, |state| state.disk.note_ingested());
@@ -430,7 +442,12 @@ pub async fn read(
     let mut samples = Samples::new();
     let shard = match held {
         Held::Shard(shard) => shard,
-        Held::Records(store) => return Some(Ok((records::search(&world, node, &store, &query.choice?), samples))),
+        Held::Records(store) => {
+            return Some(Ok((
+                records::search(&world, node, &store, &query.choice?),
+                samples,
+            )));
+        }
     };
     let applied = shard.applied().map(|StoragePosition { index, .. }| index);
     let selected = select(

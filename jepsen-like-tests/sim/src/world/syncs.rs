@@ -52,7 +52,10 @@ impl World {
         if let Some((node, crash)) = due {
             self.with_node(node, |state| state.set_down(crash.down));
             self.counts().records.crashes[crash.work as usize] += 1;
-            self.trace(format_args!("node {node} crashes before a sync of its {:?}", crash.work));
+            self.trace(format_args!(
+                "node {node} crashes before a sync of its {:?}",
+                crash.work
+            ));
             die(crash.crash.death());
         }
     }

@@ -105,6 +105,8 @@ impl Step {
         is_counted: &dyn Fn(&str) -> bool,
     ) -> Result<BTreeMap<String, Counted>, ApiError> {
         let revision = self.extension.map_or(0, |extension| extension.revision);
+        let is_latest = quorate_fault::mutant!("span_metrics_follow_latest_settings");
+        let revision = if is_latest { documents.revision() } else { revision };
         let mut tenants = BTreeMap::new();
         for tenant in store.tenants().into_iter().filter(|tenant| is_counted(tenant)) {
             let settings = Settings::at(documents, &tenant, revision)?;
