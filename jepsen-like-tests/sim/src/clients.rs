@@ -29,7 +29,7 @@ const TRY_LIMIT: Duration = Duration::from_secs(6);
 /// How long a healed node may take until it answers a linearizable read.
 const SERVE_LIMIT: Duration = Duration::from_secs(10);
 /// After how many milliseconds of virtual time spans may expire.
-const SPAN_RETENTION_MS: i64 = 2_500;
+const SPAN_RETENTION_MS: i64 = 4_000;
 
 /// A running client.
 pub struct Worker {

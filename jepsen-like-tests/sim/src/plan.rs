@@ -455,7 +455,11 @@ impl Plan {
         for work in Work::ALL {
             let crash = SyncCrash {
                 work,
-                after_syncs: r.below(if work == Work::Flush { 6 } else { 3 }),
+                after_syncs: match work {
+                    Work::Flush | Work::Compaction => r.below(6),
+                    Work::Receipt => r.between(1, 3),
+                    Work::Install | Work::Erasure => r.below(3),
+                },
                 crash: crash(r),
                 down: millis(r, 0, 800),
             };

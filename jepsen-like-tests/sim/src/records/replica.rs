@@ -123,8 +123,10 @@ pub fn flush(world: &World, node: Address, store: &Store) -> Result<Option<u64>,
 
 /// Takes a step of compaction from time to time, until the process ends.
 pub async fn compactions(world: Weak<World>, node: Address, store: Arc<Store>, mut random: Random) {
+    // Where compactions are rare, deletions stay pending, and a snapshot that is sent again has the same files.
+    let max_pause_ms = *random.pick(&[500, 4_000]);
     loop {
-        R::sleep(Duration::from_millis(random.between(10, 800))).await;
+        R::sleep(Duration::from_millis(random.between(10, max_pause_ms))).await;
         let Some(world) = world.upgrade() else { return };
         let lots = RefCell::new(&mut random);
         // Where a compaction polls, another thread may flush, or stop it.
