@@ -1,4 +1,4 @@
-//! `quorate cluster checksums`: compares the replicas of each shard and span group.
+//! `quorate cluster checksums`: compares the replicas of each shard and record group.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,19 +9,22 @@ use quorate_client::{Client, GroupChecksum, GroupStatus, NodeStatus, StatusRespo
 use serde_json::{Value, json};
 
 use crate::connect::ConnectArgs;
-use crate::membership::{FIRST_SPAN_GROUP, MEMBERS_LEVEL};
+use crate::membership::{MEMBERS_LEVEL, RecordKind};
 use crate::{print, table};
 
 /// How many times checksums are requested while replicas are at different log indexes.
 const CHECKSUM_ATTEMPTS: u32 = 5;
 const CHECKSUM_PAUSE: Duration = Duration::from_millis(500);
-/// A node decodes every span of a group, at low priority.
-const SPAN_TIMEOUT: Duration = Duration::from_secs(3_600);
+/// A node decodes every record of a group, at low priority.
+const RECORDS_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// A node that has failed is not retried for all that time.
-const SPAN_ATTEMPTS: u32 = 8;
+const RECORDS_ATTEMPTS: u32 = 8;
 
 /// Each node's checksums by group, or the error of its request.
 type Checksums = BTreeMap<u64, anyhow::Result<BTreeMap<u32, GroupChecksum>>>;
+
+/// The kind of each record group.
+type Kinds = BTreeMap<u32, RecordKind>;
 
 /// How the replicas of a group compare.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,51 +35,60 @@ enum Comparison {
     Different,
 }
 
-/// Compares the shards, and then each span group, so that one that is large or damaged hides no other result.
+/// Compares the shards, and then each record group, so that one that is large or damaged hides no other result.
 pub(crate) async fn run(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
     let client = connect.client().await?;
     let mut status = client.status().await?;
     let of_shards = compare(connect, &status.nodes, Vec::new(), |client| client).await;
     if !json {
-        print::text(describe_checksums(&of_shards, &comparisons(&of_shards)))?;
+        print::text(describe_checksums(
+            &of_shards,
+            &comparisons(&of_shards),
+            &Kinds::new(),
+        ))?;
     }
     status
         .nodes
         .retain(|node| matches!(of_shards.get(&node.id), Some(Ok(_))));
     let is_complete = check_complete(&of_shards, &status.groups);
     let mut parts = vec![of_shards];
-    let span_groups = span_groups(&client, &status).await;
-    for &group in span_groups.iter().flatten() {
-        let timeout = SPAN_TIMEOUT.max(connect.timeout());
-        let patient = |client: Client| client.with_timeout(timeout).with_max_attempts(SPAN_ATTEMPTS);
-        let mut of_spans = compare(connect, &status.nodes, vec![group], patient).await;
-        for error in of_spans
+    let (kinds, is_listed) = match record_groups(&client, &status).await {
+        Ok(kinds) => (kinds, Ok(())),
+        Err(error) => (Kinds::new(), Err(error)),
+    };
+    for (&group, kind) in &kinds {
+        let timeout = RECORDS_TIMEOUT.max(connect.timeout());
+        let patient = |client: Client| client.with_timeout(timeout).with_max_attempts(RECORDS_ATTEMPTS);
+        let mut of_records = compare(connect, &status.nodes, vec![group], patient).await;
+        for error in of_records
             .values_mut()
             .filter_map(|response| response.as_mut().err())
         {
-            *error = anyhow!("span group {group}: {error:#}");
+            *error = anyhow!("{} {group}: {error:#}", kind.name);
         }
         if !json {
             print::line("")?;
-            print::text(describe_checksums(&of_spans, &comparisons(&of_spans)))?;
+            print::text(describe_checksums(&of_records, &comparisons(&of_records), &kinds))?;
         }
-        parts.push(of_spans);
+        parts.push(of_records);
     }
     if json {
-        print::line(checksums_json(&parts))?;
+        print::line(checksums_json(&parts, &kinds))?;
     }
     verdict(&parts)?;
-    is_complete.and(span_groups.map(drop))
+    is_complete.and(is_listed)
 }
 
-async fn span_groups(client: &Client, status: &StatusResponse) -> anyhow::Result<Vec<u32>> {
+async fn record_groups(client: &Client, status: &StatusResponse) -> anyhow::Result<Kinds> {
     if status.format_level < MEMBERS_LEVEL {
-        return Ok(Vec::new());
+        return Ok(Kinds::new());
     }
     let members = client.membership().await;
-    let groups = members.context("the span groups were not compared")?.groups;
-    let groups = groups.into_iter().map(|placement| placement.group);
-    Ok(groups.filter(|group| *group >= FIRST_SPAN_GROUP).collect())
+    let members = members.context("the record groups were not compared")?;
+    let groups = members.groups.iter().map(|placement| placement.group);
+    Ok(groups
+        .filter_map(|group| Some((group, RecordKind::of(&members, group)?)))
+        .collect())
 }
 
 /// The checksums of `groups`, or of all shards if none is named.
@@ -197,7 +209,11 @@ fn comparisons(responses: &Checksums) -> BTreeMap<u32, Comparison> {
         .collect()
 }
 
-fn describe_checksums(responses: &Checksums, comparisons: &BTreeMap<u32, Comparison>) -> String {
+fn describe_checksums(
+    responses: &Checksums,
+    comparisons: &BTreeMap<u32, Comparison>,
+    kinds: &Kinds,
+) -> String {
     let mut rows = table::table(
         [
             "group", "node", "applied", "checksum", "series", "samples", "verdict",
@@ -210,7 +226,7 @@ fn describe_checksums(responses: &Checksums, comparisons: &BTreeMap<u32, Compari
             Comparison::Moving => "still moving",
             Comparison::Different => "DIFFERENT",
         };
-        let has_spans = *group >= FIRST_SPAN_GROUP;
+        let records = kinds.get(group).map(|kind| format!(" {}", kind.records));
         for (node, response) in responses {
             let Some(found) = response.as_ref().ok().and_then(|groups| groups.get(group)) else {
                 continue;
@@ -220,12 +236,12 @@ fn describe_checksums(responses: &Checksums, comparisons: &BTreeMap<u32, Compari
                 node.to_string(),
                 found.applied_index.to_string(),
                 format!("{:016x}", found.checksum),
-                if has_spans {
+                if records.is_some() {
                     "-".to_owned()
                 } else {
                     found.series.to_string()
                 },
-                format!("{}{}", found.samples, if has_spans { " spans" } else { "" }),
+                format!("{}{}", found.samples, records.as_deref().unwrap_or_default()),
                 comparison.to_owned(),
             ]);
         }
@@ -239,7 +255,7 @@ fn describe_checksums(responses: &Checksums, comparisons: &BTreeMap<u32, Compari
     text
 }
 
-fn checksums_json(parts: &[Checksums]) -> Value {
+fn checksums_json(parts: &[Checksums], kinds: &Kinds) -> Value {
     let name = |comparison: &Comparison| match comparison {
         Comparison::Equal => "equal",
         Comparison::Moving => "moving",
@@ -249,15 +265,12 @@ fn checksums_json(parts: &[Checksums]) -> Value {
     let group = |(group, comparison): (&u32, &Comparison)| {
         let replicas = parts.iter().flatten().filter_map(|(node, response)| {
             let found = response.as_ref().ok()?.get(group)?;
-            let (samples, spans) = if *group >= FIRST_SPAN_GROUP {
-                (0, found.samples)
-            } else {
-                (found.samples, 0)
-            };
-            Some(json!({
+            let mut replica = json!({
                 "node": node, "applied": found.applied_index, "checksum": format!("{:016x}", found.checksum),
-                "series": found.series, "samples": samples, "spans": spans,
-            }))
+                "series": found.series, "samples": 0, "spans": 0,
+            });
+            replica[kinds.get(group).map_or("samples", |kind| &kind.records)] = found.samples.into();
+            Some(replica)
         });
         json!({"group": group, "verdict": name(comparison), "replicas": replicas.collect::<Value>()})
     };
@@ -284,6 +297,11 @@ mod tests {
         }
     }
 
+    fn kinds() -> Kinds {
+        let (name, records) = ("span group".to_owned(), "spans".to_owned());
+        Kinds::from([(0x2_0000, RecordKind { name, records })])
+    }
+
     fn responses(nodes: &[(u64, &[GroupChecksum])]) -> Checksums {
         let by_group = |groups: &[GroupChecksum]| groups.iter().map(|group| (group.group, *group)).collect();
         nodes
@@ -302,7 +320,7 @@ mod tests {
         parts.push(Checksums::from([(2, Err(anyhow!("its spans are damaged")))]));
         let error = verdict(&parts).unwrap_err().to_string();
         assert!(error.contains("node 2 were not compared"), "{error}");
-        let shown = checksums_json(&parts);
+        let shown = checksums_json(&parts, &kinds());
         assert_eq!(shown["groups"][0]["replicas"][1]["node"], 2);
         assert_eq!(shown["errors"][0]["node"], 2);
     }
@@ -393,7 +411,7 @@ mod tests {
             (4, Comparison::Different),
         ];
         assert_eq!(comparisons, BTreeMap::from(expected));
-        let text = describe_checksums(&all, &comparisons);
-        assert_listing!("checksums", text, checksums_json(&[all]));
+        let text = describe_checksums(&all, &comparisons, &kinds());
+        assert_listing!("checksums", text, checksums_json(&[all], &kinds()));
     }
 }

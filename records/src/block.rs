@@ -1,4 +1,4 @@
-//! A block: the spans of consecutive entries in one immutable file. Only its summary stays in memory.
+//! A block: the records of consecutive entries in one immutable file. Only its summary stays in memory.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -10,19 +10,19 @@ use crate::error::Result;
 use crate::extent::{Extent, Services};
 use crate::files::{OpenFile, Pinned};
 use crate::index::Index;
-use crate::page::{CHECKSUM_BYTES, HEADER_BYTES, content, list, unpack, whole};
+use crate::page::{CHECKSUM_BYTES, HEADER_BYTES, list, unpack, whole};
 use crate::part::Part;
 use crate::table::Table;
 use crate::values::small;
 
 pub(crate) const BLOCK: &[u8; 4] = b"QRGN";
-/// The spans of a block have arrived within this time.
+/// The records of a block have arrived within this time.
 pub(crate) const MAX_ARRIVAL_MS: u64 = 24 * 60 * 60 * 1_000;
 const MINUTE_MS: i64 = 60_000;
 
 /// A row group, as the directory of its block describes it.
 #[derive(Clone)]
-pub(crate) struct RowGroup {
+pub struct RowGroup {
     pub(crate) tenant: Text,
     pub(crate) extent: Extent,
     pub(crate) offset: u64,
@@ -48,7 +48,7 @@ pub(crate) struct Holding {
 pub(crate) struct Interval {
     pub(crate) last_index: u64,
     pub(crate) last_ms: i64,
-    pub(crate) spans: u64,
+    pub(crate) records: u64,
 }
 
 impl Interval {
@@ -56,25 +56,25 @@ impl Interval {
         Interval {
             last_index: part.arrival.index,
             last_ms: part.arrival.time_ms,
-            spans: part.extent.spans,
+            records: part.extent.records,
         }
     }
 }
 
-/// Joins neighbours of the same minute, up to `max_spans`. The parts of one entry are always joined.
-pub(crate) fn join_intervals(intervals: impl Iterator<Item = Interval>, max_spans: usize) -> Vec<Interval> {
+/// Joins neighbours of the same minute, up to `max_records`. The parts of one entry are always joined.
+pub(crate) fn join_intervals(intervals: impl Iterator<Item = Interval>, max_records: usize) -> Vec<Interval> {
     let mut joined: Vec<Interval> = Vec::new();
     for next in intervals {
-        let spans = joined
+        let records = joined
             .last()
-            .map_or(0, |last| last.spans)
-            .saturating_add(next.spans);
+            .map_or(0, |last| last.records)
+            .saturating_add(next.records);
         let fits = |last: &Interval| {
-            last.last_ms / MINUTE_MS == next.last_ms / MINUTE_MS && spans <= max_spans as u64
+            last.last_ms / MINUTE_MS == next.last_ms / MINUTE_MS && records <= max_records as u64
         };
         match joined.last_mut() {
             Some(last) if last.last_index == next.last_index || fits(last) => {
-                *last = Interval { spans, ..next }
+                *last = Interval { records, ..next }
             }
             _ => joined.push(next),
         }
@@ -104,7 +104,7 @@ impl Summary {
         for interval in &self.intervals {
             put_u64(&mut out, interval.last_index);
             put_i64(&mut out, interval.last_ms);
-            put_u64(&mut out, interval.spans);
+            put_u64(&mut out, interval.records);
         }
         self.index.put(&mut out);
         put_u64(&mut out, self.directory_offset);
@@ -131,7 +131,7 @@ impl Summary {
                 Some(Interval {
                     last_index: reader.varint()?,
                     last_ms: reader.varint_i64()?,
-                    spans: reader.varint()?,
+                    records: reader.varint()?,
                 })
             })?,
             index: Index::read(reader)?,
@@ -174,7 +174,7 @@ impl Block {
     /// Reads the summary of a file.
     pub(crate) fn load(file: Arc<Pinned>) -> Result<Arc<Block>> {
         let open = file.open()?;
-        content(
+        file.signal().content(
             BLOCK,
             &open.read(0, HEADER_BYTES + CHECKSUM_BYTES)?,
             file.path.display(),
@@ -221,7 +221,7 @@ pub(crate) struct OpenBlock {
 }
 
 impl OpenBlock {
-    /// As many as the index knows. Of two copies of a span, the one that came first is in the earlier row group or row.
+    /// As many as the index knows. Of two copies of a record, the one that came first is in the earlier row group or row.
     pub(crate) fn row_groups(&self) -> Result<&[RowGroup]> {
         if let Some(row_groups) = self.row_groups.get() {
             return Ok(row_groups);
@@ -253,6 +253,11 @@ impl OpenBlock {
     }
 
     pub(crate) fn table(&self, row_group: &RowGroup) -> Result<Table> {
-        Table::in_file(self.file.clone(), row_group.offset, row_group.list_bytes)
+        Table::in_file(
+            self.block.file.signal(),
+            self.file.clone(),
+            row_group.offset,
+            row_group.list_bytes,
+        )
     }
 }

@@ -1,24 +1,27 @@
-//! Builds a table from spans, or from the rows of other tables.
+//! Builds a table from records, or from the rows of other tables.
 
 use std::sync::Arc;
 
 use hashbrown::HashMap;
 use quorate_packing::ints::IntsEncoder;
 use quorate_series::varint::{put_i64, put_u64, zigzag};
-use quorate_span::{Span, Stream};
+use quorate_span::{Attribute, Stream};
 
-use crate::columns::{Arrival, Encoded, PROPERTIES, Tag};
+use crate::columns::{Arrival, Encoded};
 use crate::dictionary::{DictionaryBuilder, Interner};
 use crate::error::Result;
+use crate::field::STREAM;
 use crate::rows::{Numbers, Rows};
-use crate::table::{NO_PARENT, OTHER_PARENT, Table};
+use crate::signal::{IdColumn, Signal};
+use crate::streams::put_stream;
+use crate::table::{NO_REFERENCE, OTHER_REFERENCE, Table};
 use crate::values;
 
 /// About what the numbers of a row take.
 const ROW_BYTES: usize = 24;
 /// About what a column takes in memory when it is decoded, besides its content.
 const COLUMN_BYTES: usize = 256;
-/// In a run of at most this many rows, parents are found without a hash table.
+/// In a run of at most this many rows, references are resolved without a hash table.
 const SHORT_RUN: usize = 32;
 
 /// A table whose rows are copied, and the codes that its items have in the builder. So an item is hashed once, not for each row.
@@ -60,11 +63,13 @@ impl<'a> CopySource<'a> {
     }
 }
 
-#[derive(Default)]
-pub(crate) struct TableBuilder {
+/// Builds a table row by row. Each row needs its stream and an item of every other property, before it is ended.
+pub struct TableBuilder {
+    pub(crate) signal: &'static Signal,
     numbers: Vec<Numbers>,
-    /// The columns up to [`Tag::Arrival`].
-    properties: [DictionaryBuilder; Tag::Arrival as usize + 1],
+    ids: Vec<Vec<u64>>,
+    /// The properties, the shapes and the arrivals.
+    properties: Vec<DictionaryBuilder>,
     keys: Interner,
     /// Each with the last row that has it.
     attributes: Vec<(DictionaryBuilder, usize)>,
@@ -76,46 +81,53 @@ pub(crate) struct TableBuilder {
 }
 
 impl TableBuilder {
+    /// A table without rows.
+    pub fn new(signal: &'static Signal) -> TableBuilder {
+        TableBuilder {
+            signal,
+            numbers: Vec::new(),
+            ids: vec![Vec::new(); signal.ids.len()],
+            properties: (0..=signal.arrival_column())
+                .map(|_| DictionaryBuilder::default())
+                .collect(),
+            keys: Interner::default(),
+            attributes: Vec::new(),
+            shape: Vec::new(),
+            item: Vec::new(),
+            last_stream: None,
+            bytes: 0,
+        }
+    }
+
     pub(crate) fn rows(&self) -> usize {
         self.numbers.len()
     }
 
-    pub(crate) fn push_span(&mut self, span: &Span, is_restored: bool) {
-        let stream = self
+    /// Gives the next row its stream.
+    pub fn push_stream(&mut self, stream: &Arc<Stream>) {
+        let last = self
             .last_stream
             .take()
-            .filter(|(last, _)| Arc::ptr_eq(last, &span.stream));
-        let stream = stream.unwrap_or_else(|| {
+            .filter(|(last, _)| Arc::ptr_eq(last, stream));
+        let last = last.unwrap_or_else(|| {
             let mut item = Vec::with_capacity(512);
-            values::put_stream(&mut item, &span.stream);
-            (span.stream.clone(), item)
+            put_stream(&mut item, stream);
+            (stream.clone(), item)
         });
-        self.bytes += self.properties[Tag::Stream as usize].push(&stream.1);
-        self.last_stream = Some(stream);
-        self.push_property(Tag::Name, |item| item.extend_from_slice(span.name.as_bytes()));
-        self.push_property(Tag::Kind, |item| item.push(span.kind as u8));
-        self.push_property(Tag::Status, |item| {
-            item.push(span.status as u8);
-            item.extend_from_slice(span.status_message.as_bytes());
-        });
-        self.push_property(Tag::Details, |item| values::put_details(item, span, is_restored));
-        self.push_property(Tag::Events, |item| values::put_events(item, span));
-        self.push_property(Tag::Links, |item| values::put_links(item, span));
+        self.bytes += self.properties[STREAM].push(&last.1);
+        self.last_stream = Some(last);
+    }
+
+    /// Gives the next row attributes.
+    pub fn push_attributes(&mut self, attributes: &[Attribute]) {
         let mut item = std::mem::take(&mut self.item);
-        for attribute in &span.attributes {
+        for attribute in attributes {
             item.clear();
             values::put_last_value(&mut item, &attribute.value);
             let column = self.column_of(&attribute.key);
             self.push_attribute(column, |to| to.push(&item));
         }
         self.item = item;
-        self.end_row(Numbers {
-            trace_id: span.trace_id.0,
-            span_id: span.span_id.0,
-            parent_id: span.parent_id.map_or(0, |id| id.0),
-            start_ns: span.start_ns,
-            duration_ns: span.duration_ns,
-        });
     }
 
     /// Copies a row. After rows of `source` went to another builder, it has to [forget](CopySource::forget) their codes.
@@ -134,7 +146,7 @@ impl TableBuilder {
         if arrival.0 != rows.arrivals[row] {
             *arrival = (rows.arrivals[row], None);
         }
-        self.bytes += self.properties[Tag::Arrival as usize].push_copy(&mut arrival.1, || {
+        self.bytes += self.properties[self.signal.arrival_column()].push_copy(&mut arrival.1, || {
             self.item.clear();
             put_u64(&mut self.item, arrival.0.index);
             put_i64(&mut self.item, arrival.0.time_ms);
@@ -143,16 +155,17 @@ impl TableBuilder {
         for &(attribute, code) in rows.cells(row) {
             let (key, from) = rows.attributes[attribute as usize];
             let column = *columns[attribute as usize].get_or_insert_with(|| self.column_of(key));
-            let known = &mut codes[firsts[PROPERTIES.len() + attribute as usize] + code as usize];
+            let known = &mut codes[firsts[rows.properties.len() + attribute as usize] + code as usize];
             self.push_attribute(column, |to| to.push_copy(known, || from.get(code)));
         }
-        self.end_row(rows.numbers(row));
+        self.end_row(rows.numbers(row), rows.ids.iter().map(|ids| ids[row]));
     }
 
-    fn push_property(&mut self, tag: Tag, put: impl FnOnce(&mut Vec<u8>)) {
+    /// Gives the next row the item that `put` writes, in a property.
+    pub fn push_property(&mut self, property: usize, put: impl FnOnce(&mut Vec<u8>)) {
         self.item.clear();
         put(&mut self.item);
-        self.bytes += self.properties[tag as usize].push(&self.item);
+        self.bytes += self.properties[property].push(&self.item);
     }
 
     fn column_of(&mut self, key: &str) -> u32 {
@@ -174,9 +187,10 @@ impl TableBuilder {
         }
     }
 
-    fn end_row(&mut self, numbers: Numbers) {
+    /// Ends a row. `ids` has one for each of the signal's columns of ids.
+    pub fn end_row(&mut self, numbers: Numbers, ids: impl IntoIterator<Item = u64>) {
         let mut shape = std::mem::take(&mut self.shape);
-        self.push_property(Tag::Shape, |item| {
+        self.push_property(self.signal.shape_column(), |item| {
             put_u64(item, shape.len() as u64);
             shape
                 .drain(..)
@@ -184,11 +198,15 @@ impl TableBuilder {
         });
         self.shape = shape;
         self.numbers.push(numbers);
+        self.ids
+            .iter_mut()
+            .zip(ids)
+            .for_each(|(column, id)| column.push(id));
         self.bytes += ROW_BYTES;
     }
 
     fn runs(&self) -> impl Iterator<Item = &[Numbers]> {
-        self.numbers.chunk_by(|one, next| one.trace_id == next.trace_id)
+        self.numbers.chunk_by(|one, next| one.run_key == next.run_key)
     }
 
     pub(crate) fn finish(self) -> Encoded {
@@ -204,24 +222,20 @@ impl TableBuilder {
             out
         };
         let lengths = ints(self.runs().map(|run| run.len() as i64).collect());
-        let trace_ids = self
-            .runs()
-            .flat_map(|run| run[0].trace_id.to_be_bytes())
-            .collect();
-        let span_ids = self
-            .numbers
-            .iter()
-            .flat_map(|row| row.span_id.to_be_bytes())
-            .collect();
-        let (parents, other_parents) = self.parents();
+        let run_keys = self.runs().flat_map(|run| run[0].run_key.to_be_bytes());
+        columns.push((Vec::new(), [lengths, run_keys.collect()]));
+        for (column, ids) in self.signal.ids.iter().zip(&self.ids) {
+            let pieces = match column {
+                IdColumn::Random => [ids.iter().flat_map(|id| id.to_be_bytes()).collect(), Vec::new()],
+                IdColumn::Reference => {
+                    let (numbers, others) = self.references(ids);
+                    [ints(numbers), others]
+                }
+            };
+            columns.push((Vec::new(), pieces));
+        }
         let durations = ints(self.numbers.iter().map(|row| row.duration_ns as i64).collect());
-        let numbers = [
-            [lengths, trace_ids],
-            [span_ids, Vec::new()],
-            [ints(parents), other_parents],
-            [ints(self.start_differences()), durations],
-        ];
-        columns.extend(numbers.map(|pieces| (Vec::new(), pieces)));
+        columns.push((Vec::new(), [ints(self.start_differences()), durations]));
         for (attribute, (column, _)) in self.attributes.iter().enumerate() {
             columns.push((
                 self.keys.get(attribute as u32).to_vec(),
@@ -230,6 +244,7 @@ impl TableBuilder {
         }
         Encoded {
             rows: self.rows(),
+            fixed: self.signal.fixed_columns(),
             columns,
         }
     }
@@ -248,28 +263,29 @@ impl TableBuilder {
         differences
     }
 
-    /// A number for each row, and the ids of the parents that are not in the run of their child.
-    fn parents(&self) -> (Vec<i64>, Vec<u8>) {
-        let (mut parents, mut others) = (Vec::with_capacity(self.rows()), Vec::new());
+    /// A number for each row, and the ids that no other row of its run has.
+    fn references(&self, references: &[u64]) -> (Vec<i64>, Vec<u8>) {
+        let (mut numbers, mut others) = (Vec::with_capacity(self.rows()), Vec::new());
         for run in self.runs() {
-            let ids = || run.iter().map(|row| row.span_id);
+            let rows = numbers.len()..numbers.len() + run.len();
+            let ids = || self.ids[0][rows.clone()].iter().copied();
             let places: Option<HashMap<u64, usize>> =
                 (run.len() > SHORT_RUN).then(|| ids().zip(0..).collect());
-            for (place, row) in run.iter().enumerate() {
-                let parent = match &places {
-                    Some(places) => places.get(&row.parent_id).copied(),
-                    None => ids().position(|id| id == row.parent_id),
+            for (place, reference) in references[rows.clone()].iter().enumerate() {
+                let target = match &places {
+                    Some(places) => places.get(reference).copied(),
+                    None => ids().position(|id| id == *reference),
                 };
-                parents.push(match parent {
-                    _ if row.parent_id == 0 => NO_PARENT,
-                    Some(parent) if parent != place => 1 + zigzag(place as i64 - parent as i64) as i64,
+                numbers.push(match target {
+                    _ if *reference == 0 => NO_REFERENCE,
+                    Some(target) if target != place => 1 + zigzag(place as i64 - target as i64) as i64,
                     _ => {
-                        others.extend(row.parent_id.to_be_bytes());
-                        OTHER_PARENT
+                        others.extend(reference.to_be_bytes());
+                        OTHER_REFERENCE
                     }
                 });
             }
         }
-        (parents, others)
+        (numbers, others)
     }
 }

@@ -5,45 +5,12 @@ use quorate_series::varint::{Reader, put_bytes, put_u64};
 
 use crate::page::{Packer, list, whole};
 
-/// The columns that every table has, in their order. The number is the tag.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Tag {
-    Stream = 0,
-    Name = 1,
-    Kind = 2,
-    Status = 3,
-    Details = 4,
-    Events = 5,
-    Links = 6,
-    /// The keys of the span's attributes, as the numbers of their columns.
-    Shape = 7,
-    /// The index and time of the entry. It has no rows in a part.
-    Arrival = 8,
-    TraceId = 9,
-    SpanId = 10,
-    Parent = 11,
-    /// The starts and the durations.
-    Times = 12,
-}
-
-/// The columns whose items mean the same in every table.
-pub(crate) const PROPERTIES: [Tag; 7] = [
-    Tag::Stream,
-    Tag::Name,
-    Tag::Kind,
-    Tag::Status,
-    Tag::Details,
-    Tag::Events,
-    Tag::Links,
-];
-/// The number of columns before those of attributes, and the tag of these.
-pub(crate) const FIXED: usize = 13;
 /// In a row group, a piece of at most this many bytes stays in the list, because a page of its own would be larger.
 const MAX_INLINE_BYTES: usize = 128;
 /// Far more than the bytes of a part or row group allow.
 const MAX_ROWS: usize = 1 << 26;
 
-/// The log entry that brought a span.
+/// The log entry that brought a record.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Arrival {
     /// Its index.
@@ -70,6 +37,8 @@ pub(crate) struct Column {
 /// A table that was just built.
 pub(crate) struct Encoded {
     pub(crate) rows: usize,
+    /// The number of columns before those of attributes.
+    pub(crate) fixed: usize,
     pub(crate) columns: Vec<(Vec<u8>, [Vec<u8>; 2])>,
 }
 
@@ -96,7 +65,7 @@ impl Encoded {
         put_u64(&mut out, self.rows as u64);
         put_u64(&mut out, self.columns.len() as u64);
         for (number, (key, pieces)) in self.columns.iter().enumerate() {
-            out.push(number.min(FIXED) as u8);
+            out.push(number.min(self.fixed) as u8);
             put_bytes(&mut out, key);
             for piece in pieces {
                 if let Some(length) = as_page(piece) {
@@ -111,8 +80,8 @@ impl Encoded {
     }
 }
 
-/// The number of rows, and at least [`FIXED`] columns.
-pub(crate) fn decode_list(bytes: &Bytes) -> Option<(usize, Vec<Column>)> {
+/// The number of rows, and at least `fixed` columns.
+pub(crate) fn decode_list(bytes: &Bytes, fixed: usize) -> Option<(usize, Vec<Column>)> {
     let (mut number, mut end) = (0, 0u64);
     let mut piece = |reader: &mut Reader<'_>| {
         let word = reader.varint_usize()?;
@@ -126,13 +95,13 @@ pub(crate) fn decode_list(bytes: &Bytes) -> Option<(usize, Vec<Column>)> {
     whole(bytes, |reader| {
         let rows = reader.varint_usize().filter(|rows| *rows <= MAX_ROWS)?;
         let columns: Vec<Column> = list(reader, |reader| {
-            reader.u8().filter(|tag| usize::from(*tag) == number.min(FIXED))?;
+            reader.u8().filter(|tag| usize::from(*tag) == number.min(fixed))?;
             number += 1;
             Some(Column {
                 key: bytes.slice_ref(reader.text()?.as_bytes()),
                 pieces: [piece(reader)?, piece(reader)?],
             })
         })?;
-        (columns.len() >= FIXED).then_some((rows, columns))
+        (columns.len() >= fixed).then_some((rows, columns))
     })
 }

@@ -1,4 +1,4 @@
-//! Joins neighbouring blocks, and erases the spans that watermarks and deletions hide.
+//! Joins neighbouring blocks, and erases the records that watermarks and deletions hide.
 //!
 //! Only durable watermarks and deletions count. Otherwise a restart or a snapshot would show a state that no position of the log has.
 
@@ -11,7 +11,7 @@ use quorate_span::Text;
 use crate::block::{MAX_ARRIVAL_MS, OpenBlock, RowGroup, join_intervals};
 use crate::builder::{CopySource, TableBuilder};
 use crate::error::{Result, StoreError};
-use crate::index::Inherited;
+use crate::index::{Inherited, lookup_of};
 use crate::manifest::{Listed, Manifest};
 use crate::masks::Masks;
 use crate::select::Selection;
@@ -21,10 +21,10 @@ use crate::writer::{BlockWriter, sorted_rows};
 
 /// At most this many blocks are joined at once.
 const MAX_JOINED: usize = 16;
-/// Blocks are joined only if the result is this many times the largest of them. That bounds how often a span is
+/// Blocks are joined only if the result is this many times the largest of them. That bounds how often a record is
 /// copied by a logarithm.
 const MIN_GROWTH: u64 = 3;
-/// A row group that loses spans gets new keys while these take less than 32 MiB. Later ones keep the keys of the erased spans,
+/// A row group that loses records gets new keys while these take less than 32 MiB. Later ones keep the keys of the erased records,
 /// which are hashes of 24 bits.
 const MAX_NEW_PAIRS: usize = 4 << 20;
 
@@ -39,7 +39,7 @@ struct Step<'a> {
 /// A block that is being rewritten.
 struct Input {
     open: OpenBlock,
-    /// The numbers of its row groups that have hidden spans.
+    /// The numbers of its row groups that have hidden records.
     masked: BTreeSet<usize>,
     purged_before: u64,
 }
@@ -54,7 +54,7 @@ struct Member<'a> {
 impl Store {
     /// Does one step of compaction, and returns whether it did something. If `stop` ends it, it did nothing.
     ///
-    /// Deleted spans are erased first. Expired spans are erased when they are half of a block, or all that it has of a
+    /// Deleted records are erased first. Expired records are erased when they are half of a block, or all that it has of a
     /// tenant. Both wait until their entry is flushed.
     pub fn compact(&self, stop: &dyn Fn() -> bool) -> Result<bool, StoreError> {
         let _compacting = self.compacting.lock();
@@ -77,7 +77,7 @@ impl Store {
     }
 }
 
-/// Whether erasing the expired spans of a block is worth copying the others.
+/// Whether erasing the expired records of a block is worth copying the others.
 fn is_mostly_expired(listed: &Listed, masks: &Masks) -> bool {
     let (mut expired_bytes, mut bytes) = (0.0, 0.0);
     for (tenant, holding) in &listed.block.summary.tenants {
@@ -117,7 +117,7 @@ impl Step<'_> {
         }
     }
 
-    /// Notes which blocks have no deleted span, and rewrites the first that has one.
+    /// Notes which blocks have no deleted record, and rewrites the first that has one.
     fn purge(&self) -> Result<bool> {
         let (mut clean, mut first) = (HashSet::new(), None);
         for (number, listed) in self.manifest.blocks.iter().enumerate() {
@@ -179,8 +179,8 @@ impl Step<'_> {
         let mut masked: BTreeSet<usize> = (0..row_groups.len()).filter(is_expired).collect();
         let mut suspects = BTreeSet::new();
         for deletion in masks.deletions.iter().filter(|deletion| listed.awaits(deletion)) {
-            let numbers = index.row_groups_for(&open.file, &deletion.filter)?;
-            suspects.extend(numbers.unwrap_or_else(|| (0..index.row_groups).collect()));
+            suspects
+                .extend(index.row_groups_for(&open.file, &lookup_of(self.store.signal(), &deletion.filter))?);
         }
         for number in suspects.into_iter().map(|number| number as usize) {
             StoreError::unless(self.stop)?;
@@ -220,7 +220,7 @@ impl Step<'_> {
         Ok((table, selection))
     }
 
-    /// Replaces blocks by one that has their visible spans.
+    /// Replaces blocks by one that has their visible records.
     fn rewrite(&self, numbers: Range<usize>, inputs: &[Input]) -> Result<bool> {
         let options = &self.store.options;
         let mut tenants: BTreeMap<&Text, Vec<Member<'_>>> = BTreeMap::new();
@@ -245,10 +245,10 @@ impl Step<'_> {
         for mut members in tenants.values().map(Vec::as_slice) {
             while !members.is_empty() {
                 StoreError::unless(self.stop)?;
-                let (mut spans, mut bytes) = (0, 0);
+                let (mut records, mut bytes) = (0, 0);
                 let fitting = members.iter().take_while(|Member { row_group, .. }| {
-                    (spans, bytes) = (spans + row_group.extent.spans, bytes + row_group.plain_bytes);
-                    spans <= options.row_group_spans as u64 && bytes <= options.row_group_bytes
+                    (records, bytes) = (records + row_group.extent.records, bytes + row_group.plain_bytes);
+                    records <= options.row_group_records as u64 && bytes <= options.row_group_bytes
                 });
                 let (group, later) = members.split_at(fitting.count().max(1));
                 let heir = self.write_row_group(&mut writer, inputs, group)?;
@@ -261,7 +261,7 @@ impl Step<'_> {
         let intervals = inputs
             .iter()
             .flat_map(|input| &input.open.block.summary.intervals);
-        let intervals = join_intervals(intervals.copied(), options.row_group_spans);
+        let intervals = join_intervals(intervals.copied(), options.row_group_records);
         let block = writer.finish(intervals, inherited, self.stop)?;
         let purged_before = self.manifest.progress.next_index();
         // Meanwhile only flushes have changed the list, and they append to it.
@@ -295,8 +295,8 @@ impl Step<'_> {
             .iter()
             .map(|(table, _)| CopySource::of(table))
             .collect::<Result<_>>()?;
-        let mut builder = TableBuilder::default();
-        sorted_rows(&tables)?
+        let mut builder = TableBuilder::new(self.store.signal());
+        sorted_rows(self.store.signal().order, &tables)?
             .into_iter()
             .for_each(|(table, row)| builder.push_row(&mut sources[table], row));
         if builder.rows() == 0 {

@@ -18,6 +18,7 @@ pub(crate) struct Interner {
     hasher: DefaultHashBuilder,
 }
 
+#[inline]
 fn item<'a>(bytes: &'a [u8], ends: &[usize], code: u32) -> &'a [u8] {
     let start = code.checked_sub(1).map_or(0, |before| ends[before as usize]);
     &bytes[start..ends[code as usize]]
@@ -104,10 +105,11 @@ impl DictionaryBuilder {
 }
 
 /// A decoded column. Each code has an item, and each item is used.
-pub(crate) struct Dictionary {
+pub struct Dictionary {
     bytes: Bytes,
     ends: Vec<usize>,
-    pub(crate) codes: Vec<u32>,
+    /// The code of each row.
+    pub codes: Vec<u32>,
 }
 
 impl Dictionary {
@@ -145,19 +147,26 @@ impl Dictionary {
         (known as usize == distinct && end == bytes.len()).then_some(Dictionary { bytes, ends, codes })
     }
 
-    pub(crate) fn distinct(&self) -> usize {
+    /// The number of its items.
+    #[inline]
+    pub fn distinct(&self) -> usize {
         self.ends.len()
     }
 
-    pub(crate) fn get(&self, code: u32) -> &[u8] {
+    /// The item with a code.
+    #[inline]
+    pub fn get(&self, code: u32) -> &[u8] {
         item(&self.bytes, &self.ends, code)
     }
 
-    pub(crate) fn of_row(&self, row: usize) -> &[u8] {
+    /// The item of a row.
+    #[inline]
+    pub fn of_row(&self, row: usize) -> &[u8] {
         self.get(self.codes[row])
     }
 
-    pub(crate) fn items(&self) -> impl Iterator<Item = &[u8]> {
+    /// The items, in the order of their codes.
+    pub fn items(&self) -> impl Iterator<Item = &[u8]> {
         (0..self.ends.len() as u32).map(|code| self.get(code))
     }
 }

@@ -3,10 +3,11 @@
 use bytes::Bytes;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use quorate_series::{GoRegex, show_time_ms};
-use quorate_span::{Comparison, Filter, Test, Window};
+use quorate_span::{Comparison, Test, Window};
 
-use crate::fields::FieldRef;
-use crate::page::{content, header, list, seal, whole};
+use crate::field::Filter;
+use crate::page::{list, seal, whole};
+use crate::signal::Signal;
 use crate::values::{put_value, value};
 
 const ENTRY: &[u8; 4] = b"QREN";
@@ -49,7 +50,7 @@ pub struct Position {
     pub index: u64,
 }
 
-/// How far the leader has turned spans into metrics. The store only keeps the furthest one.
+/// How far the leader has processed the records, such as by turning them into metrics. The store only keeps the furthest one.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Checkpoint {
     /// The last entry that is done.
@@ -65,10 +66,10 @@ pub struct Checkpoint {
 /// What a [`Checkpoint`] says besides about the latest step, which may be pending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Extension {
-    /// The last entry whose unanswered calls earlier steps have counted.
-    pub calls_after_index: u64,
+    /// The last entry of which earlier steps have also done the delayed work, such as counting unanswered calls.
+    pub delayed_after_index: u64,
     /// The same with this step.
-    pub calls_through_index: u64,
+    pub delayed_through_index: u64,
     /// The revision of the meta group's documents whose settings the step follows.
     pub revision: u64,
 }
@@ -85,16 +86,16 @@ impl Checkpoint {
 pub enum Command {
     /// Stores parts that [`encode_part`](crate::encode_part) has made.
     Write(Vec<Bytes>),
-    /// Hides the spans of earlier entries up to an index.
+    /// Hides the records of earlier entries up to an index.
     Watermark {
         /// `None` for all tenants.
         tenant: Option<String>,
-        /// The last entry whose spans are hidden.
+        /// The last entry whose records are hidden.
         through_index: u64,
     },
-    /// Hides the matching spans of earlier entries.
+    /// Hides the matching records of earlier entries.
     Delete {
-        /// Whose spans.
+        /// Whose records.
         tenant: String,
         /// Which of them. It is nested at most 128 deep.
         filter: Filter,
@@ -108,8 +109,8 @@ pub enum Command {
 }
 
 /// Encodes a command, with the leader's time in milliseconds since the Unix epoch.
-pub fn encode_entry(now_ms: i64, command: &Command) -> Bytes {
-    let mut out = header(ENTRY);
+pub fn encode_entry(signal: &Signal, now_ms: i64, command: &Command) -> Bytes {
+    let mut out = signal.header(ENTRY);
     put_i64(&mut out, now_ms);
     match command {
         Command::Write(parts) => {
@@ -154,15 +155,14 @@ pub(crate) enum Decoded<'a> {
     SetBack,
 }
 
-pub(crate) fn decode_entry(bytes: &[u8]) -> Option<(i64, Decoded<'_>)> {
-    whole(content(ENTRY, bytes, "an entry").ok()?, |reader| {
+pub(crate) fn decode_entry<'a>(signal: &Signal, bytes: &'a [u8]) -> Option<(i64, Decoded<'a>)> {
+    whole(signal.content(ENTRY, bytes, "an entry").ok()?, |reader| {
         let now_ms = reader.varint_i64()?;
         let command = match reader.u8()? {
             WRITE => Decoded::Write(list(reader, Reader::bytes)?),
             WATERMARK => Decoded::Watermark(option(reader, Reader::text)?, reader.varint()?),
-            DELETE => {
-                deletion(reader).map(|(tenant, filter, window)| Decoded::Delete(tenant, filter, window))?
-            }
+            DELETE => deletion(signal, reader)
+                .map(|(tenant, filter, window)| Decoded::Delete(tenant, filter, window))?,
             CHECKPOINT => Decoded::Checkpoint(checkpoint(reader)?),
             SET_BACK => Decoded::SetBack,
             _ => return None,
@@ -172,13 +172,16 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Option<(i64, Decoded<'_>)> {
 }
 
 /// What an entry does, for people who inspect a log. `None` if it can't be decoded.
-pub fn describe_entry(bytes: &[u8]) -> Option<String> {
-    let (now_ms, command) = decode_entry(bytes)?;
+pub fn describe_entry(signal: &Signal, bytes: &[u8]) -> Option<String> {
+    let (now_ms, command) = decode_entry(signal, bytes)?;
+    let records = signal.records;
     let what = match command {
-        Decoded::Write(parts) => format!("write of spans, {} parts", parts.len()),
-        Decoded::Watermark(_, through_index) => format!("expiry of spans through entry {through_index}"),
-        Decoded::Delete(..) => "deletion of spans".to_owned(),
-        Decoded::Checkpoint(checkpoint) => format!("metrics from spans through entry {}", checkpoint.index),
+        Decoded::Write(parts) => format!("write of {records}, {} parts", parts.len()),
+        Decoded::Watermark(_, through_index) => format!("expiry of {records} through entry {through_index}"),
+        Decoded::Delete(..) => format!("deletion of {records}"),
+        Decoded::Checkpoint(checkpoint) => {
+            format!("metrics from {records} through entry {}", checkpoint.index)
+        }
         Decoded::SetBack => "correction of the time".to_owned(),
     };
     Some(format!(
@@ -217,8 +220,8 @@ pub(crate) fn put_checkpoint(out: &mut Vec<u8>, checkpoint: &Checkpoint) {
         put(out, pending);
     }
     if let Some(extension) = checkpoint.extension {
-        put_u64(out, extension.calls_after_index);
-        put_u64(out, extension.calls_through_index);
+        put_u64(out, extension.delayed_after_index);
+        put_u64(out, extension.delayed_through_index);
         put_u64(out, extension.revision);
     }
 }
@@ -235,8 +238,8 @@ pub(crate) fn checkpoint(reader: &mut Reader<'_>) -> Option<Checkpoint> {
     }
     if flags & EXTENDED != 0 {
         checkpoint.extension = Some(Extension {
-            calls_after_index: reader.varint()?,
-            calls_through_index: reader.varint()?,
+            delayed_after_index: reader.varint()?,
+            delayed_through_index: reader.varint()?,
             revision: reader.varint()?,
         });
     }
@@ -250,9 +253,9 @@ pub(crate) fn put_deletion(out: &mut Vec<u8>, tenant: &str, filter: &Filter, win
     put_filter(out, filter);
 }
 
-pub(crate) fn deletion<'a>(reader: &mut Reader<'a>) -> Option<(&'a str, Filter, Window)> {
+pub(crate) fn deletion<'a>(signal: &Signal, reader: &mut Reader<'a>) -> Option<(&'a str, Filter, Window)> {
     let (tenant, start_ns, end_ns) = (reader.text()?, reader.varint()?, reader.varint()?);
-    Some((tenant, filter(reader, 0)?, Window { start_ns, end_ns }))
+    Some((tenant, filter(signal, reader, 0)?, Window { start_ns, end_ns }))
 }
 
 fn put_filter(out: &mut Vec<u8>, filter: &Filter) {
@@ -270,7 +273,7 @@ fn put_filter(out: &mut Vec<u8>, filter: &Filter) {
             out.push(NOT);
             return put_filter(out, filter);
         }
-        Filter::Test(field, test) => (FieldRef::of(field), test),
+        Filter::Test(field, test) => (field.borrowed(), test),
     };
     match test {
         Test::Exists => out.push(EXISTS),
@@ -297,8 +300,8 @@ fn put_filter(out: &mut Vec<u8>, filter: &Filter) {
     put_bytes(out, field.key.as_bytes());
 }
 
-fn filter(reader: &mut Reader<'_>, depth: usize) -> Option<Filter> {
-    let inner = |reader: &mut Reader<'_>| filter(reader, depth + 1);
+fn filter(signal: &Signal, reader: &mut Reader<'_>, depth: usize) -> Option<Filter> {
+    let inner = |reader: &mut Reader<'_>| filter(signal, reader, depth + 1);
     let test = match reader.u8()? {
         ALL if depth < MAX_FILTER_DEPTH => return list(reader, inner).map(Filter::All),
         ANY if depth < MAX_FILTER_DEPTH => return list(reader, inner).map(Filter::Any),
@@ -312,5 +315,5 @@ fn filter(reader: &mut Reader<'_>, depth: usize) -> Option<Filter> {
         ),
     };
     let (number, key) = (reader.u8()?, reader.text()?);
-    Some(Filter::Test(FieldRef { number, key }.to_field()?, test))
+    Some(Filter::Test(signal.field(number, key)?, test))
 }

@@ -23,20 +23,30 @@ pub enum StoreError {
         problem: &'static str,
     },
     /// An intact file has a format that this program doesn't know.
-    #[error("{place} has version {version} and signal {signal}, which this program lacks; run a newer one")]
+    #[error("{place} has version {version}, which this program lacks; run a newer one")]
     UnknownFormat {
         /// The file or message.
         place: String,
         /// The version of its format.
         version: u8,
+    },
+    /// An intact file or message belongs to a store of another signal.
+    #[error(
+        "{place} holds records of signal {signal}, not {expected}; it belongs to a group of another kind"
+    )]
+    OtherSignal {
+        /// The file or message.
+        place: String,
         /// The number of its signal.
         signal: u8,
+        /// What the store holds.
+        expected: &'static str,
     },
     /// A snapshot can't be taken or installed. The state of the replica is unharmed.
-    #[error("the snapshot of spans failed: {0}; try again")]
+    #[error("the snapshot of records failed: {0}; try again")]
     Snapshot(String),
     /// The caller's `stop` returned true.
-    #[error("the read of spans was stopped before its end")]
+    #[error("the read of records was stopped before its end")]
     Stopped,
 }
 
@@ -59,9 +69,10 @@ impl StoreError {
     }
 
     /// Fails if `stop` says so.
-    pub(crate) fn unless(stop: &dyn Fn() -> bool) -> Result<()> {
+    pub fn unless(stop: &dyn Fn() -> bool) -> Result<()> {
         if stop() { Err(StoreError::Stopped) } else { Ok(()) }
     }
 }
 
-pub(crate) type Result<T, E = StoreError> = std::result::Result<T, E>;
+/// What calls of the store return.
+pub type Result<T, E = StoreError> = std::result::Result<T, E>;

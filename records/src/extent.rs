@@ -3,23 +3,24 @@
 use std::collections::BTreeMap;
 
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
-use quorate_span::{Comparison, Field, Filter, Test, Text, Window};
+use quorate_span::{Comparison, Test, Text, Window};
 
-use crate::columns::Tag;
 use crate::error::Result;
-use crate::fields::duration_value;
+use crate::field::{Field, Filter, Place, STREAM, duration_value};
 use crate::page::list;
+use crate::streams::service_of;
 use crate::table::Table;
-use crate::values::service_of;
 
 /// With more services than this, a block doesn't list those of a tenant, because the lists stay in memory.
 const MAX_SERVICES: usize = 1_000;
 
 /// The least and the greatest of some numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Bounds<T> {
-    pub(crate) min: T,
-    pub(crate) max: T,
+pub struct Bounds<T> {
+    /// The least.
+    pub min: T,
+    /// The greatest.
+    pub max: T,
 }
 
 impl<T: Ord + Copy + Default> Bounds<T> {
@@ -61,22 +62,24 @@ impl Bounds<u64> {
     }
 }
 
-/// The bounds of some spans.
+/// The bounds of some records.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Extent {
-    pub(crate) spans: u64,
-    pub(crate) start_ns: Bounds<u64>,
+pub struct Extent {
+    pub(crate) records: u64,
+    /// Of their starts.
+    pub start_ns: Bounds<u64>,
     pub(crate) duration_ns: Bounds<u64>,
     /// Of the entries that brought them.
-    pub(crate) index: Bounds<u64>,
-    pub(crate) arrival_ms: Bounds<i64>,
+    pub index: Bounds<u64>,
+    /// Of the times of those entries.
+    pub arrival_ms: Bounds<i64>,
 }
 
 impl Extent {
     pub(crate) fn of(table: &Table) -> Result<Extent> {
         let arrivals = table.arrivals()?;
         Ok(Extent {
-            spans: table.rows as u64,
+            records: table.rows as u64,
             start_ns: Bounds::of(table.starts()?.iter().copied()),
             duration_ns: Bounds::of(table.durations()?.iter().copied()),
             index: Bounds::of(arrivals.iter().map(|arrival| arrival.index)),
@@ -86,7 +89,7 @@ impl Extent {
 
     pub(crate) fn join(self, other: Extent) -> Extent {
         Extent {
-            spans: self.spans.saturating_add(other.spans),
+            records: self.records.saturating_add(other.records),
             start_ns: self.start_ns.join(other.start_ns),
             duration_ns: self.duration_ns.join(other.duration_ns),
             index: self.index.join(other.index),
@@ -94,12 +97,12 @@ impl Extent {
         }
     }
 
-    /// False if none of the spans is in the window and matches.
+    /// False if none of the records is in the window and matches.
     pub(crate) fn may_match(&self, filter: &Filter, window: Window) -> bool {
         self.start_ns.overlaps(window) && self.durations_may_match(filter)
     }
 
-    /// No span comes closer to the window, with its start or with its end.
+    /// No record comes closer to the window, with its start or with its end.
     pub(crate) fn distance_ns(&self, window: Window) -> u64 {
         let before_ns = window
             .start_ns
@@ -111,7 +114,13 @@ impl Extent {
         match filter {
             Filter::All(filters) => filters.iter().all(|filter| self.durations_may_match(filter)),
             Filter::Any(filters) => filters.iter().any(|filter| self.durations_may_match(filter)),
-            Filter::Test(Field::Duration, test @ Test::Compare(comparison, _)) => match comparison {
+            Filter::Test(
+                Field {
+                    place: Place::Duration,
+                    ..
+                },
+                test @ Test::Compare(comparison, _),
+            ) => match comparison {
                 Comparison::Greater | Comparison::GreaterOrEqual => {
                     test.passes(duration_value(self.duration_ns.max))
                 }
@@ -125,7 +134,7 @@ impl Extent {
     }
 
     pub(crate) fn put(&self, out: &mut Vec<u8>) {
-        put_u64(out, self.spans);
+        put_u64(out, self.records);
         [self.start_ns, self.duration_ns, self.index]
             .iter()
             .for_each(|bounds| bounds.put(out));
@@ -135,7 +144,7 @@ impl Extent {
 
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Extent> {
         Some(Extent {
-            spans: reader.varint()?,
+            records: reader.varint()?,
             start_ns: Bounds::read(reader)?,
             duration_ns: Bounds::read(reader)?,
             index: Bounds::read(reader)?,
@@ -147,12 +156,12 @@ impl Extent {
     }
 }
 
-/// The services of some spans in the order of their names, each with the bounds of its starts. `None` if they are too many.
+/// The services of some records in the order of their names, each with the bounds of its starts. `None` if they are too many.
 pub(crate) struct Services(pub(crate) Option<Vec<(Text, Bounds<u64>)>>);
 
 impl Services {
     pub(crate) fn of(table: &Table) -> Result<Services> {
-        let streams = table.property(Tag::Stream)?;
+        let streams = table.property(STREAM)?;
         let mut starts = vec![
             Bounds {
                 min: u64::MAX,

@@ -13,6 +13,7 @@ use quorate_fault::mutant;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::{Result, StoreError};
+use crate::signal::Signal;
 
 const MANIFEST: &str = "MANIFEST";
 /// While this file exists, all others are void.
@@ -144,6 +145,7 @@ struct Uses {
 }
 
 pub(crate) struct Directory {
+    pub(crate) signal: &'static Signal,
     pub(crate) path: PathBuf,
     uses: Mutex<Uses>,
     temporaries: AtomicU64,
@@ -152,7 +154,7 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    pub(crate) fn open(path: &Path) -> Result<Arc<Directory>> {
+    pub(crate) fn open(signal: &'static Signal, path: &Path) -> Result<Arc<Directory>> {
         if is_erased(path) {
             erase(path)?;
         }
@@ -160,6 +162,7 @@ impl Directory {
         // A killed process may have renamed a manifest without syncing that. It must be durable before orphans go.
         sync_directory(path)?;
         Ok(Arc::new(Directory {
+            signal,
             path: path.to_owned(),
             uses: Mutex::default(),
             temporaries: AtomicU64::new(0),
@@ -303,6 +306,10 @@ pub(crate) struct Pinned {
 }
 
 impl Pinned {
+    pub(crate) fn signal(&self) -> &'static Signal {
+        self.directory.signal
+    }
+
     /// The directory notes all damage that is met in the file.
     pub(crate) fn open(&self) -> Result<OpenFile> {
         match OpenFile::open(&self.path, self.id) {

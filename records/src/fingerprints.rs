@@ -12,7 +12,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Result, StoreError};
 use crate::files::Pinned;
-use crate::page::{content, header, list, seal, whole};
+use crate::page::{list, seal, whole};
+use crate::signal::Signal;
 
 const FINGERPRINTS: &[u8; 4] = b"QRFP";
 /// How long a part is remembered, in the time of the log.
@@ -59,7 +60,7 @@ impl Fingerprints {
                 time_ms = time_ms.wrapping_add(reader.varint_i64()?);
                 Some((reader.array()?, time_ms))
             };
-            let content = content(FINGERPRINTS, &bytes, file.path.display())?;
+            let content = file.signal().content(FINGERPRINTS, &bytes, file.path.display())?;
             let all: Vec<Stamped> = whole(content, |reader| list(reader, stamped)).unwrap_or_default();
             for (number, stamped) in numbers.clone().zip(all) {
                 if number == loaded.validity.numbers.end {
@@ -140,8 +141,8 @@ impl Fingerprints {
     }
 }
 
-pub(crate) fn encode_segment(fingerprints: &[Stamped]) -> Vec<u8> {
-    let (mut out, mut before_ms) = (header(FINGERPRINTS), 0);
+pub(crate) fn encode_segment(signal: &Signal, fingerprints: &[Stamped]) -> Vec<u8> {
+    let (mut out, mut before_ms) = (signal.header(FINGERPRINTS), 0);
     put_u64(&mut out, fingerprints.len() as u64);
     for (fingerprint, time_ms) in fingerprints {
         put_i64(&mut out, time_ms.wrapping_sub(before_ms));

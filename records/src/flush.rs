@@ -16,10 +16,8 @@ use crate::part::Part;
 use crate::store::Store;
 use crate::writer::{BlockWriter, sorted_rows};
 
-/// The spans of about this many row groups are decoded and sorted at once.
+/// The records of about this many row groups are decoded and sorted at once, if they fit into [`Store::set_sort_bytes`].
 const SORTED_ROW_GROUPS: u64 = 64;
-/// Fewer are if their parts take this much memory once they are decoded, as those with many keys do.
-const SORTED_BYTES: u64 = 32 << 20;
 
 impl Store {
     /// Makes all applied entries durable, and returns the index of the last. `None` if there was nothing to do.
@@ -49,7 +47,7 @@ impl Store {
         }
         if !unsaved.is_empty() {
             let mut file = self.directory.create()?;
-            file.write(&encode_segment(&unsaved))?;
+            file.write(&encode_segment(self.signal(), &unsaved))?;
             segments.push(Segment {
                 file: self.directory.finish(file)?,
                 numbers: validity.numbers.end - unsaved.len() as u64..validity.numbers.end,
@@ -65,7 +63,7 @@ impl Store {
         Ok(is_committed.then_some(position.index))
     }
 
-    /// Spans nearly always take less on disk than in the head. Those whose index makes them larger are written in halves.
+    /// Records nearly always take less on disk than unpacked in the head. Those whose index makes them larger are written in halves.
     fn write_within_limit(&self, parts: &[&Part], masks: &Masks, out: &mut Vec<Arc<Block>>) -> Result<()> {
         let block = self.write_block(parts, masks)?;
         let entries: Vec<usize> = entries(parts).map(<[_]>::len).collect();
@@ -88,20 +86,20 @@ impl Store {
             tenants.entry(&part.tenant).or_default().push(part);
         }
         let mut writer = BlockWriter::create(&self.directory)?;
-        let max_spans = SORTED_ROW_GROUPS.saturating_mul(self.options.row_group_spans as u64);
+        let max_records = SORTED_ROW_GROUPS.saturating_mul(self.options.row_group_records as u64);
         for (tenant, parts) in tenants {
-            let (mut from, mut spans, mut bytes) = (0, 0, 0);
+            let (mut from, mut records, mut bytes) = (0, 0, 0);
             for (place, part) in parts.iter().enumerate() {
-                (spans, bytes) = (spans + part.extent.spans, bytes + part.decoded_bytes);
-                if spans >= max_spans || bytes >= SORTED_BYTES || place + 1 == parts.len() {
+                (records, bytes) = (records + part.extent.records, bytes + part.decoded_bytes);
+                if records >= max_records || bytes >= self.sort_bytes() || place + 1 == parts.len() {
                     self.write_row_groups(&mut writer, tenant, &parts[from..=place], masks)?;
-                    (from, spans, bytes) = (place + 1, 0, 0);
+                    (from, records, bytes) = (place + 1, 0, 0);
                 }
             }
         }
         let intervals = join_intervals(
             parts.iter().map(|part| Interval::of(part)),
-            self.options.row_group_spans,
+            self.options.row_group_records,
         );
         writer.finish(intervals, Vec::new(), &|| false)
     }
@@ -126,12 +124,17 @@ impl Store {
             .iter()
             .map(|(table, _)| CopySource::of(table))
             .collect::<Result<_>>()?;
-        let mut builder = TableBuilder::default();
-        for (table, row) in sorted_rows(&tables)? {
+        let mut builder = TableBuilder::new(self.signal());
+        for (table, row) in sorted_rows(self.signal().order, &tables)? {
             builder.push_row(&mut sources[table], row);
-            if builder.rows() >= self.options.row_group_spans || builder.bytes >= self.options.row_group_bytes
+            if builder.rows() >= self.options.row_group_records
+                || builder.bytes >= self.options.row_group_bytes
             {
-                writer.add(tenant, std::mem::take(&mut builder), true)?;
+                writer.add(
+                    tenant,
+                    std::mem::replace(&mut builder, TableBuilder::new(self.signal())),
+                    true,
+                )?;
                 sources.iter_mut().for_each(CopySource::forget);
             }
         }
@@ -150,7 +153,7 @@ fn entries<'a, 'b>(parts: &'a [&'b Part]) -> impl Iterator<Item = &'a [&'b Part]
 fn split_into_blocks<'a, 'b>(parts: &'a [&'b Part], max_bytes: u64) -> Vec<&'a [&'b Part]> {
     let (mut pieces, mut from, mut to, mut bytes) = (Vec::new(), 0, 0, 0);
     for entry in entries(parts) {
-        let entry_bytes: u64 = entry.iter().map(|part| part.memory_bytes()).sum();
+        let entry_bytes: u64 = entry.iter().map(|part| part.plain_bytes).sum();
         let is_late = entry[0].arrival.time_ms.abs_diff(parts[from].arrival.time_ms) > MAX_ARRIVAL_MS;
         if to > from && (is_late || bytes + entry_bytes > max_bytes) {
             pieces.push(&parts[from..to]);

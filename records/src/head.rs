@@ -12,13 +12,15 @@ const LIST_PARTS: usize = 256;
 pub(crate) struct Head {
     lists: Vec<Arc<Vec<Arc<Part>>>>,
     pub(crate) bytes: u64,
-    pub(crate) spans: u64,
+    pub(crate) plain_bytes: u64,
+    pub(crate) records: u64,
 }
 
 impl Head {
     pub(crate) fn push(&mut self, part: Arc<Part>) {
         self.bytes += part.memory_bytes();
-        self.spans += part.extent.spans;
+        self.plain_bytes += part.plain_bytes;
+        self.records += part.extent.records;
         match self.lists.last_mut() {
             Some(last) if last.len() < LIST_PARTS => Arc::make_mut(last).push(part),
             _ => self.lists.push(Arc::new(vec![part])),

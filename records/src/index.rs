@@ -6,20 +6,19 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use quorate_fault::mutant;
 use quorate_packing::ints::{self, IntsEncoder};
 use quorate_series::varint::{Reader, put_u64};
-use quorate_span::{Comparison, Filter, Scope, Test, TraceId, Value, ValueRef};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use quorate_span::{Comparison, Test, Value};
 
-use crate::columns::{PROPERTIES, Tag};
 use crate::error::{Result, StoreError};
-use crate::fields::{FieldColumn, FieldRef, place_of, walk_attribute, walk_property};
+use crate::field::{ATTRIBUTE, FieldRef, Filter, Place, STREAM};
 use crate::files::{NewFile, OpenFile};
+use crate::keys::{FieldKeys, HASH_BITS, Lookup, run_keys};
 use crate::page::{CHECKSUM_BYTES, seal, unseal, whole};
+use crate::signal::Signal;
 use crate::table::Table;
+use crate::values::walk_attribute;
 
-const HASH_BITS: u32 = 24;
 /// A bucket has from this many to twice as many pairs, on average.
 const BUCKET_PAIRS: u64 = 512;
 /// An offset, a length and a checksum.
@@ -28,62 +27,51 @@ const POINTER_BYTES: usize = 8 + 4 + CHECKSUM_BYTES;
 /// A hash, and the number of a row group that has a key with it.
 pub(crate) type Pair = (u32, u32);
 
-fn short(hash: u64) -> u32 {
-    (hash >> (64 - HASH_BITS)) as u32
-}
-
-/// Its first bits are the key that says that a field exists.
-fn field_hash(field: FieldRef<'_>) -> u64 {
-    xxh3_64_with_seed(field.key.as_bytes(), field.number.into())
-}
-
-/// Values that are equal have the same key, so integers count as floats. `None` for values that equal nothing.
-fn value_key(field_hash: u64, value: ValueRef<'_>) -> Option<u32> {
-    // The addition turns -0 into 0.
-    let number = |number: f64| xxh3_64_with_seed(&(number + 0.0).to_le_bytes(), field_hash ^ 1);
-    Some(short(match value {
-        ValueRef::Text(text) => xxh3_64_with_seed(text.as_bytes(), field_hash),
-        ValueRef::Int(value) => number(value as f64),
-        ValueRef::Float(value) => number(value),
-        ValueRef::Bool(value) => xxh3_64_with_seed(&[value.into()], field_hash ^ 2),
-        ValueRef::Other => return None,
-    }))
-}
-
-/// A trace has two keys, because it is looked for in all blocks, and one key would name too many wrong row groups.
-fn trace_keys(trace_id: u128) -> [u32; 2] {
-    [0, 1].map(|seed| short(xxh3_64_with_seed(&trace_id.to_be_bytes(), seed)))
-}
-
 /// The distinct keys of a row group.
 pub(crate) fn keys_of(table: &Table) -> Result<Vec<u32>> {
-    let mut keys: Vec<u32> = table
-        .runs()?
-        .iter()
-        .flat_map(|run| trace_keys(run.trace_id))
-        .collect();
-    for tag in PROPERTIES {
-        if tag == Tag::Events && mutant!("span_index_misses_events") {
-            continue;
-        }
-        for item in table.property(tag)?.items() {
-            table.intact(walk_property(tag, item, |field, value| {
-                let hash = field_hash(field);
-                keys.push(short(hash));
-                keys.extend(value_key(hash, value));
+    let signal = table.signal;
+    let mut keys: Vec<u32> = table.runs()?.iter().flat_map(|run| run_keys(run.key)).collect();
+    for property in 0..signal.shape_column() {
+        for item in table.property(property)?.items() {
+            table.intact(signal.walk(property, item, |field, value| match property {
+                STREAM => FieldKeys::of(field).put(value, &mut keys),
+                _ => signal.items.put_keys(field, value, &mut keys),
             }))?;
         }
     }
     for attribute in 0..table.attributes() {
-        let hash = field_hash(FieldRef::attribute(Scope::Span, table.key(attribute)));
-        keys.push(short(hash));
+        let (number, key) = (ATTRIBUTE, table.key(attribute));
+        let of_field = FieldKeys::of(FieldRef { number, key });
+        keys.push(of_field.exists());
         for item in table.attribute(attribute)?.items() {
-            table.intact(walk_attribute(item, |value| keys.extend(value_key(hash, value))))?;
+            table.intact(walk_attribute(item, |value| keys.extend(of_field.value(value))))?;
         }
     }
     keys.sort_unstable();
     keys.dedup();
     Ok(keys)
+}
+
+/// What a row group with a matching record has of the keys of [`keys_of`].
+pub(crate) fn lookup_of(signal: &Signal, filter: &Filter) -> Lookup {
+    let each = |filters: &[Filter]| filters.iter().map(|filter| lookup_of(signal, filter)).collect();
+    match filter {
+        Filter::All(filters) => Lookup::All(each(filters)),
+        Filter::Any(filters) => Lookup::Any(each(filters)),
+        Filter::Test(field, test) => match (field.place, test) {
+            (Place::Property(STREAM) | Place::Attribute, _) => FieldKeys::of(field.borrowed()).lookup(test),
+            (Place::Property(_), _) => signal.items.lookup(field.borrowed(), test),
+            (Place::RunKey, Test::Compare(Comparison::Equal, Value::Text(digits))) => {
+                u128::from_str_radix(digits, 16).map_or(Lookup::Any(Vec::new()), lookup_of_run)
+            }
+            _ => Lookup::All(Vec::new()),
+        },
+        Filter::Not(_) => Lookup::All(Vec::new()),
+    }
+}
+
+pub(crate) fn lookup_of_run(key: u128) -> Lookup {
+    Lookup::All(run_keys(key).map(Lookup::Key).into())
 }
 
 /// Where the index of a block is.
@@ -164,34 +152,35 @@ impl Index {
             .collect())
     }
 
-    /// The row groups that may have a trace, in their order.
-    pub(crate) fn row_groups_of_trace(&self, file: &OpenFile, trace_id: TraceId) -> Result<Vec<u32>> {
-        let [first, second] = trace_keys(trace_id.0);
-        let mut row_groups = self.row_groups_with(file, first)?;
-        if !row_groups.is_empty() {
-            intersect(&mut row_groups, &self.row_groups_with(file, second)?);
-        }
-        Ok(row_groups)
+    /// The row groups that have the keys of a lookup, in their order.
+    pub(crate) fn row_groups_for(&self, file: &OpenFile, lookup: &Lookup) -> Result<Vec<u32>> {
+        Ok(self
+            .narrowed(file, lookup)?
+            .unwrap_or_else(|| (0..self.row_groups).collect()))
     }
 
-    /// The row groups that may have a matching span, in their order. `None` if any may.
-    pub(crate) fn row_groups_for(&self, file: &OpenFile, filter: &Filter) -> Result<Option<Vec<u32>>> {
-        match filter {
-            Filter::All(filters) => {
+    /// `None` if the lookup rules out no row group.
+    fn narrowed(&self, file: &OpenFile, lookup: &Lookup) -> Result<Option<Vec<u32>>> {
+        match lookup {
+            Lookup::Key(key) => self.row_groups_with(file, *key).map(Some),
+            Lookup::All(lookups) => {
                 let mut all: Option<Vec<u32>> = None;
-                for filter in filters {
-                    match (&mut all, self.row_groups_for(file, filter)?) {
+                for lookup in lookups {
+                    match (&mut all, self.narrowed(file, lookup)?) {
                         (Some(all), Some(row_groups)) => intersect(all, &row_groups),
                         (None, row_groups) => all = row_groups,
                         (Some(_), None) => {}
                     }
+                    if all.as_ref().is_some_and(Vec::is_empty) {
+                        break;
+                    }
                 }
                 Ok(all)
             }
-            Filter::Any(filters) => {
+            Lookup::Any(lookups) => {
                 let mut any = Vec::new();
-                for filter in filters {
-                    let Some(row_groups) = self.row_groups_for(file, filter)? else {
+                for lookup in lookups {
+                    let Some(row_groups) = self.narrowed(file, lookup)? else {
                         return Ok(None);
                     };
                     any.extend(row_groups);
@@ -200,23 +189,6 @@ impl Index {
                 }
                 Ok(Some(any))
             }
-            Filter::Test(field, test) => match (place_of(field), test) {
-                (FieldColumn::Property(_) | FieldColumn::Attribute(_), _) => {
-                    let hash = field_hash(FieldRef::of(field));
-                    let key = match test {
-                        Test::Compare(Comparison::Equal, value) => value_key(hash, value.into()),
-                        _ => Some(short(hash)),
-                    };
-                    key.map_or(Ok(Vec::new()), |key| self.row_groups_with(file, key))
-                        .map(Some)
-                }
-                (FieldColumn::TraceId, Test::Compare(Comparison::Equal, Value::Text(digits))) => digits
-                    .parse()
-                    .map_or(Ok(Vec::new()), |id| self.row_groups_of_trace(file, id))
-                    .map(Some),
-                _ => Ok(None),
-            },
-            Filter::Not(_) => Ok(None),
         }
     }
 }

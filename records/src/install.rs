@@ -14,7 +14,7 @@ use crate::entry::Position;
 use crate::error::{Result, StoreError};
 use crate::files::{FileId, NewFile, OpenFile, create_directory, hash_in, name_of, paths_in, remove};
 use crate::manifest::{self, Decoded};
-use crate::page::{content, rest};
+use crate::page::rest;
 use crate::snapshot::{CHUNK, FILE, KEEP, MANIFEST, hashes_in};
 use crate::store::{State, Store};
 
@@ -102,7 +102,12 @@ impl Install {
         }
         let store = self.store.clone();
         let _staging = store.lock_staging(self.number)?;
-        let mut reader = Reader::new(content(CHUNK, chunk, "a chunk").map_err(of_snapshot)?);
+        let mut reader = Reader::new(
+            store
+                .signal()
+                .content(CHUNK, chunk, "a chunk")
+                .map_err(of_snapshot)?,
+        );
         let kind = reader.u8();
         if !std::mem::replace(&mut self.has_begun, true) {
             let kept = hashes_in(if kind == Some(KEEP) {
@@ -154,7 +159,8 @@ impl Install {
     pub fn finish(self, position: Position, membership: Bytes) -> Result<(), StoreError> {
         let (store, directory) = (&self.store, &self.store.directory);
         let _staging = store.lock_staging(self.number)?;
-        let mut decoded = Decoded::new(&self.manifest, "its manifest").map_err(of_snapshot)?;
+        let mut decoded =
+            Decoded::new(store.signal(), &self.manifest, "its manifest").map_err(of_snapshot)?;
         if decoded
             .progress
             .position
@@ -183,7 +189,7 @@ impl Install {
         remove(&store.staged_path())?;
 
         let _committing = store.committing.lock();
-        directory.write_manifest(&new.manifest.encode(), new.manifest.hashes())?;
+        directory.write_manifest(&new.manifest.encode(store.signal()), new.manifest.hashes())?;
         let mut state = store.state.lock();
         new.installs = state.installs + 1;
         let old = std::mem::replace(&mut *state, new);

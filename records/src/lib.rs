@@ -1,34 +1,33 @@
-//! The columnar store of spans: the state machine of one replica. It is deterministic and synchronous, and has no clock.
+//! The columnar store of records: the state machine of one replica. It is deterministic and synchronous, and has no clock.
+//! A [`Signal`] declares what its records are.
 //!
-//! A write is a list of *parts*. Apply keeps them in the *head*, in memory. A flush sorts the head by trace and writes a
+//! A write is a list of *parts*. Apply keeps them in the *head*, in memory. A flush sorts the head into *runs* and writes a
 //! *block*: an immutable file of *row groups*, with an index that names the row groups in which a value may occur. Parts and
 //! row groups are both tables of columns. The *manifest* names the files that make up the durable state.
 //! `docs/reference/formats.md` specifies all formats.
 
-mod arrivals;
-mod batches;
 mod block;
 mod builder;
-mod calls;
+mod column_scan;
 mod columns;
 mod compaction;
-mod copies;
 mod dictionary;
 mod entry;
 mod error;
 mod extent;
-mod fields;
+pub mod field;
 mod files;
 mod fingerprints;
 mod flush;
-mod gather;
 mod head;
 mod index;
 mod install;
+mod intervals;
+mod keys;
 mod listings;
 mod manifest;
 mod masks;
-mod page;
+pub mod page;
 mod part;
 mod reader;
 mod restore;
@@ -36,24 +35,34 @@ mod retention;
 mod rows;
 mod scan;
 mod scrub;
-mod select;
+pub mod select;
+mod signal;
 mod snapshot;
 mod store;
+mod streams;
 mod table;
-mod values;
+pub mod values;
 mod writer;
 
-pub use arrivals::{VisitTrace, Wanted};
-pub use batches::{Batch, Column};
-pub use calls::Calls;
+pub use block::RowGroup;
+pub use builder::TableBuilder;
+pub use column_scan::{Matches, Scan, VisitMatches};
 pub use columns::Arrival;
+pub use dictionary::Dictionary;
 pub use entry::{Checkpoint, Command, Extension, Position, describe_entry, encode_entry};
-pub use error::StoreError;
-pub use gather::{Outlines, TraceLimits};
+pub use error::{Result, StoreError};
+pub use extent::{Bounds, Extent};
 pub use install::Install;
-pub use part::{decode_spans, encode_part, encode_spans};
-pub use reader::{MAX_FURTHER_FAILED_SPANS, Reader};
+pub use keys::{FieldKeys, Lookup};
+pub use listings::Listing;
+pub use masks::Mask;
+pub use part::{Part, decode_message, encode_message, encode_part};
+pub use reader::Reader;
 pub use restore::Omitted;
+pub use rows::{Decoded, Numbers, RowDecoder, Rows};
+pub use scan::{NewestFirst, Scanner, Source};
 pub use scrub::{Scrub, Verified, verify_directory};
+pub use signal::{IdColumn, Items, Order, Signal};
 pub use snapshot::Snapshot;
-pub use store::{Checksum, MAX_PENDING_DELETIONS, Options, PartOutcome, Stats, Store};
+pub use store::{Checksum, MAX_PENDING_DELETIONS, MAX_SORT_BYTES, Options, PartOutcome, Stats, Store};
+pub use table::{Run, Table};

@@ -1,24 +1,25 @@
-//! Lists the distinct keys, values and operations of spans.
+//! Lists the distinct keys and values of records.
 //!
 //! Each listing reads the newest row groups first. It also returns whether it ended early, because there are more than
 //! `limit` results or because the reader's `stop` said so.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use quorate_span::{Field, Filter, Kind, Scope, Text, Value, ValueRef, Window};
+use quorate_span::{Test, Text, Value, ValueRef, Window};
 
-use crate::columns::Tag;
 use crate::error::{Result, StoreError};
 use crate::extent::Services;
-use crate::fields::walk_property;
+use crate::field::{
+    ATTRIBUTE, EVERY_RECORD, Field, FieldRef, Filter, Place, RESOURCE_ATTRIBUTE, SERVICE, STREAM,
+};
 use crate::reader::Reader;
-use crate::scan::{NewestFirst, Source};
+use crate::scan::Source;
 use crate::select::{distinct, selected, visit_values};
 use crate::table::Table;
 use crate::values::put_last_value;
 
 /// Distinct results, in the order of their keys.
-struct Listing<T> {
+pub struct Listing<T> {
     results: BTreeMap<Vec<u8>, T>,
     limit: usize,
     is_partial: bool,
@@ -41,7 +42,8 @@ impl<T> Listing<T> {
         self.results.contains_key(&self.key)
     }
 
-    fn add(&mut self, key: &[&[u8]], result: impl FnOnce() -> T) {
+    /// Adds a result, unless there is one whose key is these pieces.
+    pub fn add(&mut self, key: &[&[u8]], result: impl FnOnce() -> T) {
         if self.has(key) {
             return;
         }
@@ -75,63 +77,73 @@ impl Listing<Value> {
     }
 }
 
-impl Listing<(Scope, Text)> {
-    fn add_key(&mut self, scope: Scope, key: &str, value: ValueRef<'_>) {
-        if value != ValueRef::Other {
-            self.add(&[&[scope as u8], key.as_bytes()], || (scope, key.into()));
+impl Listing<(u8, Text)> {
+    fn add_key(&mut self, FieldRef { number, key }: FieldRef<'_>, value: ValueRef<'_>) {
+        if number >= RESOURCE_ATTRIBUTE && value != ValueRef::Other {
+            self.add(&[&[number], key.as_bytes()], || (number, key.into()));
         }
     }
 }
 
+fn service() -> Field {
+    Field {
+        number: SERVICE,
+        key: Text::default(),
+        place: Place::Property(STREAM),
+    }
+}
+
 impl Reader {
-    /// The keys of the attributes of matching spans, and whether the limit or `stop` ended the list early. A key for which
-    /// [`Reader::values`] has nothing is left out.
+    /// The field numbers and keys of the attributes of matching records, and whether the limit or `stop` ended the list early.
+    /// A key for which [`Reader::values`] has nothing is left out.
     pub fn keys(
         &self,
         filter: &Filter,
         window: Window,
         limit: usize,
-    ) -> Result<(Vec<(Scope, Text)>, bool), StoreError> {
+    ) -> Result<(Vec<(u8, Text)>, bool), StoreError> {
+        let signal = self.scanner.signal;
+        let with_attributes = signal.fields.iter().filter_map(|field| match *field {
+            (RESOURCE_ATTRIBUTE.., Place::Property(property)) => Some(property),
+            _ => None,
+        });
         self.list(filter, window, limit, |table, selection, found| {
-            let codes = |tag| {
-                let column = table.property(tag)?;
+            let codes = |property| {
+                let column = table.property(property)?;
                 Ok(distinct(
                     selected(selection).map(|row| column.codes[row]),
                     column.distinct(),
                 ))
             };
             let shapes = table.shapes()?;
-            let attributes = codes(Tag::Shape)?
+            let attributes = codes(signal.shape_column())?
                 .flat_map(|shape| &shapes[shape as usize])
                 .copied();
             for attribute in distinct(attributes, table.attributes()) {
                 let key = table.key(attribute as usize);
                 // The values of a key are read only until it is listed.
-                if !found.is_partial && !found.has(&[&[Scope::Span as u8], key.as_bytes()]) {
-                    let field = Field::Attribute(Scope::Span, key.into());
+                if !found.is_partial && !found.has(&[&[ATTRIBUTE], key.as_bytes()]) {
+                    let field = Field {
+                        number: ATTRIBUTE,
+                        key: key.into(),
+                        place: Place::Attribute,
+                    };
                     visit_values(table, &field, selection, |value| {
-                        found.add_key(Scope::Span, key, value)
+                        found.add_key(field.borrowed(), value)
                     })?;
                 }
             }
-            for tag in [Tag::Stream, Tag::Events, Tag::Links] {
-                for code in codes(tag)? {
-                    table.intact(walk_property(
-                        tag,
-                        table.property(tag)?.get(code),
-                        |field, value| {
-                            if let Some(scope) = field.scope() {
-                                found.add_key(scope, field.key, value);
-                            }
-                        },
-                    ))?;
+            for property in [STREAM].into_iter().chain(with_attributes.clone()) {
+                for code in codes(property)? {
+                    let item = table.property(property)?.get(code);
+                    table.intact(signal.walk(property, item, |field, value| found.add_key(field, value)))?;
                 }
             }
             Ok(())
         })
     }
 
-    /// The values of any of `fields` in matching spans, and whether the limit or `stop` ended the list early. An array
+    /// The values of any of `fields` in matching records, and whether the limit or `stop` ended the list early. An array
     /// gives its elements. Values that no filter can compare are left out.
     pub fn values(
         &self,
@@ -140,13 +152,13 @@ impl Reader {
         window: Window,
         limit: usize,
     ) -> Result<(Vec<Value>, bool), StoreError> {
-        if fields == [Field::Service] && matches!(filter, Filter::All(filters) if filters.is_empty()) {
+        if fields == [service()] && matches!(filter, Filter::All(filters) if filters.is_empty()) {
             return self.services(window, limit);
         }
         // The index then skips the row groups that have none of the fields.
         let exists = fields
             .iter()
-            .map(|field| Filter::Test(field.clone(), quorate_span::Test::Exists));
+            .map(|field| Filter::Test(field.clone(), Test::Exists));
         let filter = Filter::All(vec![filter.clone(), Filter::Any(exists.collect())]);
         self.list(&filter, window, limit, |table, selection, found| {
             let mut fields = fields.iter();
@@ -154,45 +166,15 @@ impl Reader {
         })
     }
 
-    /// The names and kinds of the spans of a service, and whether the limit or `stop` ended the list early.
-    pub fn operations(
-        &self,
-        service: &str,
-        window: Window,
-        limit: usize,
-    ) -> Result<(Vec<(Text, Kind)>, bool), StoreError> {
-        self.list(
-            &Filter::equal(Field::Service, service),
-            window,
-            limit,
-            |table, selection, found| {
-                let (names, kinds) = (table.property(Tag::Name)?, table.property(Tag::Kind)?);
-                let pairs: BTreeSet<_> = selected(selection)
-                    .map(|row| (names.codes[row], kinds.codes[row]))
-                    .collect();
-                for (name, kind) in pairs {
-                    let name = table.intact(str::from_utf8(names.get(name)).ok())?;
-                    let kind = table.intact(
-                        kinds
-                            .get(kind)
-                            .first()
-                            .and_then(|kind| Kind::from_number((*kind).into())),
-                    )?;
-                    found.add(&[name.as_bytes(), &[kind as u8]], || (name.into(), kind));
-                }
-                Ok(())
-            },
-        )
-    }
-
-    fn list<T>(
+    /// The results that `add` finds in the matching rows of tables, and whether the limit or `stop` ended the list early.
+    pub fn list<T>(
         &self,
         filter: &Filter,
         window: Window,
         limit: usize,
         mut add: impl FnMut(&Table, &[bool], &mut Listing<T>) -> Result<()>,
     ) -> Result<(Vec<T>, bool)> {
-        let mut walk = NewestFirst::new(&self.scanner, &self.tenant, filter, window);
+        let mut walk = self.newest_first(filter.clone(), window);
         let mut found = Listing::new(limit);
         while walk.latest_ns().is_some() && !self.has_ended(&mut found) {
             if let Some((table, selection)) = walk.step()? {
@@ -207,7 +189,7 @@ impl Reader {
         found.is_partial
     }
 
-    /// Answers from the summaries. It reads spans only for a service that a window or a mask leaves in doubt.
+    /// Answers from the summaries. It reads records only for a service that a window or a mask leaves in doubt.
     fn services(&self, window: Window, limit: usize) -> Result<(Vec<Value>, bool)> {
         let (scanner, tenant, mut found) = (&self.scanner, &*self.tenant, Listing::new(limit));
         let parts: Vec<_> = scanner
@@ -251,9 +233,7 @@ impl Reader {
                     break;
                 }
                 if let Some((table, selection)) = self.scanner.select(source, filter, window)? {
-                    visit_values(&table, &Field::Service, &selection, |value| {
-                        found.add_value(value)
-                    })?;
+                    visit_values(&table, &service(), &selection, |value| found.add_value(value))?;
                     if is_one {
                         break;
                     }
@@ -262,7 +242,7 @@ impl Reader {
             Ok(())
         };
         let Some(services) = &services.0 else {
-            return read(&Filter::EVERY_SPAN, found, false);
+            return read(&EVERY_RECORD, found, false);
         };
         for (name, starts) in services {
             if found.is_partial || !starts.overlaps(window) || found.has(&[Listing::TEXT, name.as_bytes()]) {
@@ -271,7 +251,7 @@ impl Reader {
             if !is_masked && (window.contains(starts.min) || window.contains(starts.max)) {
                 found.add_value(ValueRef::Text(name));
             } else {
-                read(&Filter::equal(Field::Service, &**name), found, true)?;
+                read(&Filter::equal(service(), &**name), found, true)?;
             }
         }
         Ok(())

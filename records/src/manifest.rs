@@ -14,7 +14,8 @@ use crate::error::{Result, StoreError};
 use crate::files::{FileId, Pinned};
 use crate::fingerprints::{Segment, Validity};
 use crate::masks::{Deletion, Masks};
-use crate::page::{content, header, list, seal, whole};
+use crate::page::{list, seal, whole};
+use crate::signal::Signal;
 
 const MANIFEST: &[u8; 4] = b"QRMF";
 
@@ -39,7 +40,7 @@ impl Progress {
 #[derive(Clone)]
 pub(crate) struct Listed {
     pub(crate) block: Arc<Block>,
-    /// It has no span that the deletion of an earlier entry hides.
+    /// It has no record that the deletion of an earlier entry hides.
     pub(crate) purged_before: u64,
 }
 
@@ -50,7 +51,7 @@ impl Listed {
             .is_some_and(|holding| deletion.may_hide(&deletion.tenant, &holding.extent, self.purged_before))
     }
 
-    /// Whether all of its spans have expired.
+    /// Whether all of its records have expired.
     pub(crate) fn is_expired(&self, masks: &Masks) -> bool {
         let mut tenants = self.block.summary.tenants.iter();
         tenants.all(|(tenant, holding)| masks.expires_all(tenant, &holding.extent))
@@ -98,8 +99,8 @@ impl Manifest {
         Arc::new(masks)
     }
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let (mut bytes, progress) = (header(MANIFEST), &self.progress);
+    pub(crate) fn encode(&self, signal: &Signal) -> Vec<u8> {
+        let (mut bytes, progress) = (signal.header(MANIFEST), &self.progress);
         let out = &mut bytes;
         put_option(out, progress.position, |out, position| {
             put_u64(out, position.term);
@@ -139,8 +140,8 @@ pub(crate) struct Decoded {
 }
 
 impl Decoded {
-    pub(crate) fn new(bytes: &[u8], place: impl Display) -> Result<Decoded> {
-        let decoded = whole(content(MANIFEST, bytes, &place)?, |reader| {
+    pub(crate) fn new(signal: &Signal, bytes: &[u8], place: impl Display) -> Result<Decoded> {
+        let decoded = whole(signal.content(MANIFEST, bytes, &place)?, |reader| {
             Some(Decoded {
                 progress: Progress {
                     position: option(reader, |reader| {
@@ -151,7 +152,7 @@ impl Decoded {
                     now_ms: reader.varint_i64()?,
                     checkpoint: entry::checkpoint(reader)?,
                 },
-                masks: masks(reader)?,
+                masks: masks(signal, reader)?,
                 validity: Validity {
                     numbers: range(reader)?,
                     cleared_before: list(reader, |reader| Some((reader.varint()?, reader.varint()?)))?,
@@ -226,14 +227,14 @@ fn put_masks(out: &mut Vec<u8>, masks: &Masks) {
     }
 }
 
-fn masks(reader: &mut Reader<'_>) -> Option<Masks> {
+fn masks(signal: &Signal, reader: &mut Reader<'_>) -> Option<Masks> {
     Some(Masks {
         first_index: reader.varint()?,
         first_index_of: list(reader, |reader| {
             Some((reader.text()?.to_owned(), reader.varint()?))
         })?,
         deletions: list(reader, |reader| {
-            let (index, (tenant, filter, window)) = (reader.varint()?, entry::deletion(reader)?);
+            let (index, (tenant, filter, window)) = (reader.varint()?, entry::deletion(signal, reader)?);
             let tenant = tenant.to_owned();
             Some(Arc::new(Deletion {
                 index,

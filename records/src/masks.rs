@@ -1,17 +1,18 @@
-//! Retention watermarks and deletions, which hide spans until compaction has erased them.
+//! Retention watermarks and deletions, which hide records until compaction has erased them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_span::{Filter, Window};
+use quorate_span::Window;
 
 use crate::error::Result;
 use crate::extent::Extent;
+use crate::field::Filter;
 use crate::select::{keep, keep_matching, keep_window};
 use crate::table::Table;
 
 pub(crate) struct Deletion {
-    /// Its own entry. It hides spans of earlier ones.
+    /// Its own entry. It hides records of earlier ones.
     pub(crate) index: u64,
     pub(crate) tenant: String,
     pub(crate) filter: Filter,
@@ -19,7 +20,7 @@ pub(crate) struct Deletion {
 }
 
 impl Deletion {
-    /// Whether it may hide some of these spans. Deletions of the entries before `purged_before` were erased from them.
+    /// Whether it may hide some of these records. Deletions of the entries before `purged_before` were erased from them.
     pub(crate) fn may_hide(&self, tenant: &str, extent: &Extent, purged_before: u64) -> bool {
         self.index >= purged_before
             && self.index > extent.index.min
@@ -59,12 +60,12 @@ impl Masks {
             .unwrap_or(self.first_index)
     }
 
-    /// Whether all of these spans have expired.
+    /// Whether all of these records have expired.
     pub(crate) fn expires_all(&self, tenant: &str, extent: &Extent) -> bool {
         extent.index.max < self.first_visible(tenant)
     }
 
-    /// What may hide some of these spans.
+    /// What may hide some of these records.
     pub(crate) fn of(&self, tenant: &str, extent: &Extent, purged_before: u64) -> Mask<'_> {
         let deletions = self.deletions.iter().map(|deletion| &**deletion);
         Mask {
@@ -76,7 +77,8 @@ impl Masks {
     }
 }
 
-pub(crate) struct Mask<'a> {
+/// What may hide some records of a part or row group.
+pub struct Mask<'a> {
     first_index: Option<u64>,
     pub(crate) deletions: Vec<&'a Deletion>,
 }
@@ -87,7 +89,7 @@ impl Mask<'_> {
     }
 
     /// Leaves the rows selected that it doesn't hide.
-    pub(crate) fn keep_visible(&self, table: &Table, selection: &mut [bool]) -> Result<()> {
+    pub fn keep_visible(&self, table: &Table, selection: &mut [bool]) -> Result<()> {
         if let Some(first_index) = self.first_index {
             keep(selection, table.arrivals()?, |arrival| {
                 arrival.index >= first_index

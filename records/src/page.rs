@@ -1,30 +1,19 @@
-//! Checksums, headers and compression, which all formats share.
+//! Checksums, compression and lists, which all formats share.
 
 use std::cell::RefCell;
-use std::fmt::Display;
 
 use bytes::Bytes;
 use quorate_series::varint::{Reader, put_u64};
 use zstd_safe::{CCtx, DCtx};
 
-use crate::error::{Result, StoreError};
-
 pub(crate) const CHECKSUM_BYTES: usize = 4;
 /// Four letters, the version and the signal.
 pub(crate) const HEADER_BYTES: usize = 6;
-const VERSION: u8 = 1;
-/// The signal that the records are of.
-const SPANS: u8 = 1;
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 const ZSTD_LEVEL: i32 = 1;
 /// No page is larger when it is unpacked.
 const MAX_UNPACKED_BYTES: usize = 1 << 30;
-
-/// The beginning of a format.
-pub(crate) fn header(magic: &[u8; 4]) -> Vec<u8> {
-    [magic, &[VERSION, SPANS][..]].concat()
-}
 
 /// Appends the checksum.
 pub(crate) fn seal(mut bytes: Vec<u8>) -> Vec<u8> {
@@ -37,19 +26,6 @@ pub(crate) fn seal(mut bytes: Vec<u8>) -> Vec<u8> {
 pub(crate) fn unseal(bytes: &[u8]) -> Option<&[u8]> {
     let (content, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
     (!content.is_empty() && crc32c::crc32c(content) == u32::from_le_bytes(*checksum)).then_some(content)
-}
-
-/// What is between the [`header`] and the checksum.
-pub(crate) fn content<'a>(magic: &[u8; 4], bytes: &'a [u8], place: impl Display) -> Result<&'a [u8]> {
-    match unseal(bytes).and_then(|content| content.strip_prefix(magic)) {
-        Some([VERSION, SPANS, content @ ..]) => Ok(content),
-        Some(&[version, signal, ..]) => Err(StoreError::UnknownFormat {
-            place: place.to_string(),
-            version,
-            signal,
-        }),
-        _ => Err(StoreError::damaged(place, "its checksum or header is wrong")),
-    }
 }
 
 /// Compresses pages.
@@ -112,12 +88,13 @@ pub(crate) fn unpack(page: Vec<u8>) -> Option<Bytes> {
 }
 
 /// Takes all that is left.
-pub(crate) fn rest<'a>(reader: &mut Reader<'a>) -> &'a [u8] {
+#[inline]
+pub fn rest<'a>(reader: &mut Reader<'a>) -> &'a [u8] {
     reader.take(reader.remaining()).unwrap_or_default()
 }
 
 /// Takes a count, and as many items. Each item takes at least a byte, so a wrong count reserves no memory.
-pub(crate) fn list<'a, T, C: FromIterator<T>>(
+pub fn list<'a, T, C: FromIterator<T>>(
     reader: &mut Reader<'a>,
     mut item: impl FnMut(&mut Reader<'a>) -> Option<T>,
 ) -> Option<C> {
@@ -125,7 +102,7 @@ pub(crate) fn list<'a, T, C: FromIterator<T>>(
 }
 
 /// Reads something that takes all of `bytes`.
-pub(crate) fn whole<'a, T>(bytes: &'a [u8], read: impl FnOnce(&mut Reader<'a>) -> Option<T>) -> Option<T> {
+pub fn whole<'a, T>(bytes: &'a [u8], read: impl FnOnce(&mut Reader<'a>) -> Option<T>) -> Option<T> {
     let mut reader = Reader::new(bytes);
     read(&mut reader).filter(|_| reader.is_empty())
 }

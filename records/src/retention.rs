@@ -3,7 +3,7 @@
 use crate::store::Store;
 
 impl Store {
-    /// An index through which all spans arrived before a time of the log. Spans of the last minute before that time may be
+    /// An index through which all records arrived before a time of the log. Records of the last minute before that time may be
     /// left. `None` if a watermark there would hide nothing new, of the tenant if one is given.
     pub fn watermark_for_age(&self, tenant: Option<&str>, before_ms: i64) -> Option<u64> {
         let (now_ms, view) = (self.now_ms(), self.view());
@@ -23,7 +23,7 @@ impl Store {
         hides.then_some(index)
     }
 
-    /// Whether a flush would let compaction drop a block, or erase deleted spans.
+    /// Whether a flush would let compaction drop a block, or erase deleted records.
     pub fn awaits_flush(&self) -> bool {
         let view = self.view();
         let (applied, durable) = (&view.masks, &view.manifest.masks);

@@ -1,19 +1,20 @@
-//! Whole rows of a table, as bytes and as spans.
+//! Whole rows of a table, as bytes and as records.
 
 use std::ops::Range;
 use std::sync::Arc;
 
-use quorate_span::{Attribute, Kind, Span, SpanId, Status, Stream, Text, TraceId, Value};
+use quorate_span::{Attribute, Stream, Text, Value};
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::columns::{Arrival, FIXED, PROPERTIES, Tag};
+use crate::columns::Arrival;
 use crate::dictionary::Dictionary;
 use crate::error::Result;
-use crate::fields::resource_with;
+use crate::field::STREAM;
 use crate::page::whole;
 use crate::select::selected;
+use crate::streams::{resource_with, stream};
 use crate::table::Table;
-use crate::values::{self, Details};
+use crate::values;
 
 /// Memory for this many attributes of each row is reserved at once.
 const USUAL_ATTRIBUTES: usize = 12;
@@ -25,28 +26,29 @@ const ITEM_BYTES: usize = 16;
 
 /// The numbers of a row.
 #[derive(Clone, Copy)]
-pub(crate) struct Numbers {
-    pub(crate) trace_id: u128,
-    pub(crate) span_id: u64,
-    /// 0 for a root.
-    pub(crate) parent_id: u64,
-    pub(crate) start_ns: u64,
-    pub(crate) duration_ns: u64,
+pub struct Numbers {
+    /// Its run key.
+    pub run_key: u128,
+    /// Nanoseconds since the Unix epoch.
+    pub start_ns: u64,
+    /// 0 for a record that has only a time.
+    pub duration_ns: u64,
 }
 
 /// A table of which all columns are decoded, and put together for a range of its rows.
-pub(crate) struct Rows<'a> {
-    pub(crate) table: &'a Table,
-    /// `trace_ids` and `cell_starts` begin with this row.
+pub struct Rows<'a> {
+    /// The table.
+    pub table: &'a Table,
+    /// `run_keys` and `cell_starts` begin with this row.
     first_row: usize,
-    trace_ids: Vec<u128>,
-    span_ids: &'a [u64],
-    parent_ids: &'a [u64],
+    run_keys: Vec<u128>,
+    /// The columns of ids.
+    pub ids: Vec<&'a [u64]>,
     starts: &'a [u64],
     durations: &'a [u64],
     pub(crate) arrivals: &'a [Arrival],
-    /// In the order of [`PROPERTIES`].
-    pub(crate) properties: Vec<&'a Dictionary>,
+    /// The stream and the other properties.
+    pub properties: Vec<&'a Dictionary>,
     pub(crate) attributes: Vec<(&'a str, &'a Dictionary)>,
     /// The attribute and the code of all values, row by row.
     cells: Vec<(u32, u32)>,
@@ -69,7 +71,7 @@ impl<'a> Rows<'a> {
                 attributes.push((key, table.attribute(number)?));
             }
         }
-        let (shapes, shape_codes) = (table.shapes()?, &table.property(Tag::Shape)?.codes);
+        let (shapes, shape_codes) = (table.shapes()?, &table.shape_column()?.codes);
         let places_of = |shape: usize| {
             shapes[shape]
                 .iter()
@@ -98,25 +100,22 @@ impl<'a> Rows<'a> {
             }
         }
         cell_starts.push(cells.len());
-        let mut trace_ids = Vec::with_capacity(range.len());
+        let mut run_keys = Vec::with_capacity(range.len());
         for run in table.runs()? {
-            trace_ids.resize(
-                run.rows.end.clamp(range.start, range.end) - range.start,
-                run.trace_id,
-            );
+            run_keys.resize(run.rows.end.clamp(range.start, range.end) - range.start, run.key);
         }
         Ok(Rows {
             table,
             first_row: range.start,
-            trace_ids,
-            span_ids: table.span_ids()?,
-            parent_ids: table.parent_ids()?,
+            run_keys,
+            ids: (0..table.signal.ids.len())
+                .map(|number| Ok(&table.ids(number)?[..]))
+                .collect::<Result<_>>()?,
             starts: table.starts()?,
             durations: table.durations()?,
             arrivals: table.arrivals()?,
-            properties: PROPERTIES
-                .iter()
-                .map(|tag| table.property(*tag))
+            properties: (0..table.signal.shape_column())
+                .map(|property| table.property(property))
                 .collect::<Result<_>>()?,
             attributes,
             cells,
@@ -132,15 +131,15 @@ impl<'a> Rows<'a> {
             .chain(self.attributes.iter().map(|(_, column)| column));
         let contents =
             columns.map(|column| column.codes.len() * VALUE_BYTES + column.distinct() * ITEM_BYTES);
-        let columns = (FIXED + self.attributes.len()) * COLUMN_BYTES;
+        let columns = (self.table.signal.fixed_columns() + self.attributes.len()) * COLUMN_BYTES;
         (columns + self.table.rows * ROW_BYTES + contents.sum::<usize>()) as u64
     }
 
-    pub(crate) fn numbers(&self, row: usize) -> Numbers {
+    /// The numbers of a row.
+    #[inline]
+    pub fn numbers(&self, row: usize) -> Numbers {
         Numbers {
-            trace_id: self.trace_ids[row - self.first_row],
-            span_id: self.span_ids[row],
-            parent_id: self.parent_ids[row],
+            run_key: self.run_keys[row - self.first_row],
             start_ns: self.starts[row],
             duration_ns: self.durations[row],
         }
@@ -164,10 +163,13 @@ impl<'a> Rows<'a> {
     pub(crate) fn hash(&self, row: usize, tenant: &str, scratch: &mut Vec<u8>) -> u128 {
         let (numbers, arrival) = (self.numbers(row), self.arrivals[row]);
         scratch.clear();
-        scratch.extend(numbers.trace_id.to_le_bytes());
+        scratch.extend(numbers.run_key.to_le_bytes());
         let times = [numbers.start_ns, numbers.duration_ns, arrival.time_ms as u64];
-        for number in [numbers.span_id, numbers.parent_id, arrival.index]
-            .into_iter()
+        for number in self
+            .ids
+            .iter()
+            .map(|ids| ids[row])
+            .chain([arrival.index])
             .chain(times)
         {
             scratch.extend(number.to_le_bytes());
@@ -188,7 +190,13 @@ impl<'a> Rows<'a> {
 }
 
 /// The decoded items of a dictionary.
-struct Decoded<T>(Vec<Option<T>>);
+pub struct Decoded<T>(Vec<Option<T>>);
+
+impl<T> Default for Decoded<T> {
+    fn default() -> Decoded<T> {
+        Decoded(Vec::new())
+    }
+}
 
 impl<T: Clone> Decoded<T> {
     fn get(&mut self, column: &Dictionary, code: u32, decode: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
@@ -202,7 +210,8 @@ impl<T: Clone> Decoded<T> {
         decoded.clone()
     }
 
-    fn of_row(
+    /// The item of a row. It is decoded when it is first asked for.
+    pub fn of_row(
         &mut self,
         column: &Dictionary,
         row: usize,
@@ -212,104 +221,52 @@ impl<T: Clone> Decoded<T> {
     }
 }
 
-/// Makes spans of rows. They share their streams and texts.
-pub(crate) struct SpanDecoder<'a> {
-    rows: Rows<'a>,
+/// Decodes what every record has. The records share their streams and texts.
+pub struct RowDecoder<'a> {
+    /// The columns of the table.
+    pub rows: Rows<'a>,
     streams: Decoded<Arc<Stream>>,
-    names: Decoded<Text>,
-    statuses: Decoded<(Status, Text)>,
-    details: Decoded<Details>,
     attributes: Vec<(Text, Decoded<Value>)>,
     only: Option<&'a [&'a str]>,
 }
 
-impl<'a> SpanDecoder<'a> {
-    pub(crate) fn of(table: &'a Table) -> Result<SpanDecoder<'a>> {
-        SpanDecoder::new(table, None, &vec![true; table.rows])
-    }
-
-    /// It decodes only selected rows. With `only`, spans and resources have just the attributes with these keys. Spans then have no scope, events, links,
-    /// trace state or status message.
-    pub(crate) fn new(
-        table: &'a Table,
-        only: Option<&'a [&'a str]>,
-        selection: &[bool],
-    ) -> Result<SpanDecoder<'a>> {
+impl<'a> RowDecoder<'a> {
+    /// It decodes only selected rows. With `only`, records and resources have just the attributes with these keys, and
+    /// streams have no scope.
+    pub fn new(table: &'a Table, only: Option<&'a [&'a str]>, selection: &[bool]) -> Result<RowDecoder<'a>> {
         let end = selection.iter().rposition(|is| *is).map_or(0, |last| last + 1);
         let rows = Rows::new(table, only, selected(selection).next().unwrap_or(0)..end)?;
-        Ok(SpanDecoder {
-            streams: Decoded(Vec::new()),
-            names: Decoded(Vec::new()),
-            statuses: Decoded(Vec::new()),
-            details: Decoded(Vec::new()),
+        Ok(RowDecoder {
+            streams: Decoded::default(),
             attributes: rows
                 .attributes
                 .iter()
-                .map(|(key, _)| ((*key).into(), Decoded(Vec::new())))
+                .map(|(key, _)| ((*key).into(), Decoded::default()))
                 .collect(),
             only,
             rows,
         })
     }
 
-    pub(crate) fn span(&mut self, row: usize) -> Result<Span> {
-        let span = self.decode(row);
-        self.rows.table.intact(span)
+    /// The stream of a row. `None` if it is malformed.
+    pub fn stream(&mut self, row: usize) -> Option<Arc<Stream>> {
+        let only = self.only;
+        self.streams.of_row(self.rows.properties[STREAM], row, |item| {
+            only.map_or_else(|| stream(item), |keys| resource_with(item, keys))
+                .map(Arc::new)
+        })
     }
 
-    fn decode(&mut self, row: usize) -> Option<Span> {
-        let (rows, numbers) = (&self.rows, self.rows.numbers(row));
-        let column = |tag: Tag| rows.properties[tag as usize];
-        let text = |item: &[u8]| str::from_utf8(item).ok().map(Text::from);
-        let only = self.only;
-        let (events, links) = match only {
-            Some(_) => (Vec::new(), Vec::new()),
-            None => (
-                values::events(column(Tag::Events).of_row(row), numbers.start_ns)?,
-                values::links(column(Tag::Links).of_row(row))?,
-            ),
-        };
-        let (status, status_message) = self.statuses.of_row(column(Tag::Status), row, |item| {
-            let (status, message) = item.split_first()?;
-            Some((
-                Status::from_number((*status).into())?,
-                text(if only.is_some() { &[] } else { message })?,
-            ))
-        })?;
-        let details = self.details.of_row(column(Tag::Details), row, values::details)?;
-        let mut attributes = Vec::with_capacity(rows.cells(row).len());
-        for (attribute, code) in rows.cells(row) {
+    /// The attributes of a row. `None` if one is malformed.
+    pub fn attributes(&mut self, row: usize) -> Option<Vec<Attribute>> {
+        let cells = self.rows.cells(row);
+        let mut attributes = Vec::with_capacity(cells.len());
+        for (attribute, code) in cells {
             let (key, decoded) = &mut self.attributes[*attribute as usize];
             let decode = |item: &[u8]| whole(item, |reader| values::value(reader, 0));
-            let value = decoded.get(rows.attributes[*attribute as usize].1, *code, decode)?;
+            let value = decoded.get(self.rows.attributes[*attribute as usize].1, *code, decode)?;
             attributes.push(Attribute::new(key.clone(), value));
         }
-        Some(Span {
-            stream: self.streams.of_row(column(Tag::Stream), row, |item| {
-                only.map_or_else(|| values::stream(item), |keys| resource_with(item, keys))
-                    .map(Arc::new)
-            })?,
-            trace_id: TraceId(numbers.trace_id),
-            span_id: SpanId(numbers.span_id),
-            parent_id: (numbers.parent_id != 0).then_some(SpanId(numbers.parent_id)),
-            trace_state: if only.is_some() {
-                Text::default()
-            } else {
-                details.trace_state
-            },
-            flags: details.flags,
-            name: self.names.of_row(column(Tag::Name), row, text)?,
-            kind: Kind::from_number((*column(Tag::Kind).of_row(row).first()?).into())?,
-            start_ns: numbers.start_ns,
-            duration_ns: numbers.duration_ns,
-            status,
-            status_message,
-            attributes,
-            dropped_attributes: details.dropped_attributes,
-            events,
-            dropped_events: details.dropped_events,
-            links,
-            dropped_links: details.dropped_links,
-        })
+        Some(attributes)
     }
 }

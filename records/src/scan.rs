@@ -4,17 +4,20 @@ use std::cell::RefCell;
 use std::collections::{BinaryHeap, VecDeque};
 use std::sync::Arc;
 
-use quorate_span::{Filter, Text, TraceId, Window};
+use quorate_span::{Text, Window};
 
 use crate::block::{Holding, Interval, OpenBlock, RowGroup};
 use crate::entry::Position;
 use crate::error::Result;
 use crate::extent::Extent;
+use crate::field::Filter;
 use crate::head::Head;
+use crate::index::{lookup_of, lookup_of_run};
 use crate::manifest::Manifest;
 use crate::masks::{Mask, Masks};
-use crate::part::{Part, short_id};
+use crate::part::{Part, short_key};
 use crate::select::{Selection, keep_matching, keep_window};
+use crate::signal::Signal;
 use crate::table::Table;
 
 /// A read keeps this many files open, with their directories.
@@ -35,7 +38,7 @@ pub(crate) struct View {
 }
 
 impl View {
-    /// The tenant and extent of each part, and of each tenant's spans in each block.
+    /// The tenant and extent of each part, and of each tenant's records in each block.
     pub(crate) fn extents(&self) -> impl Iterator<Item = (&str, &Extent)> {
         let holdings = self
             .manifest
@@ -59,15 +62,18 @@ impl View {
     }
 }
 
+/// Where a table is.
 #[derive(Clone)]
-pub(crate) enum Source {
+pub enum Source {
+    /// A part in the head.
     Part(Arc<Part>),
     /// With the number of its block.
     RowGroup(usize, RowGroup),
 }
 
 impl Source {
-    pub(crate) fn tenant(&self) -> &Text {
+    /// Whose records it has.
+    pub fn tenant(&self) -> &Text {
         match self {
             Source::Part(part) => &part.tenant,
             Source::RowGroup(_, row_group) => &row_group.tenant,
@@ -82,7 +88,8 @@ impl Source {
         }
     }
 
-    pub(crate) fn extent(&self) -> &Extent {
+    /// Their bounds.
+    pub fn extent(&self) -> &Extent {
         match self {
             Source::Part(part) => &part.extent,
             Source::RowGroup(_, row_group) => &row_group.extent,
@@ -107,7 +114,9 @@ impl<K: PartialEq, V> Cache<K, V> {
     }
 }
 
-pub(crate) struct Scanner {
+/// Reads the tables of a store at one position, and keeps the last ones.
+pub struct Scanner {
+    pub(crate) signal: &'static Signal,
     pub(crate) view: View,
     blocks: Cache<usize, OpenBlock>,
     /// By block, offset and size without compression.
@@ -115,8 +124,9 @@ pub(crate) struct Scanner {
 }
 
 impl Scanner {
-    pub(crate) fn new(view: View) -> Scanner {
+    pub(crate) fn new(signal: &'static Signal, view: View) -> Scanner {
         Scanner {
+            signal,
             view,
             blocks: Cache(RefCell::default()),
             row_groups: Cache(RefCell::default()),
@@ -128,7 +138,7 @@ impl Scanner {
         self.blocks.get(number, CACHED_BLOCKS, open)
     }
 
-    /// The blocks with spans of a tenant that have not expired, oldest first.
+    /// The blocks with records of a tenant that have not expired, oldest first.
     pub(crate) fn holdings(&self, tenant: &str) -> impl Iterator<Item = (usize, &Holding)> {
         self.view
             .manifest
@@ -151,7 +161,7 @@ impl Scanner {
     }
 
     /// Visits the parts and row groups of all tenants, oldest first. `wanted` is asked for blocks too.
-    pub(crate) fn each_source(
+    pub fn each_source(
         &self,
         wanted: impl Fn(&Extent) -> bool,
         mut visit: impl FnMut(Source) -> Result<()>,
@@ -176,7 +186,7 @@ impl Scanner {
         parts.try_for_each(|part| visit(Source::Part(part.clone())))
     }
 
-    /// The row groups of a block that may have matching spans, in their order.
+    /// The row groups of a block that may have matching records, in their order.
     pub(crate) fn row_groups(
         &self,
         number: usize,
@@ -186,15 +196,13 @@ impl Scanner {
     ) -> Result<Vec<Source>> {
         let open = self.block(number)?;
         let index = open.block.summary.index;
-        let row_groups = index
-            .row_groups_for(&open.file, filter)?
-            .unwrap_or_else(|| (0..index.row_groups).collect());
+        let row_groups = index.row_groups_for(&open.file, &lookup_of(self.signal, filter))?;
         self.sources(number, tenant, &row_groups, |extent| {
             extent.may_match(filter, window)
         })
     }
 
-    /// Those of some row groups of a block that have visible spans of the tenant.
+    /// Those of some row groups of a block that have visible records of the tenant.
     pub(crate) fn sources(
         &self,
         number: usize,
@@ -220,11 +228,11 @@ impl Scanner {
             .collect())
     }
 
-    /// Visits the parts and row groups that may have a trace, oldest first.
-    pub(crate) fn each_source_of_trace(
+    /// Visits the parts and row groups that may have a run, oldest first.
+    pub fn each_source_of_run(
         &self,
         tenant: &str,
-        trace_id: TraceId,
+        key: u128,
         mut visit: impl FnMut(Source) -> Result<()>,
     ) -> Result<()> {
         for (number, _) in self.holdings(tenant) {
@@ -233,19 +241,20 @@ impl Scanner {
                 .block
                 .summary
                 .index
-                .row_groups_of_trace(&open.file, trace_id)?;
+                .row_groups_for(&open.file, &lookup_of_run(key))?;
             self.sources(number, tenant, &row_groups, |_| true)?
                 .into_iter()
                 .try_for_each(&mut visit)?;
         }
-        let short_id = short_id(trace_id.0);
+        let short_key = short_key(key);
         let mut parts = self
             .parts(tenant)
-            .filter(|part| part.short_ids.binary_search(&short_id).is_ok());
+            .filter(|part| part.short_keys.binary_search(&short_key).is_ok());
         parts.try_for_each(|part| visit(Source::Part(part.clone())))
     }
 
-    pub(crate) fn table(&self, source: &Source) -> Result<Arc<Table>> {
+    /// The table of a source, with its hidden rows.
+    pub fn table(&self, source: &Source) -> Result<Arc<Table>> {
         match source {
             Source::Part(part) => part.table().map(Arc::new),
             Source::RowGroup(number, row_group) => self.row_groups.get(
@@ -265,7 +274,8 @@ impl Scanner {
             .sum()
     }
 
-    pub(crate) fn mask(&self, source: &Source) -> Mask<'_> {
+    /// What hides rows of a source.
+    pub fn mask(&self, source: &Source) -> Mask<'_> {
         let purged_before = match source {
             Source::Part(_) => 0,
             Source::RowGroup(number, _) => self.view.manifest.blocks[*number].purged_before,
@@ -302,10 +312,10 @@ enum Pending {
 }
 
 /// Goes through the parts and row groups that may match, by their latest start. A block is opened when its turn comes.
-pub(crate) struct NewestFirst<'a> {
+pub struct NewestFirst<'a> {
     scanner: &'a Scanner,
     tenant: &'a str,
-    filter: &'a Filter,
+    filter: Filter,
     window: Window,
     /// The latest start in the window, and the place in `pending`.
     order: BinaryHeap<(u64, usize)>,
@@ -316,7 +326,7 @@ impl<'a> NewestFirst<'a> {
     pub(crate) fn new(
         scanner: &'a Scanner,
         tenant: &'a str,
-        filter: &'a Filter,
+        filter: Filter,
         window: Window,
     ) -> NewestFirst<'a> {
         let mut walk = NewestFirst {
@@ -337,26 +347,26 @@ impl<'a> NewestFirst<'a> {
     }
 
     fn push(&mut self, extent: Extent, pending: Pending) {
-        if extent.may_match(self.filter, self.window) {
+        if extent.may_match(&self.filter, self.window) {
             self.order
                 .push((extent.start_ns.max.min(self.window.end_ns), self.pending.len()));
             self.pending.push(Some(pending));
         }
     }
 
-    /// No span that is still to come starts later. `None` at the end.
-    pub(crate) fn latest_ns(&self) -> Option<u64> {
+    /// No record that is still to come starts later. `None` at the end.
+    pub fn latest_ns(&self) -> Option<u64> {
         self.order.peek().map(|(latest_ns, _)| *latest_ns)
     }
 
     /// Opens one block, or reads one part or row group, and returns the rows if it has found any.
-    pub(crate) fn step(&mut self) -> Result<Option<(Arc<Table>, Selection)>> {
+    pub fn step(&mut self) -> Result<Option<(Arc<Table>, Selection)>> {
         match self.order.pop().and_then(|(_, place)| self.pending[place].take()) {
-            Some(Pending::Source(source)) => self.scanner.select(&source, self.filter, self.window),
+            Some(Pending::Source(source)) => self.scanner.select(&source, &self.filter, self.window),
             Some(Pending::Block(number)) => {
                 for source in self
                     .scanner
-                    .row_groups(number, self.tenant, self.filter, self.window)?
+                    .row_groups(number, self.tenant, &self.filter, self.window)?
                 {
                     self.push(*source.extent(), Pending::Source(source));
                 }

@@ -6,6 +6,7 @@ use crate::entry::Position;
 use crate::error::{Result, StoreError};
 use crate::files::{self, FileId, OpenFile, ReadProgress, name_of};
 use crate::manifest::Decoded;
+use crate::signal::Signal;
 use crate::store::Store;
 
 /// How far the scrub of a store is. It keeps no file from being removed, because it may rest for hours.
@@ -43,7 +44,7 @@ impl Store {
     /// the store is intact. Damage is returned and [noted](Self::damage).
     pub fn scrub_step(&self, scrub: &mut Scrub) -> Result<Option<u64>, StoreError> {
         let Some(&id) = scrub.files.last() else {
-            let checked = decode_manifest(&self.directory.path);
+            let checked = decode_manifest(self.signal(), &self.directory.path);
             checked.inspect_err(|error| self.directory.note(error))?;
             // Damage that a reader has met meanwhile may be in a file that the scrub had already passed.
             if scrub.was_damaged {
@@ -70,15 +71,15 @@ impl Store {
 }
 
 /// The manifest on disk. `None` in a directory that has no files yet.
-fn read_manifest(dir: &Path) -> Result<Option<Decoded>> {
-    let decode = |bytes: Vec<u8>| Decoded::new(&bytes, files::manifest_path(dir).display());
+fn read_manifest(signal: &Signal, dir: &Path) -> Result<Option<Decoded>> {
+    let decode = |bytes: Vec<u8>| Decoded::new(signal, &bytes, files::manifest_path(dir).display());
     files::read_manifest(dir)?.map(decode).transpose()
 }
 
 /// The manifest of an open store, which always has one.
-fn decode_manifest(dir: &Path) -> Result<Decoded> {
+fn decode_manifest(signal: &Signal, dir: &Path) -> Result<Decoded> {
     let missing = || StoreError::damaged(files::manifest_path(dir).display(), "it is missing");
-    read_manifest(dir)?.ok_or_else(missing)
+    read_manifest(signal, dir)?.ok_or_else(missing)
 }
 
 /// What [`verify_directory`] has found.
@@ -95,14 +96,14 @@ pub struct Verified {
 /// Reads all files of a store that isn't open, and changes nothing. A store whose erasure has begun has no files.
 ///
 /// `purged` is where the purged part of its log ends. Only that distinguishes a store that is lost as a whole from a new one.
-pub fn verify_directory(dir: &Path, purged: Option<Position>) -> Verified {
+pub fn verify_directory(signal: &Signal, dir: &Path, purged: Option<Position>) -> Verified {
     let mut verified = Verified::default();
     if files::is_erased(dir) {
         return verified;
     }
     let read = match dir.try_exists() {
         Ok(false) => Ok(None),
-        _ => read_manifest(dir),
+        _ => read_manifest(signal, dir),
     };
     let manifest = read.unwrap_or_else(|error| {
         verified.problems.push(error);

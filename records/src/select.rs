@@ -1,19 +1,20 @@
 //! Evaluates filters on columns. A test runs once for each item of a dictionary, not for each row.
 
-use quorate_span::{Comparison, Field, Filter, SpanId, Test, Value, ValueRef, Window};
+use quorate_span::{Comparison, Test, Value, ValueRef, Window};
 
 use crate::error::Result;
-use crate::fields::{
-    FieldColumn, FieldRef, duration_value, place_of, walk_attribute, walk_property, with_digits,
-};
+use crate::field::{Field, Filter, Place, SERVICE, duration_value, with_digits};
+use crate::signal::IdColumn;
+use crate::streams::service_of;
 use crate::table::Table;
-use crate::values::service_of;
+use crate::values::walk_attribute;
 
 /// For each row of a table, whether it is selected.
-pub(crate) type Selection = Vec<bool>;
+pub type Selection = Vec<bool>;
 
 /// The numbers of the selected rows.
-pub(crate) fn selected(selection: &[bool]) -> impl Iterator<Item = usize> {
+#[inline]
+pub fn selected(selection: &[bool]) -> impl Iterator<Item = usize> {
     (0..selection.len()).filter(|row| selection[*row])
 }
 
@@ -23,8 +24,8 @@ pub(crate) fn keep_window(table: &Table, window: Window, selection: &mut [bool])
     Ok(())
 }
 
-/// Leaves the rows selected for which [`Filter::matches`] holds.
-pub(crate) fn keep_matching(table: &Table, filter: &Filter, selection: &mut [bool]) -> Result<()> {
+/// Leaves the rows selected that match.
+pub fn keep_matching(table: &Table, filter: &Filter, selection: &mut [bool]) -> Result<()> {
     if !selection.contains(&true) {
         return Ok(());
     }
@@ -52,22 +53,23 @@ pub(crate) fn keep_matching(table: &Table, filter: &Filter, selection: &mut [boo
     }
 }
 
-pub(crate) fn keep<T>(selection: &mut [bool], column: &[T], mut holds: impl FnMut(&T) -> bool) {
+/// Leaves the rows selected for whose value in a column `holds` is true.
+pub fn keep<T>(selection: &mut [bool], column: &[T], mut holds: impl FnMut(&T) -> bool) {
     for (is_selected, value) in selection.iter_mut().zip(column) {
         *is_selected = *is_selected && holds(value);
     }
 }
 
 fn keep_passing(table: &Table, field: &Field, test: &Test, selection: &mut [bool]) -> Result<()> {
-    match place_of(field) {
-        FieldColumn::Property(tag) => {
-            let (column, wanted) = (table.property(tag)?, FieldRef::of(field));
+    match field.place {
+        Place::Property(property) => {
+            let (column, wanted) = (table.property(property)?, field.borrowed());
             let passing = column.items().map(|item| {
-                if *field == Field::Service {
+                if field.number == SERVICE {
                     return Some(test.passes(ValueRef::Text(service_of(item)?)));
                 }
                 let mut passes = false;
-                walk_property(tag, item, |field, value| {
+                table.signal.walk(property, item, |field, value| {
                     passes = passes || field == wanted && test.passes(value)
                 })?;
                 Some(passes)
@@ -75,24 +77,23 @@ fn keep_passing(table: &Table, field: &Field, test: &Test, selection: &mut [bool
             let passing: Vec<bool> = table.intact(passing.collect())?;
             keep(selection, &column.codes, |code| passing[*code as usize]);
         }
-        FieldColumn::Attribute(key) => {
-            let rows = attribute_passes(table, key, test)?;
+        Place::Attribute => {
+            let rows = attribute_passes(table, &field.key, test)?;
             keep(selection, &rows, |passes| *passes);
         }
-        FieldColumn::Duration => keep(selection, table.durations()?, |ns| {
+        Place::Duration => keep(selection, table.durations()?, |ns| {
             test.passes(duration_value(*ns))
         }),
-        FieldColumn::TraceId => {
+        Place::RunKey => {
             for run in table.runs()? {
-                if !with_digits(&run.trace_id.to_be_bytes(), |id| test.passes(id)) {
+                if !with_digits(&run.key.to_be_bytes(), |id| test.passes(id)) {
                     selection[run.rows.clone()].fill(false);
                 }
             }
         }
-        FieldColumn::SpanId => keep(selection, table.span_ids()?, id_test(test)),
-        FieldColumn::ParentId => {
-            let passes = id_test(test);
-            keep(selection, table.parent_ids()?, |id| *id != 0 && passes(id));
+        Place::Id(number) => {
+            let (passes, has) = (id_test(test), is_id(table, number));
+            keep(selection, table.ids(number)?, |id| has(*id) && passes(id));
         }
     }
     Ok(())
@@ -118,13 +119,19 @@ fn attribute_passes(table: &Table, key: &str, test: &Test) -> Result<Selection> 
     Ok(rows)
 }
 
-/// A test of span ids. For equality, only the one id that can pass is turned into digits.
+/// Says whether a number in a column of ids is an id.
+pub(crate) fn is_id(table: &Table, number: usize) -> impl Fn(u64) -> bool + use<> {
+    let is_optional = table.signal.ids[number] == IdColumn::Reference;
+    move |id| id != 0 || !is_optional
+}
+
+/// A test of ids. For equality, only the one id that can pass is turned into digits.
 fn id_test(test: &Test) -> impl Fn(&u64) -> bool {
     let only = match test {
-        Test::Compare(Comparison::Equal, Value::Text(digits)) => digits.parse::<SpanId>().ok(),
+        Test::Compare(Comparison::Equal, Value::Text(digits)) => u64::from_str_radix(digits, 16).ok(),
         _ => None,
     };
-    move |id| only.is_none_or(|only| only.0 == *id) && with_digits(&id.to_be_bytes(), |id| test.passes(id))
+    move |id| only.is_none_or(|only| only == *id) && with_digits(&id.to_be_bytes(), |id| test.passes(id))
 }
 
 /// Visits the values that a field has in the selected rows, most of them once.
@@ -134,22 +141,22 @@ pub(crate) fn visit_values(
     selection: &[bool],
     mut visit: impl FnMut(ValueRef<'_>),
 ) -> Result<()> {
-    match place_of(field) {
-        FieldColumn::Property(tag) => {
-            let (column, wanted) = (table.property(tag)?, FieldRef::of(field));
+    match field.place {
+        Place::Property(property) => {
+            let (column, wanted) = (table.property(property)?, field.borrowed());
             for code in distinct(
                 selected(selection).map(|row| column.codes[row]),
                 column.distinct(),
             ) {
-                table.intact(walk_property(tag, column.get(code), |field, value| {
+                table.intact(table.signal.walk(property, column.get(code), |field, value| {
                     if field == wanted {
                         visit(value);
                     }
                 }))?;
             }
         }
-        FieldColumn::Attribute(key) => {
-            let Some(attribute) = table.find_attribute(key) else {
+        Place::Attribute => {
+            let Some(attribute) = table.find_attribute(&field.key) else {
                 return Ok(());
             };
             let column = table.attribute(attribute)?;
@@ -159,24 +166,20 @@ pub(crate) fn visit_values(
                 table.intact(walk_attribute(column.get(code), &mut visit))?;
             }
         }
-        FieldColumn::Duration => {
+        Place::Duration => {
             let durations = table.durations()?;
             selected(selection).for_each(|row| visit(duration_value(durations[row])));
         }
-        FieldColumn::TraceId => {
+        Place::RunKey => {
             let runs = table
                 .runs()?
                 .iter()
                 .filter(|run| selection[run.rows.clone()].contains(&true));
-            runs.for_each(|run| with_digits(&run.trace_id.to_be_bytes(), &mut visit));
+            runs.for_each(|run| with_digits(&run.key.to_be_bytes(), &mut visit));
         }
-        FieldColumn::SpanId => {
-            let ids = table.span_ids()?;
-            selected(selection).for_each(|row| with_digits(&ids[row].to_be_bytes(), &mut visit));
-        }
-        FieldColumn::ParentId => {
-            let ids = table.parent_ids()?;
-            let ids = selected(selection).map(|row| ids[row]).filter(|id| *id != 0);
+        Place::Id(number) => {
+            let (ids, has) = (table.ids(number)?, is_id(table, number));
+            let ids = selected(selection).map(|row| ids[row]).filter(|id| has(*id));
             ids.for_each(|id| with_digits(&id.to_be_bytes(), &mut visit));
         }
     }

@@ -11,7 +11,7 @@ use crate::entry::Position;
 use crate::error::{Result, StoreError};
 use crate::files::{CHUNK_BYTES, Chunks, Directory, Pinned};
 use crate::manifest::put_file;
-use crate::page::{header, seal};
+use crate::page::seal;
 use crate::store::Store;
 
 pub(crate) const CHUNK: &[u8; 4] = b"QRSN";
@@ -56,7 +56,7 @@ impl Store {
     /// The durable state. It fails if no entry is durable.
     pub fn snapshot(&self) -> Result<Snapshot, StoreError> {
         let manifest = self.state.lock().manifest.clone();
-        let (position, encoded) = (manifest.progress.position, manifest.encode());
+        let (position, encoded) = (manifest.progress.position, manifest.encode(self.signal()));
         Ok(Snapshot {
             position: position.ok_or_else(|| StoreError::Snapshot("nothing has been flushed yet".into()))?,
             membership: manifest.progress.membership.clone().unwrap_or_default(),
@@ -128,7 +128,7 @@ impl Snapshot {
         if let Some(damage) = self.directory.damage() {
             return Err(damage);
         }
-        let mut out = header(CHUNK);
+        let mut out = self.directory.signal.header(CHUNK);
         if !self.kept.is_empty() {
             out.push(KEEP);
             out.append(&mut self.kept);

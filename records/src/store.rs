@@ -8,11 +8,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use quorate_fault::mutant;
-use quorate_span::{Filter, Window};
+use quorate_span::Window;
 
 use crate::columns::Arrival;
 use crate::entry::{self, Checkpoint, Position, decode_entry};
 use crate::error::{Result, StoreError};
+use crate::field::EVERY_RECORD;
 use crate::files::{self, Directory};
 use crate::fingerprints::Fingerprints;
 use crate::head::Head;
@@ -23,37 +24,38 @@ use crate::reader::Reader;
 use crate::rows::Rows;
 use crate::scan::{Scanner, View};
 use crate::select::selected;
+use crate::signal::Signal;
 
 /// A leader proposes no deletion while [`Store::pending_deletions`] has reached this number, because every read evaluates
 /// them all. Apply can't refuse one, since replicas compact at different times.
 pub const MAX_PENDING_DELETIONS: usize = 100;
 
+/// The most memory in which a flush decodes and sorts parts, apart from the last one that it takes.
+pub const MAX_SORT_BYTES: u64 = 48 << 20;
+
 /// The sizes of a store.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The maximum number of spans in a row group.
-    pub row_group_spans: usize,
+    /// The maximum number of records in a row group.
+    pub row_group_records: usize,
     /// A row group ends when it has this many bytes without compression.
     pub row_group_bytes: usize,
-    /// A block has at most this many bytes, unless the spans of one entry take more.
+    /// A block has at most this many bytes, unless the records of one entry take more.
     pub max_block_bytes: u64,
     /// Compaction joins at least this many blocks.
     pub min_compacted_blocks: usize,
     /// The number of parts that are remembered, to detect their repeats. It must be the same on all replicas.
     pub max_fingerprints: usize,
-    /// [`Store::visit_arrivals`] gives at most this many earlier spans of a trace. It must be the same on all replicas.
-    pub max_lookback_spans: usize,
 }
 
 impl Default for Options {
     fn default() -> Options {
         Options {
-            row_group_spans: 4_096,
+            row_group_records: 4_096,
             row_group_bytes: 2 << 20,
             max_block_bytes: 256 << 20,
             min_compacted_blocks: 4,
             max_fingerprints: 1_000_000,
-            max_lookback_spans: 50_000,
         }
     }
 }
@@ -61,7 +63,7 @@ impl Default for Options {
 /// What became of a part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PartOutcome {
-    /// Its spans were stored.
+    /// Its records were stored.
     Stored,
     /// The same part was stored before.
     Repeated,
@@ -72,25 +74,27 @@ pub enum PartOutcome {
 /// How much a store holds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Stats {
-    /// The memory of the spans that are not flushed.
+    /// The memory of the records that are not flushed.
     pub head_bytes: u64,
+    /// The memory that they would take if they were unpacked.
+    pub plain_head_bytes: u64,
     /// The size of the files that the manifest names.
     pub disk_bytes: u64,
-    /// The spans in the head and on disk, with those that are hidden and not erased yet.
-    pub spans: u64,
+    /// The records in the head and on disk, with those that are hidden and not erased yet.
+    pub records: u64,
     /// The number of blocks.
     pub blocks: u64,
 }
 
-/// A summary of the visible spans. Replicas at one position have the same.
+/// A summary of the visible records. Replicas at one position have the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Checksum {
     /// The last entry that was applied.
     pub position: Option<Position>,
-    /// The sum of the hashes of the spans.
+    /// The sum of the hashes of the records.
     pub sum: u128,
     /// Their number.
-    pub spans: u64,
+    pub records: u64,
 }
 
 pub(crate) struct State {
@@ -122,7 +126,7 @@ impl State {
         if self.fingerprints.contains(&part.tenant, part.fingerprint) && !mutant!("span_part_stored_twice") {
             return PartOutcome::Repeated;
         }
-        if part.extent.spans > 0 {
+        if part.extent.records > 0 {
             self.fingerprints.push((part.fingerprint, part.arrival.time_ms));
             self.fingerprints.expire(part.arrival.time_ms, max_fingerprints);
             self.head.push(Arc::new(part));
@@ -131,13 +135,14 @@ impl State {
     }
 }
 
-/// The spans of one replica.
+/// The records of one replica.
 ///
 /// Entries are applied, and snapshots installed, by one thread at a time. All other calls may run beside that.
 pub struct Store {
     pub(crate) directory: Arc<Directory>,
     pub(crate) options: Options,
     max_block_bytes: AtomicU64,
+    sort_bytes: AtomicU64,
     /// It is never held during I/O.
     pub(crate) state: Mutex<State>,
     /// Held while the manifest is replaced.
@@ -149,25 +154,26 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens the store in a directory, which is created if it is missing.
-    pub fn open(dir: &Path, options: Options) -> Result<Arc<Store>, StoreError> {
-        let directory = Directory::open(dir)?;
+    /// Opens the store in a directory, which is created if it is missing. It refuses the files of another signal.
+    pub fn open(signal: &'static Signal, dir: &Path, options: Options) -> Result<Arc<Store>, StoreError> {
+        let directory = Directory::open(signal, dir)?;
         let manifest = match files::read_manifest(dir)? {
             Some(bytes) => {
-                let decoded = Decoded::new(&bytes, directory.manifest_path().display())?;
+                let decoded = Decoded::new(signal, &bytes, directory.manifest_path().display())?;
                 directory.keep_only(decoded.files().map(|id| id.hash).collect())?;
                 decoded.load(|id| directory.pin(id))?
             }
             None => {
                 // From now on, files without a manifest are damage.
                 let empty = Manifest::default();
-                directory.write_manifest(&empty.encode(), empty.hashes())?;
+                directory.write_manifest(&empty.encode(signal), empty.hashes())?;
                 empty
             }
         };
         Ok(Arc::new(Store {
             directory,
             max_block_bytes: AtomicU64::new(options.max_block_bytes),
+            sort_bytes: AtomicU64::new(MAX_SORT_BYTES),
             options,
             state: Mutex::new(State::load(manifest)?),
             committing: Mutex::default(),
@@ -187,6 +193,21 @@ impl Store {
         self.max_block_bytes.store(bytes, Ordering::Relaxed);
     }
 
+    /// Lets flushes decode and sort fewer parts at once than fit into [`MAX_SORT_BYTES`]. Runs are then split more often.
+    pub fn set_sort_bytes(&self, bytes: u64) {
+        self.sort_bytes
+            .store(bytes.min(MAX_SORT_BYTES), Ordering::Relaxed);
+    }
+
+    pub(crate) fn sort_bytes(&self) -> u64 {
+        self.sort_bytes.load(Ordering::Relaxed)
+    }
+
+    /// What it holds.
+    pub fn signal(&self) -> &'static Signal {
+        self.directory.signal
+    }
+
     pub(crate) fn max_block_bytes(&self) -> u64 {
         self.max_block_bytes.load(Ordering::Relaxed)
     }
@@ -194,7 +215,7 @@ impl Store {
     /// Applies an entry, and returns the outcome of each part. Other commands have none. An entry that can't be decoded
     /// changes only the position, and has the one outcome [`PartOutcome::Malformed`].
     pub fn apply(&self, position: Position, entry: &[u8]) -> Result<Vec<PartOutcome>, StoreError> {
-        let Some((time_ms, command)) = decode_entry(entry) else {
+        let Some((time_ms, command)) = decode_entry(self.signal(), entry) else {
             self.apply_blank(position);
             return Ok(vec![PartOutcome::Malformed]);
         };
@@ -206,7 +227,7 @@ impl Store {
         let parts: Vec<Option<Part>> = match &command {
             entry::Decoded::Write(parts) => parts
                 .iter()
-                .map(|part| Part::decode(part, Arrival { index, time_ms }))
+                .map(|part| Part::decode(self.signal(), part, Arrival { index, time_ms }))
                 .collect(),
             _ => Vec::new(),
         };
@@ -273,27 +294,33 @@ impl Store {
         self.state.lock().progress.now_ms
     }
 
-    /// How many deletions may still hide spans that are not erased. Flushes and compaction bring it to 0.
+    /// How many deletions may still hide records that are not erased. Flushes and compaction bring it to 0.
     pub fn pending_deletions(&self) -> usize {
         self.state.lock().masks.deletions.len()
     }
 
     /// How much it holds.
     pub fn stats(&self) -> Stats {
-        let (head_bytes, head_spans, manifest) = {
+        let (head_bytes, plain_head_bytes, head_records, manifest) = {
             let state = self.state.lock();
-            (state.head.bytes, state.head.spans, state.manifest.clone())
+            (
+                state.head.bytes,
+                state.head.plain_bytes,
+                state.head.records,
+                state.manifest.clone(),
+            )
         };
-        let flushed = manifest.blocks.iter().map(|listed| listed.block.extent.spans);
+        let flushed = manifest.blocks.iter().map(|listed| listed.block.extent.records);
         Stats {
             head_bytes,
+            plain_head_bytes,
             disk_bytes: manifest.disk_bytes(),
-            spans: head_spans + flushed.sum::<u64>(),
+            records: head_records + flushed.sum::<u64>(),
             blocks: manifest.blocks.len() as u64,
         }
     }
 
-    /// The tenants that have spans which have not expired, in the order of their names.
+    /// The tenants that have records which have not expired, in the order of their names.
     pub fn tenants(&self) -> Vec<String> {
         let view = self.view();
         let live = view
@@ -313,32 +340,41 @@ impl Store {
         }
     }
 
-    /// A reader of a tenant's spans as they are now. Its long calls poll `stop`, and fail with [`StoreError::Stopped`].
-    pub fn reader(&self, tenant: &str, stop: Arc<dyn Fn() -> bool + Send + Sync>) -> Reader {
-        Reader::new(self.view(), tenant, stop)
+    /// A scanner of the records of all tenants, as they are now.
+    pub fn scanner(&self) -> Scanner {
+        Scanner::new(self.signal(), self.view())
     }
 
-    /// Reads all visible spans.
+    /// A reader of a tenant's records as they are now. Its long calls poll `stop`, and fail with [`StoreError::Stopped`].
+    pub fn reader(&self, tenant: &str, stop: Arc<dyn Fn() -> bool + Send + Sync>) -> Reader {
+        Reader::new(self.scanner(), tenant, stop)
+    }
+
+    /// Reads all visible records.
     pub fn checksum(&self) -> Result<Checksum, StoreError> {
         self.checksum_unless(&|| false)
     }
 
     /// Like [`Self::checksum`], but it polls `stop`, and fails with [`StoreError::Stopped`].
     pub fn checksum_unless(&self, stop: &dyn Fn() -> bool) -> Result<Checksum, StoreError> {
-        let (scanner, mut scratch) = (Scanner::new(self.view()), Vec::new());
-        let (position, mut sum, mut spans) = (scanner.view.position, 0u128, 0);
+        let (scanner, mut scratch) = (self.scanner(), Vec::new());
+        let (position, mut sum, mut records) = (scanner.view.position, 0u128, 0);
         let add = |source| {
             StoreError::unless(stop)?;
-            if let Some((table, selection)) = scanner.select(&source, &Filter::EVERY_SPAN, Window::ALL)? {
+            if let Some((table, selection)) = scanner.select(&source, &EVERY_RECORD, Window::ALL)? {
                 let rows = Rows::of(&table)?;
                 let hashes = selected(&selection).map(|row| rows.hash(row, source.tenant(), &mut scratch));
                 sum = hashes.fold(sum, u128::wrapping_add);
-                spans += selected(&selection).count() as u64;
+                records += selected(&selection).count() as u64;
             }
             Ok(())
         };
         scanner.each_source(|_| true, add)?;
-        Ok(Checksum { position, sum, spans })
+        Ok(Checksum {
+            position,
+            sum,
+            records,
+        })
     }
 
     /// Changes the manifest, durably, and drops from memory what it now covers. It does nothing, and returns false, if
@@ -357,7 +393,7 @@ impl Store {
         change(&mut manifest);
         manifest.masks = manifest.still_needed(&manifest.masks);
         self.directory
-            .write_manifest(&manifest.encode(), manifest.hashes())?;
+            .write_manifest(&manifest.encode(self.signal()), manifest.hashes())?;
         let mut state = self.state.lock();
         if let Some(position) = manifest.progress.position
             && manifest.progress.position != old.progress.position

@@ -7,17 +7,18 @@ use bytes::Bytes;
 use quorate_packing::ints;
 use quorate_series::varint::{Reader, unzigzag};
 
-use crate::columns::{Arrival, Column, FIXED, Piece, Tag, decode_list};
+use crate::columns::{Arrival, Column, Piece, decode_list};
 use crate::dictionary::Dictionary;
 use crate::error::{Result, StoreError};
 use crate::files::OpenFile;
 use crate::page::{list, unpack, whole};
+use crate::signal::{IdColumn, Signal};
 use crate::values::small;
 
-/// In the column of parents: the span has none.
-pub(crate) const NO_PARENT: i64 = 0;
-/// In the column of parents: the id follows. Greater numbers give the distance to the parent's row.
-pub(crate) const OTHER_PARENT: i64 = 1;
+/// In a column of references: the record has none.
+pub(crate) const NO_REFERENCE: i64 = 0;
+/// In a column of references: the id follows. Greater numbers give the distance to the row with the id.
+pub(crate) const OTHER_REFERENCE: i64 = 1;
 
 enum Origin {
     /// All pieces are in the list. A part has one arrival for all its rows.
@@ -26,20 +27,24 @@ enum Origin {
     File(Arc<OpenFile>, u64),
 }
 
-/// Consecutive rows of one trace.
-pub(crate) struct Run {
-    pub(crate) trace_id: u128,
-    pub(crate) rows: Range<usize>,
+/// Consecutive rows with one run key.
+pub struct Run {
+    /// Their run key.
+    pub key: u128,
+    /// Their numbers.
+    pub rows: Range<usize>,
 }
 
-pub(crate) struct Table {
-    pub(crate) rows: usize,
+/// A part or a row group.
+pub struct Table {
+    /// The number of its rows.
+    pub rows: usize,
+    pub(crate) signal: &'static Signal,
     origin: Origin,
     columns: Vec<Column>,
     dictionaries: Vec<OnceLock<Dictionary>>,
     runs: OnceLock<Vec<Run>>,
-    span_ids: OnceLock<Vec<u64>>,
-    parent_ids: OnceLock<Vec<u64>>,
+    ids: Vec<OnceLock<Vec<u64>>>,
     starts: OnceLock<Vec<u64>>,
     durations: OnceLock<Vec<u64>>,
     arrivals: OnceLock<Vec<Arrival>>,
@@ -49,35 +54,50 @@ pub(crate) struct Table {
 fn damaged(origin: &Origin) -> StoreError {
     let problem = "a column is malformed, or its checksum is wrong";
     match origin {
-        Origin::Memory(_) => StoreError::damaged("a message with spans", problem),
+        Origin::Memory(_) => StoreError::damaged("a message with records", problem),
         Origin::File(file, _) => file.damaged(problem),
     }
 }
 
 impl Table {
-    pub(crate) fn in_memory(list: &Bytes, arrival: Option<Arrival>) -> Result<Table> {
-        let table = Table::new(Some(list), Origin::Memory(arrival))?;
+    pub(crate) fn in_memory(
+        signal: &'static Signal,
+        list: &Bytes,
+        arrival: Option<Arrival>,
+    ) -> Result<Table> {
+        let table = Table::new(signal, Some(list), Origin::Memory(arrival))?;
         // This bounds the memory that a wrong number of rows can take.
-        let id_bytes = table.piece(Tag::SpanId as usize, 0)?.len();
-        table.intact((id_bytes == 8 * table.rows).then_some(()))?;
+        let code_bytes = table.piece(signal.shape_column(), 0)?.len();
+        table.intact((code_bytes >= table.rows).then_some(()))?;
         Ok(table)
     }
 
-    pub(crate) fn in_file(file: Arc<OpenFile>, offset: u64, list_bytes: usize) -> Result<Table> {
+    pub(crate) fn in_file(
+        signal: &'static Signal,
+        file: Arc<OpenFile>,
+        offset: u64,
+        list_bytes: usize,
+    ) -> Result<Table> {
         let list = unpack(file.read(offset, list_bytes)?);
-        Table::new(list.as_ref(), Origin::File(file, offset + list_bytes as u64))
+        Table::new(
+            signal,
+            list.as_ref(),
+            Origin::File(file, offset + list_bytes as u64),
+        )
     }
 
-    fn new(list: Option<&Bytes>, origin: Origin) -> Result<Table> {
-        let (rows, columns) = list.and_then(decode_list).ok_or_else(|| damaged(&origin))?;
+    fn new(signal: &'static Signal, list: Option<&Bytes>, origin: Origin) -> Result<Table> {
+        let (rows, columns) = list
+            .and_then(|list| decode_list(list, signal.fixed_columns()))
+            .ok_or_else(|| damaged(&origin))?;
         Ok(Table {
             rows,
+            signal,
             origin,
             dictionaries: columns.iter().map(|_| OnceLock::new()).collect(),
             columns,
             runs: OnceLock::new(),
-            span_ids: OnceLock::new(),
-            parent_ids: OnceLock::new(),
+            ids: signal.ids.iter().map(|_| OnceLock::new()).collect(),
             starts: OnceLock::new(),
             durations: OnceLock::new(),
             arrivals: OnceLock::new(),
@@ -86,7 +106,7 @@ impl Table {
     }
 
     /// Turns a failure to decode something of this table into an error.
-    pub(crate) fn intact<T>(&self, decoded: Option<T>) -> Result<T> {
+    pub fn intact<T>(&self, decoded: Option<T>) -> Result<T> {
         decoded.ok_or_else(|| damaged(&self.origin))
     }
 
@@ -112,84 +132,88 @@ impl Table {
         Ok(cell.get_or_init(|| decoded))
     }
 
-    fn numbers(&self, tag: Tag, which: usize) -> Result<Vec<u64>> {
+    fn numbers(&self, column: usize, which: usize) -> Result<Vec<u64>> {
         let mut numbers = Vec::new();
         let decode =
             |reader: &mut Reader<'_>| ints::decode_column(reader, self.rows, &mut numbers, |n| n as u64);
-        self.intact(whole(&self.piece(tag as usize, which)?, decode))?;
+        self.intact(whole(&self.piece(column, which)?, decode))?;
         Ok(numbers)
     }
 
     fn dictionary(&self, column: usize) -> Result<&Dictionary> {
         self.once(&self.dictionaries[column], || {
             let decoded = Dictionary::decode(&self.piece(column, 0)?, &self.piece(column, 1)?);
-            Ok(decoded.filter(|decoded| column >= FIXED || decoded.codes.len() == self.rows))
+            Ok(decoded
+                .filter(|decoded| column >= self.signal.fixed_columns() || decoded.codes.len() == self.rows))
         })
     }
 
     /// A column that has a code for each row.
-    pub(crate) fn property(&self, tag: Tag) -> Result<&Dictionary> {
-        self.dictionary(tag as usize)
+    pub fn property(&self, property: usize) -> Result<&Dictionary> {
+        self.dictionary(property)
+    }
+
+    /// The shape of each row.
+    pub(crate) fn shape_column(&self) -> Result<&Dictionary> {
+        self.dictionary(self.signal.shape_column())
     }
 
     /// The number of columns of attributes.
     pub(crate) fn attributes(&self) -> usize {
-        self.columns.len() - FIXED
+        self.columns.len() - self.signal.fixed_columns()
     }
 
     pub(crate) fn key(&self, attribute: usize) -> &str {
-        str::from_utf8(&self.columns[FIXED + attribute].key).expect("the list was checked")
+        str::from_utf8(&self.columns[self.signal.fixed_columns() + attribute].key)
+            .expect("the list was checked")
     }
 
-    pub(crate) fn find_attribute(&self, key: &str) -> Option<usize> {
-        self.columns[FIXED..]
+    /// The number of the column of an attribute, if a row has it.
+    pub fn find_attribute(&self, key: &str) -> Option<usize> {
+        self.columns[self.signal.fixed_columns()..]
             .iter()
             .position(|column| column.key == key.as_bytes())
     }
 
     /// A column that has a code for each row whose shape names it.
     pub(crate) fn attribute(&self, attribute: usize) -> Result<&Dictionary> {
-        self.dictionary(FIXED + attribute)
+        self.dictionary(self.signal.fixed_columns() + attribute)
     }
 
     /// The rows that the codes of an attribute belong to.
-    pub(crate) fn rows_with(&self, attribute: usize) -> Result<Vec<usize>> {
+    pub fn rows_with(&self, attribute: usize) -> Result<Vec<usize>> {
         let has: Vec<bool> = self
             .shapes()?
             .iter()
             .map(|shape| shape.contains(&(attribute as u32)))
             .collect();
-        let shapes = &self.property(Tag::Shape)?.codes;
+        let shapes = &self.shape_column()?.codes;
         let rows: Vec<usize> = (0..self.rows).filter(|row| has[shapes[*row] as usize]).collect();
         self.intact((rows.len() == self.attribute(attribute)?.codes.len()).then_some(rows))
     }
 
-    /// The attributes of each item of [`Tag::Shape`]. They exist, and are distinct.
+    /// The attributes of each item of the column of shapes. They exist, and are distinct.
     pub(crate) fn shapes(&self) -> Result<&Vec<Vec<u32>>> {
         self.once(&self.shapes, || {
             let mut last_shape = vec![usize::MAX; self.attributes()];
-            let shapes = self
-                .property(Tag::Shape)?
-                .items()
-                .enumerate()
-                .map(|(shape, item)| {
-                    let attribute = |reader: &mut Reader<'_>| {
-                        let attribute = small(reader)?;
-                        let last = std::mem::replace(last_shape.get_mut(attribute as usize)?, shape);
-                        (last != shape).then_some(attribute)
-                    };
-                    whole(item, |reader| list(reader, attribute))
-                });
+            let shapes = self.shape_column()?.items().enumerate().map(|(shape, item)| {
+                let attribute = |reader: &mut Reader<'_>| {
+                    let attribute = small(reader)?;
+                    let last = std::mem::replace(last_shape.get_mut(attribute as usize)?, shape);
+                    (last != shape).then_some(attribute)
+                };
+                whole(item, |reader| list(reader, attribute))
+            });
             Ok(shapes.collect())
         })
     }
 
-    /// They cover all rows, and none is empty. A trace may have several.
-    pub(crate) fn runs(&self) -> Result<&Vec<Run>> {
+    /// They cover all rows, and none is empty. A run key may have several.
+    pub fn runs(&self) -> Result<&Vec<Run>> {
         self.once(&self.runs, || {
             let (lengths, ids) = (
-                self.piece(Tag::TraceId as usize, 0)?,
-                self.piece(Tag::TraceId as usize, 1)?,
+                self.piece(self.signal.run_column(), 0)?,
+                self.piece(self.signal.run_column(), 1)?,
             );
             let (mut decoded, mut end, ids) = (Vec::new(), 0usize, ids.as_chunks().0);
             self.intact(ints::decode_all(&lengths, ids.len(), &mut decoded).ok())?;
@@ -197,7 +221,7 @@ impl Table {
                 let start = end;
                 end = end.checked_add(usize::try_from(length).ok().filter(|length| *length > 0)?)?;
                 Some(Run {
-                    trace_id: u128::from_be_bytes(*id),
+                    key: u128::from_be_bytes(*id),
                     rows: start..end,
                 })
             });
@@ -206,39 +230,46 @@ impl Table {
         })
     }
 
-    pub(crate) fn trace_id(&self, row: usize) -> Result<u128> {
+    /// The run key of a row.
+    pub fn run_key(&self, row: usize) -> Result<u128> {
         let runs = self.runs()?;
-        Ok(runs[runs.partition_point(|run| run.rows.end <= row)].trace_id)
+        Ok(runs[runs.partition_point(|run| run.rows.end <= row)].key)
     }
 
-    pub(crate) fn span_ids(&self) -> Result<&Vec<u64>> {
-        self.once(&self.span_ids, || {
-            let bytes = self.piece(Tag::SpanId as usize, 0)?;
-            let ids = bytes.as_chunks().0.iter().map(|id| u64::from_be_bytes(*id));
-            Ok((ids.len() == self.rows).then(|| ids.collect()))
+    /// The id of each row, in one of the signal's columns of ids.
+    pub fn ids(&self, number: usize) -> Result<&Vec<u64>> {
+        let column = self.signal.id_column(number);
+        self.once(&self.ids[number], || match self.signal.ids[number] {
+            IdColumn::Random => {
+                let bytes = self.piece(column, 0)?;
+                let ids = bytes.as_chunks().0.iter().map(|id| u64::from_be_bytes(*id));
+                Ok((bytes.len() == 8 * self.rows).then(|| ids.collect()))
+            }
+            IdColumn::Reference => self.references(column),
         })
     }
 
-    /// 0 for a root.
-    pub(crate) fn parent_ids(&self) -> Result<&Vec<u64>> {
-        self.once(&self.parent_ids, || {
-            let (ids, others) = (self.span_ids()?, self.piece(Tag::Parent as usize, 1)?);
-            let (mut others, mut parents) = (Reader::new(&others), self.numbers(Tag::Parent, 0)?);
-            let resolved = parents.iter_mut().enumerate().try_for_each(|(row, parent)| {
-                *parent = match *parent as i64 {
-                    NO_PARENT => 0,
-                    OTHER_PARENT => u64::from_be_bytes(others.array()?),
-                    _ => *ids.get((row as i64).wrapping_sub(unzigzag(*parent - 1)) as usize)?,
+    fn references(&self, column: usize) -> Result<Option<Vec<u64>>> {
+        let (ids, others) = (self.ids(0)?, self.piece(column, 1)?);
+        let (mut others, mut references) = (Reader::new(&others), self.numbers(column, 0)?);
+        let resolved = references
+            .iter_mut()
+            .enumerate()
+            .try_for_each(|(row, reference)| {
+                *reference = match *reference as i64 {
+                    NO_REFERENCE => 0,
+                    OTHER_REFERENCE => u64::from_be_bytes(others.array()?),
+                    _ => *ids.get((row as i64).wrapping_sub(unzigzag(*reference - 1)) as usize)?,
                 };
                 Some(())
             });
-            Ok(resolved.map(|()| parents))
-        })
+        Ok(resolved.map(|()| references))
     }
 
-    pub(crate) fn starts(&self) -> Result<&Vec<u64>> {
+    /// The start of each row, in nanoseconds since the Unix epoch.
+    pub fn starts(&self) -> Result<&Vec<u64>> {
         self.once(&self.starts, || {
-            let (mut starts, mut first) = (self.numbers(Tag::Times, 0)?, 0);
+            let (mut starts, mut first) = (self.numbers(self.signal.time_column(), 0)?, 0);
             for run in self.runs()? {
                 let mut before: u64 = first;
                 for start in &mut starts[run.rows.clone()] {
@@ -251,16 +282,20 @@ impl Table {
         })
     }
 
-    pub(crate) fn durations(&self) -> Result<&Vec<u64>> {
-        self.once(&self.durations, || self.numbers(Tag::Times, 1).map(Some))
+    /// The duration of each row, in nanoseconds.
+    pub fn durations(&self) -> Result<&Vec<u64>> {
+        self.once(&self.durations, || {
+            self.numbers(self.signal.time_column(), 1).map(Some)
+        })
     }
 
-    pub(crate) fn arrivals(&self) -> Result<&Vec<Arrival>> {
+    /// The entry that has brought each row.
+    pub fn arrivals(&self) -> Result<&Vec<Arrival>> {
         self.once(&self.arrivals, || {
             if let Origin::Memory(Some(arrival)) = self.origin {
                 return Ok(Some(vec![arrival; self.rows]));
             }
-            let column = self.property(Tag::Arrival)?;
+            let column = self.property(self.signal.arrival_column())?;
             let arrival = |reader: &mut Reader<'_>| {
                 let (index, time_ms) = (reader.varint()?, reader.varint_i64()?);
                 Some(Arrival { index, time_ms })

@@ -1,8 +1,9 @@
-//! The bytes of values, streams, events and links, as dictionaries hold them.
+//! The bytes of values and attributes, as dictionaries hold them.
 
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
-use quorate_span::{Attribute, Event, Link, Span, SpanId, Stream, Text, TraceId, Value};
+use quorate_span::{Attribute, Value, ValueRef};
 
+use crate::field::FieldRef;
 use crate::page::{list, rest, whole};
 
 pub(crate) const EMPTY: u8 = 0;
@@ -79,7 +80,8 @@ pub(crate) fn value(reader: &mut Reader<'_>, depth: usize) -> Option<Value> {
     })
 }
 
-fn put_attributes(out: &mut Vec<u8>, attributes: &[Attribute], depth: usize) {
+/// Appends a list of attributes. `depth` is 0 unless it is within a value.
+pub fn put_attributes(out: &mut Vec<u8>, attributes: &[Attribute], depth: usize) {
     put_u64(out, attributes.len() as u64);
     for attribute in attributes {
         put_bytes(out, attribute.key.as_bytes());
@@ -87,133 +89,70 @@ fn put_attributes(out: &mut Vec<u8>, attributes: &[Attribute], depth: usize) {
     }
 }
 
-fn attributes(reader: &mut Reader<'_>, depth: usize) -> Option<Vec<Attribute>> {
+/// The reverse of [`put_attributes`].
+pub fn attributes(reader: &mut Reader<'_>, depth: usize) -> Option<Vec<Attribute>> {
     list(reader, |reader| {
         Some(Attribute::new(reader.text()?, value(reader, depth)?))
     })
 }
 
-pub(crate) fn small(reader: &mut Reader<'_>) -> Option<u32> {
+/// Reads a number of at most 32 bits.
+#[inline]
+pub fn small(reader: &mut Reader<'_>) -> Option<u32> {
     u32::try_from(reader.varint()?).ok()
 }
 
-/// The service comes first, so that it is found without reading the resource.
-pub(crate) fn put_stream(out: &mut Vec<u8>, stream: &Stream) {
-    put_bytes(out, stream.service().as_bytes());
-    put_attributes(out, &stream.resource, 0);
-    put_u64(out, stream.dropped_resource_attributes.into());
-    put_bytes(out, stream.resource_schema_url.as_bytes());
-    put_bytes(out, stream.scope_name.as_bytes());
-    put_bytes(out, stream.scope_version.as_bytes());
-    put_attributes(out, &stream.scope_attributes, 0);
-    put_u64(out, stream.dropped_scope_attributes.into());
-    put_bytes(out, stream.scope_schema_url.as_bytes());
+/// Visits the value in an item of an attribute's column, or its elements. `None` if the item is malformed.
+pub(crate) fn walk_attribute(item: &[u8], mut visit: impl FnMut(ValueRef<'_>)) -> Option<()> {
+    whole(item, |reader| elements(reader, &mut visit))
 }
 
-pub(crate) fn service_of(stream: &[u8]) -> Option<&str> {
-    Reader::new(stream).text()
+fn elements(reader: &mut Reader<'_>, visit: &mut impl FnMut(ValueRef<'_>)) -> Option<()> {
+    let mut array = *reader;
+    if array.u8()? == ARRAY
+        && let count @ 1.. = array.varint()?
+    {
+        *reader = array;
+        return (0..count).try_for_each(|_| value_ref(reader, 1).map(&mut *visit));
+    }
+    value_ref(reader, 0).map(visit)
 }
 
-pub(crate) fn stream(bytes: &[u8]) -> Option<Stream> {
-    whole(bytes, |reader| {
-        reader.text()?;
-        Some(Stream {
-            resource: attributes(reader, 0)?,
-            dropped_resource_attributes: small(reader)?,
-            resource_schema_url: reader.text()?.into(),
-            scope_name: reader.text()?.into(),
-            scope_version: reader.text()?.into(),
-            scope_attributes: attributes(reader, 0)?,
-            dropped_scope_attributes: small(reader)?,
-            scope_schema_url: reader.text()?.into(),
-        })
+pub(crate) fn value_ref<'a>(reader: &mut Reader<'a>, depth: usize) -> Option<ValueRef<'a>> {
+    Some(match reader.u8()? {
+        EMPTY => ValueRef::Other,
+        TEXT => ValueRef::Text(reader.text()?),
+        LAST_TEXT => ValueRef::Text(str::from_utf8(rest(reader)).ok()?),
+        FALSE => ValueRef::Bool(false),
+        TRUE => ValueRef::Bool(true),
+        INT => ValueRef::Int(reader.varint_i64()?),
+        FLOAT => ValueRef::Float(reader.f64()?),
+        BYTES => reader.bytes().map(|_| ValueRef::Other)?,
+        tag @ (ARRAY | MAP) if depth < MAX_DEPTH => {
+            for _ in 0..reader.varint()? {
+                if tag == MAP {
+                    reader.text()?;
+                }
+                value_ref(reader, depth + 1)?;
+            }
+            ValueRef::Other
+        }
+        _ => return None,
     })
 }
 
-/// The fields of a span that no filter asks for.
-#[derive(Clone)]
-pub(crate) struct Details {
-    pub(crate) trace_state: Text,
-    pub(crate) flags: u32,
-    pub(crate) dropped_attributes: u32,
-    pub(crate) dropped_events: u32,
-    pub(crate) dropped_links: u32,
-    /// The span came from a backup, so metrics have counted it before.
-    pub(crate) is_restored: bool,
-}
-
-/// The bit above OTLP's flags, which marks a restored span. From format level 7 on.
-const RESTORED: u64 = 1 << 32;
-
-pub(crate) fn put_details(out: &mut Vec<u8>, span: &Span, is_restored: bool) {
-    put_bytes(out, span.trace_state.as_bytes());
-    put_u64(
-        out,
-        u64::from(span.flags) | if is_restored { RESTORED } else { 0 },
-    );
-    for number in [span.dropped_attributes, span.dropped_events, span.dropped_links] {
-        put_u64(out, number.into());
+/// Visits a list of attributes as the field `number`, and reads the number of dropped ones.
+pub fn walk_attributes(
+    reader: &mut Reader<'_>,
+    number: u8,
+    visit: &mut (impl FnMut(FieldRef<'_>, ValueRef<'_>) + ?Sized),
+) -> Option<()> {
+    for _ in 0..reader.varint()? {
+        let field = FieldRef {
+            number,
+            key: reader.text()?,
+        };
+        elements(reader, &mut |value| visit(field, value))?;
     }
-}
-
-pub(crate) fn details(bytes: &[u8]) -> Option<Details> {
-    whole(bytes, |reader| {
-        let (trace_state, flags) = (reader.text()?.into(), reader.varint()?);
-        Some(Details {
-            trace_state,
-            flags: u32::try_from(flags & !RESTORED).ok()?,
-            is_restored: flags & RESTORED != 0,
-            dropped_attributes: small(reader)?,
-            dropped_events: small(reader)?,
-            dropped_links: small(reader)?,
-        })
-    })
-}
-
-pub(crate) fn put_events(out: &mut Vec<u8>, span: &Span) {
-    put_u64(out, span.events.len() as u64);
-    for event in &span.events {
-        put_i64(out, event.time_ns.wrapping_sub(span.start_ns) as i64);
-        put_bytes(out, event.name.as_bytes());
-        put_attributes(out, &event.attributes, 0);
-        put_u64(out, event.dropped_attributes.into());
-    }
-}
-
-pub(crate) fn events(bytes: &[u8], start_ns: u64) -> Option<Vec<Event>> {
-    let event = |reader: &mut Reader<'_>| {
-        Some(Event {
-            time_ns: start_ns.wrapping_add(reader.varint_i64()? as u64),
-            name: reader.text()?.into(),
-            attributes: attributes(reader, 0)?,
-            dropped_attributes: small(reader)?,
-        })
-    };
-    whole(bytes, |reader| list(reader, event))
-}
-
-pub(crate) fn put_links(out: &mut Vec<u8>, span: &Span) {
-    put_u64(out, span.links.len() as u64);
-    for link in &span.links {
-        out.extend(link.trace_id.to_bytes());
-        out.extend(link.span_id.to_bytes());
-        put_bytes(out, link.trace_state.as_bytes());
-        put_u64(out, link.flags.into());
-        put_attributes(out, &link.attributes, 0);
-        put_u64(out, link.dropped_attributes.into());
-    }
-}
-
-pub(crate) fn links(bytes: &[u8]) -> Option<Vec<Link>> {
-    let link = |reader: &mut Reader<'_>| {
-        Some(Link {
-            trace_id: TraceId(u128::from_be_bytes(reader.array()?)),
-            span_id: SpanId(u64::from_be_bytes(reader.array()?)),
-            trace_state: reader.text()?.into(),
-            flags: small(reader)?,
-            attributes: attributes(reader, 0)?,
-            dropped_attributes: small(reader)?,
-        })
-    };
-    whole(bytes, |reader| list(reader, link))
+    small(reader).map(drop)
 }

@@ -11,25 +11,28 @@ use crate::error::Result;
 use crate::extent::{Extent, Services};
 use crate::files::{Directory, NewFile};
 use crate::index::{Inherited, Pair, keys_of, write_index};
-use crate::page::{Packer, header, seal};
+use crate::page::{Packer, seal};
 use crate::select::{Selection, selected};
+use crate::signal::Order;
 use crate::table::Table;
 
-/// The table and row of each selected span, by the start of its trace, its trace and its own start. Spans that are equal
+/// The table and row of each selected record, by the order of the runs and its own start. Records that are equal
 /// in these keep their order.
-pub(crate) fn sorted_rows(tables: &[(Table, Selection)]) -> Result<Vec<(usize, usize)>> {
+pub(crate) fn sorted_rows(order: Order, tables: &[(Table, Selection)]) -> Result<Vec<(usize, usize)>> {
     let mut rows: Vec<(u128, u64, u32, u32)> = Vec::new();
     for (number, (table, selection)) in tables.iter().enumerate() {
         let starts = table.starts()?;
         for run in table.runs()? {
             let selected = selected(&selection[run.rows.clone()]).map(|row| run.rows.start + row);
-            rows.extend(selected.map(|row| (run.trace_id, starts[row], number as u32, row as u32)));
+            rows.extend(selected.map(|row| (run.key, starts[row], number as u32, row as u32)));
         }
     }
     rows.sort_unstable();
-    let mut traces: Vec<_> = rows.chunk_by(|one, next| one.0 == next.0).collect();
-    traces.sort_by_cached_key(|trace| trace[0].1);
-    Ok(traces
+    let mut runs: Vec<_> = rows.chunk_by(|one, next| one.0 == next.0).collect();
+    if order == Order::Start {
+        runs.sort_by_cached_key(|run| run[0].1);
+    }
+    Ok(runs
         .into_iter()
         .flatten()
         .map(|(.., table, row)| (*table as usize, *row as usize))
@@ -49,7 +52,7 @@ pub(crate) struct BlockWriter {
 impl BlockWriter {
     pub(crate) fn create(directory: &Arc<Directory>) -> Result<BlockWriter> {
         let mut out = directory.create()?;
-        out.write(&seal(header(BLOCK)))?;
+        out.write(&seal(directory.signal.header(BLOCK)))?;
         Ok(BlockWriter {
             directory: directory.clone(),
             out,
@@ -63,7 +66,7 @@ impl BlockWriter {
     /// Adds a row group of at least one row, and returns its number. Without `index`, it has to inherit its keys.
     pub(crate) fn add(&mut self, tenant: &Text, builder: TableBuilder, index: bool) -> Result<u32> {
         let (plain_bytes, encoded) = (builder.bytes, builder.finish());
-        let table = Table::in_memory(&encoded.inline().into(), None)?;
+        let table = Table::in_memory(self.directory.signal, &encoded.inline().into(), None)?;
         if index {
             let number = self.row_groups.len() as u32;
             self.pairs
@@ -118,7 +121,7 @@ impl BlockWriter {
         Ok(self.row_groups.len() as u32 - 1)
     }
 
-    /// Syncs the file. `None` if it has no span.
+    /// Syncs the file. `None` if it has no record.
     pub(crate) fn finish(
         mut self,
         mut intervals: Vec<Interval>,

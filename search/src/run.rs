@@ -26,7 +26,34 @@ const GROWTH: usize = 8;
 /// [`SearchResult::searched_back_to_ns`]. Each trace that it has not looked at has begun by that time. So a search
 /// whose window ends at that time misses nothing.
 pub fn run<S: Source>(search: &Search, plan: &Plan, source: &S) -> Result<SearchResult, S::Error> {
+    run_from(search, plan, source, Start::Whole)
+}
+
+/// Like [`run`], for one page of a search. `after` is the last candidate of the earlier pages. Only spans in the window find
+/// traces, because the others come in no order that a page could continue.
+pub fn run_page<S: Source>(
+    search: &Search,
+    plan: &Plan,
+    source: &S,
+    after: Option<(u64, TraceId)>,
+) -> Result<SearchResult, S::Error> {
+    run_from(search, plan, source, Start::Page(after))
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Start {
+    Whole,
+    Page(Option<(u64, TraceId)>),
+}
+
+fn run_from<S: Source>(
+    search: &Search,
+    plan: &Plan,
+    source: &S,
+    start: Start,
+) -> Result<SearchResult, S::Error> {
     let mut run = Run {
+        start,
         search,
         plan,
         source,
@@ -77,6 +104,7 @@ struct Chunk {
 }
 
 struct Run<'a, S> {
+    start: Start,
     search: &'a Search,
     plan: &'a Plan,
     source: &'a S,
@@ -93,8 +121,9 @@ impl<S: Source> Run<'_, S> {
     /// because a later search that ends at an earlier time would not find their traces.
     fn search(&mut self) -> Result<(), End<S::Error>> {
         let window = self.search.window;
-        let takes_overlaps =
-            matches!(self.search.query, Query::TraceQl(_)) && window.start_ns <= window.end_ns;
+        let takes_overlaps = self.start == Start::Whole
+            && matches!(self.search.query, Query::TraceQl(_))
+            && window.start_ns <= window.end_ns;
         let mut left = MAX_OUTSIDE_TRACES;
         for (near_ns, far_ns) in
             distances().take_while(|(near_ns, _)| takes_overlaps && *near_ns < TRACE_REACH_NS)
@@ -142,9 +171,13 @@ impl<S: Source> Run<'_, S> {
         max_traces: usize,
     ) -> Result<usize, End<S::Error>> {
         self.check_limit()?;
+        let start = self.start;
+        let is_passed =
+            move |next: &(u64, TraceId)| matches!(start, Start::Page(Some(after)) if *next >= after);
         let mut candidates = self
             .source
             .candidates(long.unwrap_or(self.plan.filter()), starts)
+            .skip_while(move |next| next.as_ref().is_ok_and(is_passed))
             .take(max_traces);
         let (mut at_once, mut taken) = (self.search.limit.min(MAX_TRACES_AT_ONCE), 0);
         loop {

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use quorate_span::{Field, Filter, Span, SpanId, TraceId, Value, Window};
+use quorate_span::{Column, Field, Filter, Span, SpanId, TraceId, Window};
 
 use crate::evaluate::Trace;
 use crate::limits::{MAX_TRACES_AT_ONCE, TRACE_REACH_NS};
@@ -16,18 +16,9 @@ pub struct Batch<'a, E> {
     /// The duration of each span.
     pub durations_ns: &'a [u64],
     /// A column for each field that was asked for.
-    pub columns: Vec<Column<'a>>,
+    pub columns: Vec<Column>,
     /// Reads the ids of the span in a row.
     pub ids: &'a dyn Fn(usize) -> Result<(TraceId, SpanId), E>,
-}
-
-/// The first value of a field in each span of a batch. An array is one value.
-#[derive(Debug, Clone, Copy)]
-pub struct Column<'a> {
-    /// `None` stands for a missing field. Each is used, and some may be equal.
-    pub values: &'a [Option<Value>],
-    /// For each span, the place of its value in `values`.
-    pub codes: &'a [u32],
 }
 
 /// Takes a batch of a scan. An error ends the scan.
@@ -94,7 +85,13 @@ pub trait Source {
             visit(&Batch {
                 starts_ns: &Vec::from_iter(spans.iter().map(|span| span.start_ns)),
                 durations_ns: &Vec::from_iter(spans.iter().map(|span| span.duration_ns)),
-                columns: values.iter().map(|values| Column { values, codes }).collect(),
+                columns: values
+                    .into_iter()
+                    .map(|values| Column {
+                        values,
+                        codes: codes.to_vec(),
+                    })
+                    .collect(),
                 ids: &|row| Ok((spans[row].trace_id, spans[row].span_id)),
             })?;
         }

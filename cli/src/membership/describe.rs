@@ -8,13 +8,13 @@ use quorate_client::replica_move::Step;
 use quorate_client::{BlockedMove, Member, MembershipStatus, ReplicaMove, ReplicaScrub};
 use quorate_config::duration;
 
+use super::kinds::RecordKind;
 use crate::print::{self, counted};
 use crate::table::{self, show_rounded};
 use crate::time::show_second;
 
 const META_GROUP: u32 = 0;
 const RULES_GROUP: u32 = 0x1_0000;
-pub(crate) const FIRST_SPAN_GROUP: u32 = 0x2_0000;
 /// The status lists this many moves at most. A plan lists all.
 const MAX_STATUS_MOVES: usize = 20;
 
@@ -38,12 +38,12 @@ pub(crate) fn show_seconds(ms: u64) -> String {
     duration::format_ms(ms.div_ceil(1_000).saturating_mul(1_000))
 }
 
-fn name_group(group: u32) -> String {
+fn name_group(status: &MembershipStatus, group: u32) -> String {
     match group {
         META_GROUP => "meta".to_owned(),
         RULES_GROUP => "rules".to_owned(),
-        FIRST_SPAN_GROUP.. => format!("spans {group}"),
-        shard => shard.to_string(),
+        _ => RecordKind::of(status, group)
+            .map_or_else(|| group.to_string(), |kind| format!("{} {group}", kind.records)),
     }
 }
 
@@ -95,9 +95,9 @@ pub(super) fn status(status: &MembershipStatus) -> String {
     let mut lines = vec![members.to_string(), settings.collect::<Vec<_>>().join(" ")];
     // The table of groups has only the meta group and the shards.
     for group in status.groups.iter().filter(|group| group.group >= RULES_GROUP) {
-        let name = match group.group {
-            RULES_GROUP => "The rules group".to_owned(),
-            id => format!("Span group {id}"),
+        let name = match RecordKind::of(status, group.group) {
+            Some(kind) => format!("{} {}", kind.capitalized(), group.group),
+            None => "The rules group".to_owned(),
         };
         let leader = match group.leader_node {
             Some(node) => format!(", and node {node} leads it"),
@@ -131,7 +131,7 @@ pub(super) fn status(status: &MembershipStatus) -> String {
     ));
     lines.extend(warnings(status));
     lines.extend(scrubs(status));
-    lines.extend(moves(&status.moves, MAX_STATUS_MOVES));
+    lines.extend(moves(status, MAX_STATUS_MOVES));
     lines.join("\n") + "\n"
 }
 
@@ -156,18 +156,16 @@ pub(super) fn scrubs(status: &MembershipStatus) -> Vec<String> {
         );
     }
     let damaged = all.iter().filter(|scrub| scrub.damage.is_some());
-    std::iter::once(summary).chain(damaged.map(damage)).collect()
+    std::iter::once(summary)
+        .chain(damaged.map(|scrub| damage(status, scrub)))
+        .collect()
 }
 
 /// What is damaged in a replica, and how far its repair is.
-pub(super) fn damage(scrub: &ReplicaScrub) -> String {
+pub(super) fn damage(status: &MembershipStatus, scrub: &ReplicaScrub) -> String {
     let repair = print::one_line(scrub.repair.as_ref().map_or("", |repair| &repair.message));
     let (group, node, what) = (scrub.group, scrub.node, print::one_line(scrub.damage()));
-    let kind = if group >= FIRST_SPAN_GROUP {
-        "span group"
-    } else {
-        "shard"
-    };
+    let kind = RecordKind::of(status, group).map_or("shard".to_owned(), |kind| kind.name);
     format!("The replica of {kind} {group} on node {node} is damaged, and {repair}. The error: {what}")
 }
 
@@ -189,7 +187,7 @@ pub(super) fn warnings(status: &MembershipStatus) -> impl Iterator<Item = String
 
 /// The result of a dry run.
 pub(super) fn plan(status: &MembershipStatus) -> String {
-    let mut lines = moves(&status.moves, usize::MAX);
+    let mut lines = moves(status, usize::MAX);
     if !status.moves.is_empty() {
         let mut sizes = table::table(["node", "weight", "size now", "size afterwards"], &[1, 2, 3]);
         for member in &status.members {
@@ -203,7 +201,7 @@ pub(super) fn plan(status: &MembershipStatus) -> String {
         lines.push(sizes.to_string());
     }
     lines.extend(status.leader_moves.iter().map(|moving| {
-        let (group, from, to) = (name_group(moving.group), moving.from_node, moving.to_node);
+        let (group, from, to) = (name_group(status, moving.group), moving.from_node, moving.to_node);
         format!("The leadership of group {group} moves from node {from} to node {to}.")
     }));
     lines.extend(obstacles(&status.blocked));
@@ -231,14 +229,15 @@ fn show_step(moving: &ReplicaMove) -> String {
 }
 
 /// A table of the first `limit` moves, and a summary of all.
-fn moves(moves: &[ReplicaMove], limit: usize) -> Vec<String> {
+fn moves(status: &MembershipStatus, limit: usize) -> Vec<String> {
+    let moves = &status.moves;
     if moves.is_empty() {
         return vec!["No move of a replica is under way or planned.".to_owned()];
     }
     let mut rows = table::table(["group", "from node", "to node", "reason", "step", "size"], &[5]);
     for moving in moves.iter().take(limit) {
         rows.add_row([
-            name_group(moving.group),
+            name_group(status, moving.group),
             words(&moving.from_nodes),
             words(&moving.to_nodes),
             moving.reason().name(),
@@ -352,7 +351,7 @@ mod tests {
                     ..GroupPlacement::default()
                 },
                 GroupPlacement {
-                    group: FIRST_SPAN_GROUP,
+                    group: 0x2_0000,
                     voters: vec![3],
                     ..GroupPlacement::default()
                 },

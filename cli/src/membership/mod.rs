@@ -3,14 +3,16 @@
 mod can_stop;
 mod describe;
 mod hooks;
+mod kinds;
 mod progress;
 mod resize;
 mod scrub;
 mod settings;
 mod wait;
 
-pub(crate) use self::describe::{FIRST_SPAN_GROUP, show_bytes, show_seconds};
+pub(crate) use self::describe::{show_bytes, show_seconds};
 pub use self::hooks::{HookCommand, ID_STEP, MAX_PODS, pod_of, read_replicas, write_admin_certificate};
+pub(crate) use self::kinds::RecordKind;
 
 use std::time::Duration;
 

@@ -31,7 +31,7 @@ pub(super) async fn follow(client: &Client, mut meta_index: u64) -> anyhow::Resu
         meta_index = status.meta_index;
         for scrub in status.scrubs.iter().filter(|scrub| scrub.damage.is_some()) {
             if found.insert((scrub.group, scrub.node)) {
-                print::note(damage(scrub));
+                print::note(damage(&status, scrub));
             }
         }
         if has_ended(&status, &found) {

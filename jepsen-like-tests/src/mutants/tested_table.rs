@@ -67,7 +67,7 @@ pub const TESTED: &[Tested] = &[
     ),
     (
         "restored_spans_counted",
-        "records/tests/restore.rs",
+        "records/spans/tests/restore.rs",
         "restored_spans_are_read_like_others_and_never_counted",
     ),
     (
@@ -187,7 +187,7 @@ pub const TESTED: &[Tested] = &[
     ),
     (
         "span_time_stays_ahead",
-        "records/tests/behaviour.rs",
+        "records/spans/tests/behaviour.rs",
         "spans_expire_in_time_after_the_clock_was_set_back",
     ),
     (
@@ -497,32 +497,32 @@ pub const TESTED: &[Tested] = &[
     ),
     (
         "span_part_stored_twice",
-        "records/tests/behaviour.rs",
+        "records/spans/tests/behaviour.rs",
         "a_repeated_part_is_stored_once",
     ),
     (
         "span_index_misses_events",
-        "records/tests/behaviour.rs",
+        "records/spans/tests/behaviour.rs",
         "the_index_knows_the_attributes_of_events",
     ),
     (
         "span_deletion_not_durable",
-        "records/tests/behaviour.rs",
+        "records/spans/tests/behaviour.rs",
         "a_deletion_survives_a_restart_and_is_then_erased",
     ),
     (
         "span_flush_drops_last_entry",
-        "records/tests/behaviour.rs",
+        "records/spans/tests/behaviour.rs",
         "a_flush_makes_every_applied_entry_durable",
     ),
     (
         "span_flush_drops_last_entry",
-        "records/tests/replication.rs",
+        "records/spans/tests/replication.rs",
         "three_replicas_keep_each_acknowledged_span_once",
     ),
     (
         "span_damage_forgotten",
-        "records/tests/scrub.rs",
+        "records/spans/tests/scrub.rs",
         "a_store_that_has_met_damage_says_so_and_sends_no_snapshot",
     ),
 ];

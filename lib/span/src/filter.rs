@@ -246,27 +246,22 @@ impl Test {
     }
 }
 
-/// A condition on a span.
+/// A condition on a span, or on any record whose fields are named by `F`.
 #[derive(Debug, Clone)]
-pub enum Filter {
+pub enum Filter<F = Field> {
     /// All of these hold. Every span matches the empty list.
-    All(Vec<Filter>),
+    All(Vec<Filter<F>>),
     /// One of these holds.
-    Any(Vec<Filter>),
+    Any(Vec<Filter<F>>),
     /// A value of the field passes the test.
-    Test(Field, Test),
+    Test(F, Test),
     /// This doesn't hold. A deletion may have it only from format level 7 on.
-    Not(Box<Filter>),
+    Not(Box<Filter<F>>),
 }
 
 impl Filter {
     /// Matches every span.
     pub const EVERY_SPAN: Filter = Filter::All(Vec::new());
-
-    /// A value of `field` equals `value`.
-    pub fn equal(field: Field, value: impl Into<Value>) -> Filter {
-        Filter::Test(field, Test::Compare(Comparison::Equal, value.into()))
-    }
 
     /// Whether it holds for a span.
     pub fn matches(&self, span: &Span) -> bool {
@@ -275,6 +270,24 @@ impl Filter {
             Filter::Any(filters) => filters.iter().any(|filter| filter.matches(span)),
             Filter::Test(field, test) => field.any_value(span, |value| test.passes(value)),
             Filter::Not(filter) => !filter.matches(span),
+        }
+    }
+}
+
+impl<F> Filter<F> {
+    /// A value of `field` equals `value`.
+    pub fn equal(field: F, value: impl Into<Value>) -> Filter<F> {
+        Filter::Test(field, Test::Compare(Comparison::Equal, value.into()))
+    }
+
+    /// The same condition, with its fields named in another way.
+    pub fn map<G>(&self, rename: fn(&F) -> G) -> Filter<G> {
+        let each = |filters: &[Filter<F>]| filters.iter().map(|filter| filter.map(rename)).collect();
+        match self {
+            Filter::All(filters) => Filter::All(each(filters)),
+            Filter::Any(filters) => Filter::Any(each(filters)),
+            Filter::Test(field, test) => Filter::Test(rename(field), test.clone()),
+            Filter::Not(filter) => Filter::Not(Box::new(filter.map(rename))),
         }
     }
 

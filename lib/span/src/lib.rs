@@ -10,4 +10,4 @@ pub use filter::{Comparison, Field, Filter, Scope, Test, ValueRef, Window};
 pub use ids::{IdError, SpanId, TraceId};
 pub use shared_ids::separate_shared_ids;
 pub use span::{Event, Kind, Link, SERVICE_NAME, Span, Status, Stream, UNKNOWN_SERVICE};
-pub use value::{Attribute, Text, Value, find};
+pub use value::{Attribute, Column, Text, Value, find};

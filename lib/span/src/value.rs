@@ -138,3 +138,12 @@ impl From<bool> for Value {
         Value::Bool(value)
     }
 }
+
+/// The first value of a field in each of some rows. An array is one value.
+#[derive(Debug, Clone)]
+pub struct Column {
+    /// `None` stands for a missing field. Each is used, and some may be equal.
+    pub values: Vec<Option<Value>>,
+    /// For each row, the place of its value in `values`.
+    pub codes: Vec<u32>,
+}

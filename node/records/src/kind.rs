@@ -1,4 +1,4 @@
-//! Span groups as a kind of group. Each replica has a directory of its own.
+//! The record groups of a signal as a kind of group. Each replica has a directory of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,67 +13,87 @@ use quorate_cluster::groups::{
     Checksum, GroupKind, InUse, KindSpec, Loaded, Replica, ReplicaState, Scrub, Usage, evict, flush_blocking,
     storage_error,
 };
-use quorate_cluster::meta::SPAN_GROUPS;
+use quorate_cluster::meta::is_record_group;
 use quorate_raft_log::{GroupId, LogKey, LogPosition, StateMachine, run_blocking};
-use quorate_records::{Options, Position, Store, StoreError, Verified, verify_directory};
+use quorate_record_machine::Machine;
+use quorate_records::{Options, Position, Store, StoreError, Verified, describe_entry, verify_directory};
 use quorate_runtime::at_low_priority;
 use tokio_util::sync::CancellationToken;
 
-use crate::machine::Machine;
 use crate::placement::Placement;
+use crate::spec::SignalSpec;
 
-static SPEC: KindSpec = KindSpec {
-    has_spares: true,
-    schedules_flushes: true,
-    is_dispensable: true,
-    ..KindSpec::new("span group", SPAN_GROUPS)
-};
+impl SignalSpec {
+    /// The kind of its groups. `database_dir` is that of the node's database, so that whatever guards or copies it covers the
+    /// records too.
+    pub fn group_kind(&'static self, database_dir: &Path) -> Arc<dyn GroupKind> {
+        Arc::new(RecordKind::new(self, database_dir))
+    }
 
-/// The kind of the span groups. `database_dir` is that of the node's database, so that whatever guards or copies it covers
-/// the spans too.
-pub fn group_kind(database_dir: &Path) -> Arc<dyn GroupKind> {
-    Arc::new(SpanKind::new(database_dir))
-}
+    /// Reads the files of the replicas of a node that doesn't run: those of `group`, or of all its groups. It changes nothing.
+    /// `purged` says how far the node's logs are purged, and so what the files must have.
+    pub fn verify_replicas(
+        &'static self,
+        database_dir: &Path,
+        purged: &BTreeMap<LogKey, LogPosition>,
+        group: Option<GroupId>,
+    ) -> io::Result<Vec<(LogKey, Verified)>> {
+        let kind = RecordKind::new(self, database_dir);
+        let mut stored = BTreeSet::from_iter(kind.stored_replicas()?);
+        stored.extend(purged.keys().filter(|key| self.groups.contains(&key.group)));
+        stored.retain(|key| group.is_none_or(|group| group == key.group));
+        let verify = |key| {
+            let purged = purged.get(&key).map(|at| Position {
+                term: at.term,
+                index: at.index,
+            });
+            (key, verify_directory(self.signal, &kind.dir_of(key), purged))
+        };
+        Ok(stored.into_iter().map(verify).collect())
+    }
 
-/// Reads the files of the replicas of a node that doesn't run: those of `group`, or of all span groups. It changes nothing.
-/// `purged` says how far the node's logs are purged, and so what the files must have.
-pub fn verify_replicas(
-    database_dir: &Path,
-    purged: &BTreeMap<LogKey, LogPosition>,
-    group: Option<GroupId>,
-) -> io::Result<Vec<(LogKey, Verified)>> {
-    let kind = SpanKind::new(database_dir);
-    let mut stored = BTreeSet::from_iter(kind.stored_replicas()?);
-    stored.extend(purged.keys().filter(|key| SPAN_GROUPS.contains(&key.group)));
-    stored.retain(|key| group.is_none_or(|group| group == key.group));
-    let verify = |key| {
-        let purged = purged.get(&key).map(|at| Position {
-            term: at.term,
-            index: at.index,
-        });
-        (key, verify_directory(&kind.dir_of(key), purged))
-    };
-    Ok(stored.into_iter().map(verify).collect())
-}
+    /// Opens a store that belongs to no node, with the state machine that installs a snapshot in it.
+    pub fn open_detached(&self, dir: &Path) -> io::Result<(Arc<Store>, impl StateMachine + use<>)> {
+        let store = Store::open(self.signal, dir, Options::default()).map_err(failed)?;
+        Ok((store.clone(), Machine::new(store)))
+    }
 
-/// Opens a store that belongs to no node, with the state machine that installs a snapshot in it.
-pub fn open_detached(dir: &Path) -> io::Result<(Arc<Store>, impl StateMachine + use<>)> {
-    let store = Store::open(dir, Options::default()).map_err(failed)?;
-    Ok((store.clone(), Machine::new(store)))
+    /// What an entry of one of its groups does, for people who inspect a log. `None` if it can't be decoded.
+    pub fn describe_entry(&self, entry: &[u8]) -> Option<String> {
+        describe_entry(self.signal, entry)
+    }
 }
 
 fn failed(error: StoreError) -> io::Error {
     storage_error(error.is_damage(), error)
 }
 
-struct SpanKind {
+struct RecordKind {
+    of_signal: &'static SignalSpec,
+    spec: KindSpec,
+    /// All signals share it.
     dir: PathBuf,
 }
 
-impl SpanKind {
-    fn new(database_dir: &Path) -> SpanKind {
-        let dir = database_dir.join("records");
-        SpanKind { dir }
+impl RecordKind {
+    fn new(of_signal: &'static SignalSpec, database_dir: &Path) -> RecordKind {
+        let ids = of_signal.groups.clone();
+        assert!(
+            ids.clone().all(is_record_group),
+            "the groups {ids:?} would be neither balanced nor scrubbed"
+        );
+        let spec = KindSpec {
+            records: of_signal.signal.records,
+            has_spares: true,
+            schedules_flushes: true,
+            is_dispensable: true,
+            ..KindSpec::new(of_signal.group_name, ids)
+        };
+        RecordKind {
+            of_signal,
+            spec,
+            dir: database_dir.join("records"),
+        }
     }
 
     fn dir_of(&self, LogKey { group, replica }: LogKey) -> PathBuf {
@@ -84,22 +104,23 @@ impl SpanKind {
 fn key_of(name: &str) -> Option<LogKey> {
     let (group, replica) = name.split_once('-')?;
     let (group, replica) = (group.parse().ok()?, replica.parse().ok()?);
-    SPAN_GROUPS.contains(&group).then_some(LogKey { group, replica })
+    Some(LogKey { group, replica })
 }
 
-impl GroupKind for SpanKind {
+impl GroupKind for RecordKind {
     fn spec(&self) -> &KindSpec {
-        &SPEC
+        &self.spec
     }
 
     fn wanted_groups(&self, view: &View) -> Vec<GroupId> {
         // Writes and reads report a placement that can't be read.
-        let placement = Placement::read(&view.documents).ok().flatten();
+        let placement = Placement::read(self.of_signal, &view.documents).ok().flatten();
         placement.into_iter().flat_map(Placement::groups).collect()
     }
 
     fn open(&self, replica: LogKey) -> io::Result<Loaded> {
-        let store = Store::open(&self.dir_of(replica), Options::default()).map_err(failed)?;
+        let store =
+            Store::open(self.of_signal.signal, &self.dir_of(replica), Options::default()).map_err(failed)?;
         let machine = Arc::new(Machine::new(store));
         Ok(Loaded::new(machine.clone(), |_| OpenReplica(machine)))
     }
@@ -113,6 +134,7 @@ impl GroupKind for SpanKind {
         for entry in entries {
             stored.extend(entry?.file_name().to_str().and_then(key_of));
         }
+        stored.retain(|key| self.spec.ids.contains(&key.group));
         Ok(stored)
     }
 
@@ -131,7 +153,7 @@ impl GroupKind for SpanKind {
 struct OpenReplica(Arc<Machine>);
 
 /// The store of a replica; `None` if that is of another kind.
-pub(crate) fn store_of(replica: &Replica) -> Option<Arc<Store>> {
+pub fn store_of(replica: &Replica) -> Option<Arc<Store>> {
     replica.state::<OpenReplica>().map(|open| open.0.store.clone())
 }
 
@@ -185,7 +207,7 @@ impl ReplicaState for OpenReplica {
             applied_index: found.position.map_or(0, |position| position.index),
             hash: (found.sum >> 64) as u64 ^ found.sum as u64,
             series: 0,
-            items: found.spans,
+            items: found.records,
         }))
     }
 }

@@ -1,11 +1,10 @@
-//! The Raft groups that store spans (`docs/internals/adr/0028-span-groups.md`).
+//! The Raft groups that store records (`docs/internals/adr/0028-span-groups.md`). Each signal has groups of its own, and
+//! declares the rest as a [`GroupSignal`].
 //!
-//! The first write bootstraps them. A hash of tenant and trace id places a span, so each trace is in one group, and a search runs
-//! at one replica of each group.
+//! The first write of a signal bootstraps its groups. A hash of the tenant and a key places a record, and a read runs at one
+//! replica of each group that it concerns.
 
-mod execute;
 mod kind;
-mod machine;
 mod maintenance;
 mod message;
 mod metrics;
@@ -14,13 +13,14 @@ mod placement;
 mod read;
 mod restore;
 mod service;
-mod span_metrics;
-mod tags;
-#[cfg(test)]
-mod tests;
+mod spec;
 mod write;
 
-pub use kind::{group_kind, open_detached, verify_replicas};
-pub use node::NodeServices;
-pub use quorate_records::{Verified, describe_entry};
-pub use service::Traces;
+pub use kind::store_of;
+pub use node::{NodeServices, blocking};
+pub use placement::Placement;
+pub use quorate_records::Verified;
+pub use read::read_error;
+pub use service::RecordGroups;
+pub use spec::{GroupSignal, Message, SignalConfig, SignalSpec};
+pub use write::split;

@@ -1,22 +1,21 @@
-//! Background work on the replicas of span groups: flushes, compactions, and the cuts of retention.
+//! Background work on the replicas of record groups: flushes, compactions, and the cuts of retention.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_api::ApiError;
-use quorate_api::limits::SPAN_RETENTION;
 use quorate_cluster::groups::{Replica, flush_blocking};
 use quorate_cluster::{MAX_CLOCK_LAG_MS, level};
-use quorate_raft_log::ReplicaId;
+use quorate_raft_log::{GroupId, ReplicaId};
 use quorate_records::{Command, Store};
 use quorate_replica::purge_after_flush;
 use quorate_runtime::{at_low_priority, next_tick};
 use tokio_util::sync::CancellationToken;
 
 use crate::kind::log_bytes;
-use crate::node::{Node, blocking, propose};
-use crate::placement::Placement;
+use crate::node::{Node, blocking};
+use crate::spec::SignalSpec;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const RETENTION_INTERVAL: Duration = Duration::from_secs(10);
@@ -24,41 +23,88 @@ const RETENTION_INTERVAL: Duration = Duration::from_secs(10);
 const MIN_HEAD_BYTES: u64 = 1 << 20;
 /// A failed compaction would fail again at once.
 const COMPACTION_BACKOFF: Duration = Duration::from_secs(60);
-/// By default, spans may take this part of the disk.
-const DISK_PER_SPAN_BYTE: u64 = 4;
+/// By default, the records of all signals may take this part of the disk.
+const DISK_PER_RECORD_BYTE: u64 = 4;
 /// The disk limit deletes whole blocks, so a group has at least this many when it is full.
 const MIN_BLOCKS: u64 = 8;
 const MAX_BLOCK_BYTES: u64 = 256 << 20;
+/// A flush may decode records in this part of the memory that the budget has left.
+const SPARE_PER_SORT_BYTE: u64 = 4;
+/// With less, a flush would split runs too often.
+const MIN_SORT_BYTES: u64 = 4 << 20;
 
-/// Never returns. It has no timer until the cluster stores spans.
+/// Never returns. It has no timer until the cluster stores records of the signal.
 pub(crate) async fn run(node: Arc<Node>) {
-    let placement = node.placement().await;
-    tokio::join!(
-        flush(&node, placement),
-        compact(&node, placement),
-        expire(&node, placement)
-    );
+    node.placement().await;
+    tokio::join!(flush(&node), compact(&node), expire(&node));
 }
 
-async fn flush(node: &Node, placement: Placement) {
-    let interval = node.services.config.flush.interval;
-    let mut flushed_at: HashMap<ReplicaId, Instant> = HashMap::new();
+/// When a replica was flushed.
+struct Flushed {
+    /// The last time that its log was purged too.
+    purged_at: Instant,
+    /// Whether it was flushed for its size since then, and so has its own phase.
+    is_staggered: bool,
+}
+
+impl Flushed {
+    fn now() -> Flushed {
+        Flushed {
+            purged_at: Instant::now(),
+            is_staggered: false,
+        }
+    }
+}
+
+/// The part of a full head at which a replica is first flushed, from above 0 to 1. Each argument is a place and a count. Heads
+/// fill at the same pace, so the groups of a node and the replicas of a group take turns from then on.
+fn first_share((group, groups): (usize, usize), (node, nodes): (usize, usize)) -> f64 {
+    let slots = groups * nodes;
+    1.0 - ((group * nodes + node * groups) % slots) as f64 / slots as f64
+}
+
+fn first_flush_bytes(node: &Node, group: GroupId) -> u64 {
+    let (groups, peers) = (node.record_groups(), &node.services.peers);
+    let nodes = peers.nodes();
+    let share = first_share(
+        (
+            groups.partition_point(|other| *other < group),
+            groups.len().max(1),
+        ),
+        (
+            nodes.iter().filter(|other| other.id < peers.own()).count(),
+            nodes.len().max(1),
+        ),
+    );
+    MIN_HEAD_BYTES.max((node.flush_bytes() as f64 * share) as u64)
+}
+
+async fn flush(node: &Node) {
+    let (config, memory) = (&node.services.config.flush, &node.services.memory);
+    let mut flushed: HashMap<ReplicaId, Flushed> = HashMap::new();
     loop {
         next_tick(CHECK_INTERVAL).await;
         let stores = node.stores();
-        flushed_at.retain(|id, _| stores.iter().any(|(replica, _)| replica.replica() == *id));
-        let (mut spans, mut disk_bytes) = (0, 0);
+        flushed.retain(|id, _| stores.iter().any(|(replica, _)| replica.replica() == *id));
+        let (mut records, mut disk_bytes) = (0, 0);
         for (replica, store) in stores {
-            let max_bytes = if node.services.memory.is_tight() {
+            let _flushing = node.services.flushing.lock().await;
+            let spare_bytes = memory.bytes().saturating_sub(memory.resident());
+            store.set_sort_bytes(MIN_SORT_BYTES.max(spare_bytes / SPARE_PER_SORT_BYTE));
+            let last = flushed.entry(replica.replica()).or_insert_with(Flushed::now);
+            let max_bytes = if memory.is_tight() {
                 MIN_HEAD_BYTES
+            } else if last.is_staggered {
+                node.flush_bytes()
             } else {
-                node.flush_bytes(placement)
+                first_flush_bytes(node, replica.id())
             };
-            let last = flushed_at.entry(replica.replica()).or_insert_with(Instant::now);
-            if last.elapsed() >= interval || log_bytes(&replica) >= node.services.config.flush.log_bytes.0 {
+            if last.purged_at.elapsed() >= config.interval || log_bytes(&replica) >= config.log_bytes.0 {
                 replica.flush().await;
-                *last = Instant::now();
-            } else if store.stats().head_bytes >= max_bytes || store.awaits_flush() {
+                *last = Flushed::now();
+            } else if store.stats().plain_head_bytes >= max_bytes || store.awaits_flush() {
+                // A flush for any other reason empties all heads at once.
+                last.is_staggered = !memory.is_tight() && !store.awaits_flush();
                 // The log is kept, or a follower that is away for a moment would need a snapshot.
                 let store = store.clone();
                 let flushed = flush_blocking(move || {
@@ -69,21 +115,21 @@ async fn flush(node: &Node, placement: Placement) {
                 purge_after_flush(replica.group(), flushed.await).await;
             }
             let stats = store.stats();
-            (spans, disk_bytes) = (spans + stats.spans, disk_bytes + stats.disk_bytes);
+            (records, disk_bytes) = (records + stats.records, disk_bytes + stats.disk_bytes);
         }
-        node.metrics.stored.set(spans.cast_signed());
+        node.metrics.stored.set(records.cast_signed());
         node.metrics.disk_bytes.set(disk_bytes.cast_signed());
     }
 }
 
-async fn compact(node: &Node, placement: Placement) {
+async fn compact(node: &Node) {
     let stopping = CancellationToken::new();
     let _cancels_when_dropped = stopping.clone().drop_guard();
     let mut failed_at: HashMap<ReplicaId, Instant> = HashMap::new();
     loop {
         next_tick(CHECK_INTERVAL).await;
         failed_at.retain(|_, at| at.elapsed() < COMPACTION_BACKOFF);
-        let block_bytes = max_group_bytes(node, placement) / MIN_BLOCKS;
+        let block_bytes = max_group_bytes(node) / MIN_BLOCKS;
         for (replica, store) in node.stores() {
             let (id, group, stopping) = (replica.replica(), replica.id(), stopping.clone());
             if failed_at.contains_key(&id) {
@@ -93,7 +139,7 @@ async fn compact(node: &Node, placement: Placement) {
             let stop = move || stopping.is_cancelled() || replica.is_closed();
             let compacted = blocking(move || at_low_priority(|| store.compact(&stop)));
             if let Ok(Err(error)) = compacted.await {
-                tracing::error!(group, %error, "a compaction of spans has failed; it is tried again in a minute");
+                tracing::error!(group, %error, "a compaction of {} has failed; it is tried again in a minute", node.records());
                 node.metrics.compaction_failures.inc();
                 failed_at.insert(id, Instant::now());
             }
@@ -101,20 +147,23 @@ async fn compact(node: &Node, placement: Placement) {
     }
 }
 
-/// The disk space of one group: its share on the node that holds the most groups.
-pub(crate) fn max_group_bytes(node: &Node, placement: Placement) -> u64 {
+/// The disk space of one group: its share on the node that holds the most groups. Signals without a limit of their
+/// own share one with all others.
+pub(crate) fn max_group_bytes(node: &Node) -> u64 {
     let config = &node.services.config;
     let of_disk = || {
         let disk = rustix::fs::statvfs(&config.data_dir);
         // The disk monitor reports the error.
         disk.map_or(u64::MAX, |disk| {
-            disk.f_blocks.saturating_mul(disk.f_frsize) / DISK_PER_SPAN_BYTE
+            disk.f_blocks.saturating_mul(disk.f_frsize) / DISK_PER_RECORD_BYTE
         })
     };
-    let given = Some(config.traces.max_disk_bytes.0).filter(|bytes| *bytes > 0);
+    let given = Some(node.config().max_disk_bytes).filter(|bytes| *bytes > 0);
+    let mut sharing = node.record_groups();
+    sharing.retain(|group| given.is_none() || node.spec.groups.contains(group));
     let mut held: HashMap<u64, u64> = HashMap::new();
     if let Some(view) = node.services.view.get() {
-        for info in placement.groups().filter_map(|group| view.groups.get(&group)) {
+        for info in sharing.iter().filter_map(|group| view.groups.get(group)) {
             info.replicas
                 .iter()
                 .for_each(|voter| *held.entry(voter.node).or_default() += 1);
@@ -123,7 +172,7 @@ pub(crate) fn max_group_bytes(node: &Node, placement: Placement) -> u64 {
     given.unwrap_or_else(of_disk) / held.into_values().max().unwrap_or(1)
 }
 
-async fn expire(node: &Node, placement: Placement) {
+async fn expire(node: &Node) {
     let mut aged_at = Instant::now();
     loop {
         next_tick(CHECK_INTERVAL).await;
@@ -132,12 +181,12 @@ async fn expire(node: &Node, placement: Placement) {
             aged_at = Instant::now();
         }
         for (replica, store) in node.stores().into_iter().filter(|(replica, _)| replica.leads()) {
-            let mut cut = cut_by_bytes(node, (&replica, &store), max_group_bytes(node, placement)).await;
+            let mut cut = cut_by_bytes(node, (&replica, &store), max_group_bytes(node)).await;
             if checks_age && cut.is_ok() {
                 cut = cut_by_age(node, &replica, &store).await;
             }
             if let Err(error) = cut {
-                tracing::debug!(group = replica.id(), %error, "expired spans are not deleted yet");
+                tracing::debug!(group = replica.id(), %error, "expired {} are not deleted yet", node.records());
             }
         }
     }
@@ -151,9 +200,7 @@ async fn cut_by_bytes(
     let Some(through_index) = store.watermark_for_bytes(max_bytes) else {
         return Ok(());
     };
-    propose(
-        &node.services.gate,
-        &node.services.view,
+    node.propose(
         replica,
         &Command::Watermark {
             tenant: None,
@@ -162,9 +209,17 @@ async fn cut_by_bytes(
     )
     .await?;
     if node.metrics.disk_limit_cuts.inc() == 0 {
+        let SignalSpec {
+            record,
+            disk_key,
+            retention,
+            ..
+        } = node.spec;
         tracing::warn!(
-            "spans have reached traces.max_disk_bytes, so the oldest ones are deleted before span_retention ends; \
-             quorate_span_disk_limit_deletions_total counts this from now on"
+            "{} have reached {disk_key}, so the oldest ones are deleted before {} ends; \
+             quorate_{record}_disk_limit_deletions_total counts this from now on",
+            node.records(),
+            retention.name
         );
     }
     Ok(())
@@ -173,23 +228,17 @@ async fn cut_by_bytes(
 async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(), ApiError> {
     let (view, now_ms) = (node.services.view.known()?, node.services.gate.stamp()?);
     let clock = view.removal_clock(now_ms);
-    // New spans would otherwise arrive in the future, and stay until then.
+    // New records would otherwise arrive in the future, and stay until then.
     if view.level >= level::REMOVAL_TIME
         && store.now_ms().saturating_sub(clock.arrival_ms()) > MAX_CLOCK_LAG_MS
     {
-        propose(
-            &node.services.gate,
-            &node.services.view,
-            replica,
-            &Command::SetBack,
-        )
-        .await?;
+        node.propose(replica, &Command::SetBack).await?;
     }
-    // An old backup may have been restored for the very spans that have expired since.
+    // An old backup may have been restored for the very records that have expired since.
     if view.is_quiet() {
         return Ok(());
     }
-    let retention = |tenant: String| (view.limit(&SPAN_RETENTION, &tenant), Some(tenant));
+    let retention = |tenant: String| (view.limit(node.spec.retention, &tenant), Some(tenant));
     let mut retentions: Vec<_> = store.tenants().into_iter().map(retention).collect();
     let Some(longest_ms) = retentions.iter().map(|(ms, _)| *ms).max() else {
         return Ok(());
@@ -200,9 +249,7 @@ async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(),
     for (retention_ms, tenant) in retentions {
         let before_ms = clock.removal_ms().saturating_sub_unsigned(retention_ms);
         if let Some(through_index) = store.watermark_for_age(tenant.as_deref(), before_ms) {
-            propose(
-                &node.services.gate,
-                &node.services.view,
+            node.propose(
                 replica,
                 &Command::Watermark {
                     tenant,
@@ -213,4 +260,26 @@ async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(),
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neither_the_groups_of_a_node_nor_the_replicas_of_a_group_are_flushed_together() {
+        let are_apart = |mut shares: Vec<f64>| {
+            shares.sort_by(f64::total_cmp);
+            let gap = 0.99 / shares.len() as f64;
+            shares[0] > 0.0
+                && shares
+                    .windows(2)
+                    .all(|pair| pair[1] - pair[0] > gap && pair[1] <= 1.0)
+        };
+        for (groups, nodes) in [(1, 1), (3, 3), (3, 5), (8, 3), (64, 7)] {
+            let share = |group, node| first_share((group, groups), (node, nodes));
+            assert!((0..nodes).all(|node| are_apart((0..groups).map(|group| share(group, node)).collect())));
+            assert!((0..groups).all(|group| are_apart((0..nodes).map(|node| share(group, node)).collect())));
+        }
+    }
 }

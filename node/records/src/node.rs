@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use quorate_api::{ApiError, WriteApi};
+use quorate_api::ApiError;
 use quorate_cluster::groups::{GroupClient, Replica, Replicas};
 use quorate_cluster::memory::MemoryBudget;
+use quorate_cluster::meta::is_record_group;
 use quorate_cluster::{Audit, CurrentView, DocumentStore, Gate, Leaders, Peers, View, propose_error};
 use quorate_config::Config;
 use quorate_proto::ErrorCode;
@@ -13,12 +14,14 @@ use quorate_raft_log::{Committed, GroupId};
 use quorate_read::{QueryMemory, Router};
 use quorate_records::{Command, Store, encode_entry};
 use quorate_runtime::Bound;
+use tokio::sync::Mutex;
 
 use crate::kind::store_of;
-use crate::metrics::TraceMetrics;
+use crate::metrics::GroupMetrics;
 use crate::placement::Placement;
+use crate::spec::{SignalConfig, SignalSpec};
 
-/// The parts of a node that span groups need.
+/// The parts of a node that record groups need.
 pub struct NodeServices {
     /// The node's configuration.
     pub config: Arc<Config>,
@@ -44,21 +47,31 @@ pub struct NodeServices {
     pub documents: DocumentStore,
     /// Records deletions.
     pub audit: Audit,
-    /// Stores the metrics that are computed from spans.
-    pub write: Arc<dyn WriteApi>,
+    /// Held during a flush. All signals share it, so that the node has the working memory of one flush at a time.
+    pub flushing: Arc<Mutex<()>>,
 }
 
 pub(crate) struct Node {
+    pub(crate) spec: &'static SignalSpec,
     pub(crate) services: NodeServices,
-    pub(crate) metrics: TraceMetrics,
+    pub(crate) metrics: GroupMetrics,
 }
 
-/// A group's spans in memory are flushed at this size, whatever the budget.
+/// A group's records in memory are flushed at this size, whatever the budget.
 const HEAD_BYTES: (u64, u64) = (2 << 20, 32 << 20);
-/// The heads of all groups may take this part of the memory budget before they are flushed.
+/// The heads of all groups of all signals may take this part of the memory budget before they are flushed.
 const BUDGET_PER_HEAD_BYTE: u64 = 16;
 
 impl Node {
+    pub(crate) fn config(&self) -> SignalConfig {
+        (self.spec.config)(&self.services.config)
+    }
+
+    /// What messages call the records.
+    pub(crate) fn records(&self) -> &'static str {
+        self.spec.signal.records
+    }
+
     pub(crate) fn client(&self, group: GroupId) -> GroupClient {
         let NodeServices {
             replicas,
@@ -79,16 +92,19 @@ impl Node {
         error
     }
 
-    /// The open replicas of span groups, in any role.
+    /// The open replicas of the signal's groups, in any role.
     pub(crate) fn stores(&self) -> Vec<(Arc<Replica>, Arc<Store>)> {
         let with_store = |replica: Arc<Replica>| store_of(&replica).map(|store| (replica, store));
         let replicas = self.services.replicas.with_successors();
-        replicas.into_iter().filter_map(with_store).collect()
+        let own = replicas
+            .into_iter()
+            .filter(|replica| self.spec.groups.contains(&replica.id()));
+        own.filter_map(with_store).collect()
     }
 
-    /// Waits until the cluster has stored spans.
+    /// Waits until the cluster has stored records of the signal.
     pub(crate) async fn placement(&self) -> Placement {
-        let read = |view: &View| Placement::read(&view.documents).ok().flatten();
+        let read = |view: &View| Placement::read(self.spec, &view.documents).ok().flatten();
         loop {
             if let Some(placement) = read(&*self.services.view.until(|view| read(view).is_some()).await) {
                 return placement;
@@ -96,42 +112,49 @@ impl Node {
         }
     }
 
-    /// Waits until the placement of the cluster lists all span groups.
+    /// Waits until the placement of the cluster lists all its groups.
     pub(crate) async fn bootstrapped(&self, placement: Placement, deadline: Instant) -> Result<(), ApiError> {
         let has_all = |view: &View| placement.groups().all(|group| view.groups.contains_key(&group));
         let bootstrapped = tokio::time::timeout_at(deadline.into(), self.services.view.until(has_all)).await;
-        let late = |_| ApiError::new(ErrorCode::Starting, "the span groups are being founded; retry");
+        let late = |_| {
+            ApiError::new(
+                ErrorCode::Starting,
+                format!("the {}s are being founded; retry", self.spec.group_name),
+            )
+        };
         bootstrapped.map(drop).map_err(late)
     }
 
-    /// The size at which the head of one group is flushed.
-    pub(crate) fn flush_bytes(&self, placement: Placement) -> u64 {
-        let share = self.services.memory.bytes() / BUDGET_PER_HEAD_BYTE / u64::from(placement.count);
-        share.clamp(HEAD_BYTES.0, HEAD_BYTES.1)
+    /// The record groups of all signals, in ascending order.
+    pub(crate) fn record_groups(&self) -> Vec<GroupId> {
+        let view = self.services.view.get();
+        let groups = view.iter().flat_map(|view| view.groups.keys().copied());
+        groups.filter(|group| is_record_group(*group)).collect()
+    }
+
+    /// The size without compression at which the head of one group is flushed.
+    pub(crate) fn flush_bytes(&self) -> u64 {
+        let groups = self.record_groups().len().max(1) as u64;
+        (self.services.memory.bytes() / BUDGET_PER_HEAD_BYTE / groups).clamp(HEAD_BYTES.0, HEAD_BYTES.1)
+    }
+
+    /// Commits a command at a replica that leads, with the time of arrival by the node's clock.
+    pub(crate) async fn propose(&self, replica: &Replica, command: &Command) -> Result<Committed, ApiError> {
+        let now_ms = self
+            .services
+            .view
+            .removal_clock(self.services.gate.stamp()?)
+            .arrival_ms();
+        let committed = replica
+            .group()
+            .propose(encode_entry(self.spec.signal, now_ms, command))
+            .await;
+        committed.map_err(|error| propose_error(&error))
     }
 }
 
-/// Commits a command at a replica that leads, with the time of arrival by the clock of `gate`.
-pub(crate) async fn propose(
-    gate: &Gate,
-    view: &CurrentView,
-    replica: &Replica,
-    command: &Command,
-) -> Result<Committed, ApiError> {
-    let committed = replica
-        .group()
-        .propose(encode_entry(
-            view.removal_clock(gate.stamp()?).arrival_ms(),
-            command,
-        ))
-        .await;
-    committed.map_err(|error| propose_error(&error))
-}
-
 /// Runs work that blocks on a thread of its own.
-pub(crate) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, ApiError> {
+pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, ApiError> {
     let stopping = |_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping");
     tokio::task::spawn_blocking(work).await.map_err(stopping)
 }

@@ -5,31 +5,27 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use futures_util::future::try_join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_api::limits::MAX_SPANS_PER_SECOND;
 use quorate_api::{ApiError, Caller};
+use quorate_cluster::Leader;
 use quorate_cluster::groups::{BatchLimits, Batchers, Proposer, Replica};
 use quorate_cluster::table::Blob;
-use quorate_cluster::{CurrentView, Gate, Leader, level};
 use quorate_fault::mutant;
-use quorate_ingest::spans::DecodedSpans;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
+use quorate_record_machine::STORED;
 use quorate_records::{Command, MAX_PENDING_DELETIONS, encode_part};
-use quorate_records_api::Deletion;
 use quorate_runtime::{RateLimits, off_worker_at_low_priority};
-use quorate_span::{Field, Filter, Span, TraceId, Window};
 
 use crate::kind::store_of;
-use crate::machine::STORED;
-use crate::message::{GroupChange, Request, Response};
-use crate::node::{Node, propose};
+use crate::message::{Call, Changed, GroupChange, Request};
+use crate::node::Node;
 use crate::placement::Placement;
+use crate::spec::{GroupSignal, Message};
 
-/// A part is closed once its spans take this much memory. With one more span of the largest size, it fits into an entry.
+/// A part is closed once its records take this much memory. With one more record of the largest size, it fits into an entry.
 const PART_BYTES: usize = 1 << 20;
-/// Spans that take more memory are encoded for long enough to delay samples.
+/// Records that take more memory are encoded for long enough to delay samples.
 const LONG_REQUEST_BYTES: usize = 192 << 10;
 /// The parts of one request that are on their way at a time.
 pub(crate) const PARTS_IN_FLIGHT: usize = 6;
@@ -37,7 +33,7 @@ pub(crate) const PARTS_IN_FLIGHT: usize = 6;
 const MAX_HEADS: u64 = 4;
 /// The tries at a leader after the local replica has lost its quorum.
 const LOST_TRIES: u32 = 3;
-/// Spans get smaller and fewer entries than samples do, because they share the journal.
+/// Records get smaller and fewer entries than samples do, because they share the journal.
 const ENTRY_BYTES: usize = 512 << 10;
 const ENTRIES_IN_FLIGHT: usize = 2;
 const QUEUED_PARTS: usize = 256;
@@ -57,29 +53,31 @@ impl Writer {
             queue: QUEUED_PARTS,
         };
         Writer {
-            batchers: Batchers::new(
-                limits,
-                WriteEntries(node.services.gate.clone(), node.services.view.clone()),
-            ),
+            batchers: Batchers::new(limits, WriteEntries(node.clone())),
             rates: RateLimits::default(),
             node,
         }
     }
 
-    /// Returns when all parts are committed (TRC-1).
-    pub(crate) async fn store(&self, caller: &Caller, request: &DecodedSpans) -> Result<(), ApiError> {
-        let spans = &request.spans;
-        if spans.is_empty() {
+    /// Returns when all parts are committed (TRC-1). The records take `memory_bytes`.
+    pub(crate) async fn store<S: GroupSignal>(
+        &self,
+        caller: &Caller,
+        records: &[S::Record],
+        memory_bytes: usize,
+    ) -> Result<(), ApiError> {
+        if records.is_empty() {
             return Ok(());
         }
-        self.admit(&caller.tenant, spans.len())?;
+        self.admit(&caller.tenant, records.len())?;
         let placement = self.placement(caller.deadline).await?;
-        let parts = off_worker_at_low_priority(request.memory_bytes >= LONG_REQUEST_BYTES, || {
-            let parts = split(placement, &caller.tenant, spans).into_iter();
-            let encoded = parts.map(|(group, spans)| (group, encode_part(&caller.tenant, &spans)));
+        let parts = off_worker_at_low_priority(memory_bytes >= LONG_REQUEST_BYTES, || {
+            let parts = split::<S>(placement, &caller.tenant, records).into_iter();
+            let encoded =
+                parts.map(|(group, records)| (group, encode_part(&caller.tenant, S::table(&records), 0)));
             encoded.collect::<Vec<_>>()
         });
-        let send = |(group, part)| self.change(group, GroupChange::Write(Blob(part)), caller.deadline);
+        let send = |(group, part)| self.change::<S>(group, GroupChange::Write(Blob(part)), caller.deadline);
         let mut sent = stream::iter(parts).map(send).buffer_unordered(PARTS_IN_FLIGHT);
         if mutant!("spans_acked_after_first_part") {
             return sent.try_next().await.map(drop);
@@ -87,41 +85,41 @@ impl Writer {
         sent.try_collect().await
     }
 
-    pub(crate) fn admit(&self, tenant: &str, spans: usize) -> Result<(), ApiError> {
-        let per_second = self
-            .node
-            .services
-            .view
-            .known()?
-            .limit(&MAX_SPANS_PER_SECOND, tenant);
-        let taken = self.rates.take(tenant, spans as u64, per_second, Instant::now());
+    pub(crate) fn admit(&self, tenant: &str, records: usize) -> Result<(), ApiError> {
+        let (rate, name) = (self.node.spec.rate, self.node.spec.rate.name);
+        let per_second = self.node.services.view.known()?.limit(rate, tenant);
+        let taken = self
+            .rates
+            .take(tenant, records as u64, per_second, Instant::now());
         taken.map_err(|wait| {
             let what = format!(
-                "tenant {tenant} sends more than max_spans_per_second={per_second} to this node; \
-                 to raise the limit: quorate cluster limits set max_spans_per_second=N --tenant {tenant}"
+                "tenant {tenant} sends more than {name}={per_second} to this node; \
+                 to raise the limit: quorate cluster limits set {name}=N --tenant {tenant}"
             );
             let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
             ApiError::new(ErrorCode::RateLimited, what).retry_after(wait_ms.max(1))
         })
     }
 
-    /// The placement of spans. The first write of the cluster stores it.
+    /// The placement of the signal. The first write of the cluster stores it.
     pub(crate) async fn placement(&self, deadline: Instant) -> Result<Placement, ApiError> {
         let services = &self.node.services;
         let view = services.view.known()?;
-        if view.level < level::SPANS {
-            let what =
-                "spans need a newer format level; upgrade all nodes, then run `quorate cluster finalize`";
+        if view.level < self.node.spec.level {
+            let what = format!(
+                "{} need a newer format level; upgrade all nodes, then run `quorate cluster finalize`",
+                self.node.records()
+            );
             return Err(ApiError::new(ErrorCode::OutdatedNode, what));
         }
-        let placement = match Placement::read(&view.documents)? {
+        let placement = match Placement::read(self.node.spec, &view.documents)? {
             Some(placement) => placement,
             None => {
-                let count = services.config.traces.groups;
+                let (spec, count) = (self.node.spec, self.node.config().groups);
                 // Another node may have been first, so the outcome doesn't matter.
                 services
                     .documents
-                    .compare_and_set(Placement { count }.first(), None)
+                    .compare_and_set(Placement { spec, count }.first(), None)
                     .await?;
                 let stored = tokio::time::timeout_at(deadline.into(), self.node.placement()).await;
                 stored.map_err(|_| {
@@ -133,39 +131,29 @@ impl Writer {
         Ok(placement)
     }
 
-    pub(crate) async fn delete(
-        &self,
-        caller: &Caller,
-        placement: Placement,
-        deletion: &Deletion,
-    ) -> Result<(), ApiError> {
-        // A leader of an earlier release would give such a query another meaning.
-        condition(deletion, self.node.services.view.known()?.level)?;
-        let delete = |group| {
-            let (tenant, deletion) = (caller.tenant.to_string(), deletion.clone());
-            self.change(group, GroupChange::Delete { tenant, deletion }, caller.deadline)
-        };
-        try_join_all(placement.groups().map(delete)).await.map(drop)
-    }
-
     /// Has the leader of a group commit a change. It may be committed more than once.
-    async fn change(&self, group: GroupId, change: GroupChange, deadline: Instant) -> Result<(), ApiError> {
-        let request = Request::Change(change.clone());
+    pub(crate) async fn change<S: GroupSignal>(
+        &self,
+        group: GroupId,
+        change: GroupChange<S::Deletion>,
+        deadline: Instant,
+    ) -> Result<(), ApiError> {
+        let request = Call::new(Request::Change(change.clone()));
         let here = |replica| {
             let change = change.clone();
-            async move { self.commit(&replica, change).await.map(|()| Response::Changed) }
+            async move { self.commit::<S>(&replica, change).await }
         };
         self.at_leader(group, &request, deadline, here).await.map(drop)
     }
 
     /// Sends a request to the leader of a group, or calls `here` if this node leads it.
-    pub(crate) async fn at_leader<F: Future<Output = Result<Response, ApiError>>>(
+    pub(crate) async fn at_leader<R: Message, D: Message, F: Future<Output = Result<R, ApiError>>>(
         &self,
         group: GroupId,
-        request: &Request,
+        request: &Call<R, D>,
         deadline: Instant,
         here: impl Fn(Arc<Replica>) -> F,
-    ) -> Result<Response, ApiError> {
+    ) -> Result<R, ApiError> {
         let (leaders, here) = (&self.node.services.leaders, &here);
         let try_at = |leader| async move {
             match leader {
@@ -192,48 +180,47 @@ impl Writer {
     }
 
     /// Commits a change at a replica that leads.
-    pub(crate) async fn commit(&self, replica: &Arc<Replica>, change: GroupChange) -> Result<(), ApiError> {
-        let gate = &self.node.services.gate;
+    pub(crate) async fn commit<S: GroupSignal>(
+        &self,
+        replica: &Arc<Replica>,
+        change: GroupChange<S::Deletion>,
+    ) -> Result<Changed, ApiError> {
         match change {
-            GroupChange::Write(Blob(part)) => {
-                gate.admit()?;
-                self.check_memory(replica)?;
-                self.batchers.submit(replica, part).await?
-            }
+            GroupChange::Write(Blob(part)) => self.commit_part(replica, part).await?,
             GroupChange::Delete { tenant, deletion } => {
-                let (filter, window) = condition(&deletion, self.node.services.view.known()?.level)?;
+                let (filter, window) = S::condition(&deletion, self.node.services.view.known()?.level)?;
                 if store_of(replica).is_some_and(|store| store.pending_deletions() >= MAX_PENDING_DELETIONS) {
                     let what = format!(
-                        "{MAX_PENDING_DELETIONS} deletions of spans wait for compaction already; retry later"
+                        "{MAX_PENDING_DELETIONS} deletions of {} wait for compaction already; retry later",
+                        self.node.records()
                     );
                     return Err(ApiError::new(ErrorCode::Overloaded, what));
                 }
-                propose(
-                    gate,
-                    &self.node.services.view,
-                    replica,
-                    &Command::Delete {
-                        tenant,
-                        filter,
-                        window,
-                    },
-                )
-                .await
-                .map(drop)
+                let command = Command::Delete {
+                    tenant,
+                    filter,
+                    window,
+                };
+                self.node.propose(replica, &command).await?;
             }
         }
+        Ok(Changed::Committed)
     }
 
-    /// Spans are refused sooner than samples are.
+    pub(crate) async fn commit_part(&self, replica: &Arc<Replica>, part: Bytes) -> Result<(), ApiError> {
+        self.node.services.gate.admit()?;
+        self.check_memory(replica)?;
+        self.batchers.submit(replica, part).await?
+    }
+
+    /// Records are refused sooner than samples are.
     fn check_memory(&self, replica: &Replica) -> Result<(), ApiError> {
         let services = &self.node.services;
-        let head_bytes = store_of(replica).map_or(0, |store| store.stats().head_bytes);
-        let placement = Placement::read(&services.view.known()?.documents)?;
+        let head_bytes = store_of(replica).map_or(0, |store| store.stats().plain_head_bytes);
         let what = if services.memory.is_tight() {
             "is close to memory.budget_bytes, and keeps the rest for samples"
-        } else if placement.is_some_and(|placement| head_bytes > MAX_HEADS * self.node.flush_bytes(placement))
-        {
-            "gets spans faster than it can flush them"
+        } else if head_bytes > MAX_HEADS * self.node.flush_bytes() {
+            &format!("gets {} faster than it can flush them", self.node.records())
         } else {
             return Ok(());
         };
@@ -244,45 +231,19 @@ impl Writer {
     }
 }
 
-/// What a deletion matches.
-fn condition(deletion: &Deletion, level: u32) -> Result<(Filter, Window), ApiError> {
-    let refused = |what: String| ApiError::new(ErrorCode::BadData, what);
-    match deletion {
-        Deletion::Traces(ids) => {
-            let has_id = |id: &TraceId| Filter::equal(Field::TraceId, id.to_string().as_str());
-            Ok((Filter::Any(ids.iter().map(has_id).collect()), Window::ALL))
-        }
-        Deletion::Matching(query, window) => {
-            let filter = quorate_search::span_filter(query).map_err(|error| refused(error.to_string()))?;
-            if filter.has_negation() && level < level::NEGATED_DELETIONS {
-                let what = "a deletion with `.key`, `!`, `= nil`, or `!=` or `!~` on an attribute needs the newest formats; \
-                            run `quorate cluster finalize` first, or write `span.key =` or `resource.key =`";
-                return Err(ApiError::new(ErrorCode::Disabled, what));
-            }
-            Ok((filter, *window))
-        }
-    }
-}
-
 /// Divides a request into parts. They depend on the request alone, so that a resend has the same fingerprints (TRC-2).
-pub(crate) fn split<'a>(
+pub fn split<'a, S: GroupSignal>(
     placement: Placement,
     tenant: &str,
-    spans: &'a [Span],
-) -> Vec<(GroupId, Vec<&'a Span>)> {
-    let mut open: BTreeMap<GroupId, (Vec<&Span>, usize)> = BTreeMap::new();
+    records: &'a [S::Record],
+) -> Vec<(GroupId, Vec<&'a S::Record>)> {
+    let mut open: BTreeMap<GroupId, (Vec<&S::Record>, usize)> = BTreeMap::new();
     let mut parts = Vec::new();
-    for span in spans {
-        let group = placement.group_of(tenant, span.trace_id);
+    for record in records {
+        let group = placement.group_of(tenant, S::placement_key(record));
         let (part, bytes) = open.entry(group).or_default();
-        if part
-            .last()
-            .is_none_or(|last| !Arc::ptr_eq(&last.stream, &span.stream))
-        {
-            *bytes += span.stream.memory_bytes();
-        }
-        *bytes += span.memory_bytes();
-        part.push(span);
+        *bytes += S::memory_bytes(record, part.last().copied());
+        part.push(record);
         if *bytes >= PART_BYTES {
             parts.extend(open.remove(&group).map(|(part, _)| (group, part)));
         }
@@ -291,70 +252,24 @@ pub(crate) fn split<'a>(
     parts
 }
 
-struct WriteEntries(Arc<Gate>, Arc<CurrentView>);
+struct WriteEntries(Arc<Node>);
 
 impl Proposer for WriteEntries {
     type Outcome = Result<(), ApiError>;
 
     async fn propose(&self, replica: &Replica, parts: Vec<Bytes>) -> Result<Vec<Self::Outcome>, ApiError> {
         let count = parts.len();
-        let reply = propose(&self.0, &self.1, replica, &Command::Write(parts))
-            .await?
-            .reply;
+        let reply = self.0.propose(replica, &Command::Write(parts)).await?.reply;
         let outcome = |at: usize| match reply.get(at) {
             Some(&STORED) => Ok(()),
             _ => Err(ApiError::new(
                 ErrorCode::Internal,
-                "the leader can't read the spans that another node has sent it",
+                format!(
+                    "the leader can't read the {} that another node has sent it",
+                    self.0.records()
+                ),
             )),
         };
         Ok((0..count).map(outcome).collect())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use quorate_span::Attribute;
-
-    use super::*;
-
-    #[test]
-    fn a_deletion_that_needs_a_negation_waits_for_its_format_level() {
-        for (query, is_older) in [
-            ("{ span.a = 1 && name != `x` }", true),
-            ("{ .a = 1 }", false),
-            ("{ span.a != 1 }", false),
-        ] {
-            let deletion = Deletion::Matching(query.into(), Window::ALL);
-            let refusal = condition(&deletion, level::NEGATED_DELETIONS - 1)
-                .err()
-                .map(|error| error.code);
-            assert_eq!(refusal, (!is_older).then_some(ErrorCode::Disabled), "{query}");
-            assert!(condition(&deletion, level::NEGATED_DELETIONS).is_ok(), "{query}");
-        }
-    }
-
-    #[test]
-    fn every_span_is_in_one_bounded_part_of_the_group_of_its_trace() {
-        let attributes = vec![Attribute::new("text", "x".repeat(2_000).as_str())];
-        let span = |number: u64| Span {
-            trace_id: TraceId(u128::from(number % 50 + 1)),
-            start_ns: number,
-            attributes: attributes.clone(),
-            ..Span::default()
-        };
-        let (spans, placement) = ((0..3_000).map(span).collect::<Vec<_>>(), Placement { count: 3 });
-        let mut starts = Vec::new();
-        for (group, part) in split(placement, "t", &spans) {
-            let bytes = part[1..].iter().map(|span| span.memory_bytes()).sum::<usize>();
-            assert!(bytes < PART_BYTES, "{bytes}");
-            assert!(
-                part.iter()
-                    .all(|span| placement.group_of("t", span.trace_id) == group)
-            );
-            starts.extend(part.iter().map(|span| span.start_ns));
-        }
-        starts.sort_unstable();
-        assert_eq!(starts, Vec::from_iter(0..3_000));
     }
 }

@@ -8,3 +8,4 @@ mod own_metrics;
 mod own_spans;
 pub mod server;
 mod settings;
+pub mod signals;

@@ -5,11 +5,13 @@ use std::cell::Cell;
 use quorate_api::ApiError;
 use quorate_cluster::table::Blob;
 use quorate_proto::ErrorCode;
-use quorate_records::{Reader, StoreError, TraceLimits, encode_spans};
-use quorate_records_api::{Listed, MAX_LISTED, MAX_SPANS_OF_TRACE, SearchPosition, Selection};
-use quorate_search::{Batch, Column, Outline, Plan, Query, Source, VisitBatch, VisitTrace};
+use quorate_record_groups::read_error;
+use quorate_records::StoreError;
+use quorate_records_api::{Listed, MAX_LISTED, MAX_SPANS_OF_TRACE, Selection};
 use quorate_search::{MAX_METRICS_BYTES, MetricsError, MetricsPlan, MetricsQuery, PartialMetrics};
+use quorate_search::{Outline, Plan, Query, Source, VisitBatch, VisitTrace};
 use quorate_span::{Field, Filter, Span, TraceId, Window};
+use quorate_span_store::{Reader, SPANS, TraceLimits, encode_spans};
 
 use crate::message::{ReadQuery, Response};
 use crate::tags::narrowed;
@@ -45,13 +47,14 @@ pub(crate) fn filter_of(selection: &Selection) -> Result<Filter, ApiError> {
 }
 
 /// A trace is cut so that it fits into `query_bytes`, the memory of one query. Otherwise it would fail each search that meets it.
-pub(crate) fn execute(reader: &Reader, query: &ReadQuery, query_bytes: u64) -> Result<Response, ApiError> {
+pub(crate) fn execute(
+    reader: quorate_records::Reader,
+    query: &ReadQuery,
+    query_bytes: u64,
+) -> Result<Response, ApiError> {
     let trace_bytes = (query_bytes / QUERY_BYTES_PER_TRACE_BYTE).min(MAX_TRACE_BYTES as u64) as usize;
-    let source = |page| Searched {
-        reader,
-        trace_bytes,
-        page,
-    };
+    let reader = &Reader::new(reader);
+    let source = Searched { reader, trace_bytes };
     let answered = match query {
         ReadQuery::Trace(id) => reader
             .trace(*id, MAX_SPANS_OF_TRACE, trace_bytes)
@@ -66,13 +69,12 @@ pub(crate) fn execute(reader: &Reader, query: &ReadQuery, query_bytes: u64) -> R
             small_traces(reader, ids, trace_bytes.min(*max_bytes)).map(Response::SmallTraces)
         }
         ReadQuery::Search(search) => {
-            quorate_search::run(search, &plan(&search.query)?, &source(None)).map(Response::Search)
-        }
-        ReadQuery::SearchPage(search, after) => {
-            let source = source(Some((search.window, *after)));
             quorate_search::run(search, &plan(&search.query)?, &source).map(Response::Search)
         }
-        ReadQuery::Metrics(query) => aggregate(query, &source(None))?.map(Response::Metrics),
+        ReadQuery::SearchPage(search, after) => {
+            quorate_search::run_page(search, &plan(&search.query)?, &source, *after).map(Response::Search)
+        }
+        ReadQuery::Metrics(query) => aggregate(query, &source)?.map(Response::Metrics),
         ReadQuery::Keys(spans) => narrowed(reader, spans, filter_of(spans)?, trace_bytes)
             .and_then(|filter| reader.keys(&filter, spans.window, MAX_LISTED))
             .map(listed)
@@ -86,15 +88,7 @@ pub(crate) fn execute(reader: &Reader, query: &ReadQuery, query_bytes: u64) -> R
             .map(listed)
             .map(Response::Operations),
     };
-    answered.map_err(|error| match error {
-        StoreError::Stopped => {
-            ApiError::new(ErrorCode::Timeout, "the spans were not read within read.timeout")
-        }
-        error => {
-            tracing::error!(%error, "spans can't be read");
-            ApiError::new(ErrorCode::Internal, error.to_string())
-        }
-    })
+    answered.map_err(|error| read_error(&SPANS, &error))
 }
 
 /// The outer error refuses the query, and the inner one is a failure of the read.
@@ -153,8 +147,6 @@ fn listed<T>((entries, is_incomplete): (Vec<T>, bool)) -> Listed<T> {
 struct Searched<'a> {
     reader: &'a Reader,
     trace_bytes: usize,
-    /// For a page of a search: its window, and the last candidate of the earlier pages.
-    page: Option<(Window, Option<SearchPosition>)>,
 }
 
 impl Source for Searched<'_> {
@@ -165,14 +157,7 @@ impl Source for Searched<'_> {
         filter: &'a Filter,
         window: Window,
     ) -> Box<dyn Iterator<Item = Result<(u64, TraceId), StoreError>> + 'a> {
-        // The traces that are found by spans outside of the window come in no order that a page could continue.
-        if self.page.is_some_and(|(own, _)| own != window) {
-            return Box::new(std::iter::empty());
-        }
-        let after = self.page.and_then(|(_, after)| after);
-        let is_passed = move |position: &SearchPosition| after.is_some_and(|after| *position >= after);
-        let candidates = self.reader.candidates(filter, window);
-        Box::new(candidates.skip_while(move |candidate| candidate.as_ref().is_ok_and(is_passed)))
+        Box::new(self.reader.candidates(filter, window))
     }
 
     fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), StoreError> {
@@ -190,18 +175,7 @@ impl Source for Searched<'_> {
         fields: &[Field],
         visit: &mut VisitBatch<'_, StoreError>,
     ) -> Result<(), StoreError> {
-        self.reader.scan(filter, window, fields, &mut |batch| {
-            let columns = batch.columns.iter().map(|column| Column {
-                values: &column.values,
-                codes: &column.codes,
-            });
-            visit(&Batch {
-                starts_ns: &batch.starts_ns,
-                durations_ns: &batch.durations_ns,
-                columns: columns.collect(),
-                ids: &|row| batch.ids(row),
-            })
-        })
+        self.reader.scan(filter, window, fields, visit)
     }
 
     fn traces(

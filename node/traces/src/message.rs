@@ -1,46 +1,12 @@
-//! What nodes ask each other about a span group. The variants are encoded by position, so they can only be appended to.
+//! The reads of a span group. The variants are encoded by position, so they can only be appended to.
 
-use bytes::Bytes;
 use quorate_api::ApiError;
-use quorate_cluster::groups::GroupRequest;
 use quorate_cluster::table::Blob;
 use quorate_proto::ErrorCode;
-use quorate_records_api::{Deletion, Listed, SearchPosition, Selection, SpanPosition};
+use quorate_records_api::{Listed, SearchPosition, Selection, SpanPosition};
 use quorate_search::{MetricsQuery, PartialMetrics, Search, SearchResult};
 use quorate_span::{Field, Kind, Scope, Text, TraceId, Value, Window};
 use serde::{Deserialize, Serialize};
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Request {
-    /// For the leader.
-    Change(GroupChange),
-    /// For any replica.
-    Read(Read),
-    /// For the leader, from format level 7 on.
-    Restore(Restore),
-}
-
-/// Spans of which the leader stores those that the group doesn't have.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Restore {
-    pub(crate) tenant: String,
-    pub(crate) spans: Blob,
-    pub(crate) is_dry_run: bool,
-}
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum GroupChange {
-    Write(Blob),
-    Delete { tenant: String, deletion: Deletion },
-}
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Read {
-    pub(crate) tenant: String,
-    pub(crate) query: ReadQuery,
-    pub(crate) is_linearizable: bool,
-    pub(crate) timeout_ms: u64,
-}
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum ReadQuery {
@@ -58,6 +24,7 @@ pub(crate) enum ReadQuery {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Response {
+    /// No read gets it. It keeps the positions of the others.
     Changed,
     /// The spans are encoded as columns, in which they share their streams.
     Trace {
@@ -70,8 +37,6 @@ pub(crate) enum Response {
     Operations(Listed<(Text, Kind)>),
     /// The spans of each.
     SmallTraces(Vec<(TraceId, Blob)>),
-    /// How many spans the group didn't have.
-    Restored(u64),
     Metrics(PartialMetrics),
     /// The spans, and whether more follow.
     TracePage(Blob, bool),
@@ -83,17 +48,4 @@ pub(crate) fn mismatch() -> ApiError {
         ErrorCode::Internal,
         "a replica has answered another request than it was sent",
     )
-}
-
-impl GroupRequest for Request {
-    type Response = Response;
-    type Error = postcard::Error;
-
-    fn encode(&self) -> Result<Bytes, postcard::Error> {
-        postcard::to_allocvec(self).map(Bytes::from)
-    }
-
-    fn decode_response(&self, response: Bytes) -> Result<Response, postcard::Error> {
-        postcard::from_bytes(&response)
-    }
 }

@@ -2,7 +2,6 @@
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
 use quorate_metrics::Metrics;
 
 type ByProtocol = Family<[(&'static str, &'static str); 1], Counter>;
@@ -12,11 +11,6 @@ pub(crate) struct TraceMetrics {
     pub(crate) accepted: ByProtocol,
     pub(crate) rejected: ByProtocol,
     pub(crate) truncated: ByProtocol,
-    pub(crate) stored: Gauge,
-    pub(crate) disk_bytes: Gauge,
-    pub(crate) disk_limit_cuts: Counter,
-    pub(crate) compaction_failures: Counter,
-    pub(crate) read_failures: Counter,
     pub(crate) span_metric_failures: Counter,
     pub(crate) old_spans: Counter,
 }
@@ -41,34 +35,7 @@ impl TraceMetrics {
                 &metrics.truncated,
             ),
         ];
-        let gauges = [
-            (
-                "quorate_stored_spans",
-                "Spans in the replicas of this node",
-                &metrics.stored,
-            ),
-            (
-                "quorate_span_disk_bytes",
-                "Size of the flushed spans of this node",
-                &metrics.disk_bytes,
-            ),
-        ];
         let counters = [
-            (
-                "quorate_span_disk_limit_deletions",
-                "Times that this node deleted the oldest spans because of traces.max_disk_bytes",
-                &metrics.disk_limit_cuts,
-            ),
-            (
-                "quorate_span_compaction_failures",
-                "Compactions of spans that have failed",
-                &metrics.compaction_failures,
-            ),
-            (
-                "quorate_span_read_failures",
-                "Reads of spans that met a damaged or unreadable file on this node",
-                &metrics.read_failures,
-            ),
             (
                 "quorate_span_metric_failures",
                 "Times that metrics from spans could not be computed or were not all stored",
@@ -83,9 +50,6 @@ impl TraceMetrics {
         of_node.register(|registry| {
             for (name, help, family) in families {
                 registry.register(name, help, family.clone());
-            }
-            for (name, help, gauge) in gauges {
-                registry.register(name, help, gauge.clone());
             }
             for (name, help, counter) in counters {
                 registry.register(name, help, counter.clone());

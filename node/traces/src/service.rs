@@ -1,39 +1,34 @@
-//! What frontends and other nodes call.
+//! What frontends call.
 
 use std::collections::HashMap;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_api::limits::{MAX_SPAN_ATTRIBUTE_BYTES, MAX_SPAN_ATTRIBUTES};
-use quorate_api::{ApiError, Caller, Change, ReadOptions};
-use quorate_cluster::groups::{CallError, GroupHandler};
+use quorate_api::limits::{MAX_SPAN_ATTRIBUTE_BYTES, MAX_SPAN_ATTRIBUTES, SPAN_RETENTION};
+use quorate_api::{ApiError, Caller, Change, ReadOptions, WriteApi};
+use quorate_cluster::groups::GroupHandler;
 use quorate_cluster::level;
-use quorate_cluster::meta::SPAN_GROUPS;
 use quorate_cluster::table::Blob;
 use quorate_ingest::spans::{DecodedSpans, SpanLimits};
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{SetSpanMetricsSettingsRequest, SpanMetricsSettings};
-use quorate_raft_log::GroupId;
-use quorate_records::decode_spans;
+use quorate_record_groups::{NodeServices, RecordGroups, blocking};
 use quorate_records_api::{
     Deletion, Listed, MAX_TRACES, Reply, Restored, SearchPosition, Selection, SpanPosition, Trace, TraceApi,
 };
 use quorate_runtime::{LARGE_BODY_BYTES, off_worker};
 use quorate_search::{MetricsPlan, MetricsQuery, MetricsResult, PartialMetrics, Search, SearchResult};
 use quorate_span::{Field, Kind, Scope, Span, Text, TraceId, Value, Window};
+use quorate_span_store::decode_spans;
 
 use crate::execute::{filter_of, metrics_error, plan};
-use crate::message::{ReadQuery, Request, Response, mismatch};
+use crate::message::{ReadQuery, Response, mismatch};
 use crate::metrics::TraceMetrics;
-use crate::node::{Node, NodeServices, blocking};
-use crate::read::{Reads, merge_lists, order_values};
-use crate::restore::Restorer;
-use crate::write::Writer;
-use crate::{maintenance, span_metrics};
+use crate::node::Node;
+use crate::read::{merge_lists, order_values};
+use crate::span_metrics;
 
 /// The traces that are read together take at most this much memory.
 const SMALL_TRACES_BYTES: usize = 16 << 20;
@@ -41,9 +36,6 @@ const SMALL_TRACES_BYTES: usize = 16 << 20;
 /// The traces of the cluster, as one node serves them.
 pub struct Traces {
     node: Arc<Node>,
-    writer: Writer,
-    restorer: Restorer,
-    reads: Reads,
 }
 
 /// The contents of the groups' responses, if all responses are of one variant.
@@ -61,23 +53,25 @@ macro_rules! replies {
 }
 
 impl Traces {
-    /// Registers its metrics. The node has to run [`Traces::maintain`] and [`Traces::compute_metrics`].
-    pub fn new(services: NodeServices, metrics: &Metrics) -> Traces {
+    /// Registers its metrics. `write` stores the metrics from spans.
+    /// The node has to run [`Traces::maintain`] and [`Traces::compute_metrics`].
+    pub fn new(services: NodeServices, write: Arc<dyn WriteApi>, metrics: &Metrics) -> Traces {
         let node = Arc::new(Node {
-            services,
+            write,
             metrics: TraceMetrics::new(metrics),
+            groups: Arc::new(RecordGroups::new(services, metrics)),
         });
-        Traces {
-            writer: Writer::new(node.clone()),
-            restorer: Restorer::default(),
-            reads: Reads::new(node.clone(), metrics),
-            node,
-        }
+        Traces { node }
+    }
+
+    /// Serves the requests of other nodes.
+    pub fn handler(&self) -> Arc<dyn GroupHandler> {
+        self.node.groups.clone()
     }
 
     /// Flushes, compacts and expires spans. It never returns.
     pub fn maintain(&self) -> BoxFuture<'static, ()> {
-        maintenance::run(self.node.clone()).boxed()
+        self.node.groups.maintain()
     }
 
     /// Computes metrics from the spans of the groups that this node leads. It never returns.
@@ -92,31 +86,9 @@ impl Traces {
         query: ReadQuery,
         read: ReadOptions,
     ) -> Result<Vec<Response>, ApiError> {
-        let documents = &self.node.services.documents;
+        let documents = &self.node.groups.services().documents;
         documents.require_level(level::TRACE_PAGES, "exporting traces")?;
-        self.reads.read_groups(caller, query, read).await
-    }
-
-    async fn serve(&self, group: GroupId, request: &[u8]) -> Result<Bytes, CallError> {
-        let internal = |error| {
-            ApiError::new(
-                ErrorCode::Internal,
-                format!("a message about spans is malformed: {error}"),
-            )
-        };
-        let response = match postcard::from_bytes(request).map_err(internal)? {
-            Request::Change(change) => {
-                let replica = self.node.services.leaders.require_leader(group)?;
-                self.writer.commit(&replica, change).await?;
-                Response::Changed
-            }
-            Request::Restore(restore) => {
-                let replica = self.node.services.leaders.require_leader(group)?;
-                self.restorer.commit(&self.writer, replica, restore).await?
-            }
-            Request::Read(read) => self.reads.here(group, read).await?,
-        };
-        Ok(postcard::to_allocvec(&response).map_err(internal)?.into())
+        self.node.read_groups(caller, query, read).await
     }
 }
 
@@ -126,21 +98,12 @@ fn decode_trace(spans: &[u8], omitted: u64) -> Result<Trace, ApiError> {
     Ok(Trace { spans, omitted })
 }
 
-impl GroupHandler for Traces {
-    fn groups(&self) -> RangeInclusive<GroupId> {
-        SPAN_GROUPS
-    }
-
-    fn handle(&self, group: GroupId, request: Bytes) -> BoxFuture<'_, Result<Bytes, CallError>> {
-        async move { self.serve(group, &request).await }.boxed()
-    }
-}
-
 impl TraceApi for Traces {
     fn limits(&self, tenant: &str) -> SpanLimits {
         // Without a view, the write is refused anyway.
         self.node
-            .services
+            .groups
+            .services()
             .view
             .get()
             .map_or(SpanLimits::DEFAULT, |view| SpanLimits {
@@ -156,7 +119,10 @@ impl TraceApi for Traces {
         request: &'a DecodedSpans,
     ) -> Reply<'a, ()> {
         Box::pin(async move {
-            self.writer.store(caller, request).await?;
+            self.node
+                .groups
+                .store(caller, &request.spans, request.memory_bytes)
+                .await?;
             // A request that failed comes again, and is counted then.
             let (metrics, labels) = (&self.node.metrics, [("protocol", protocol)]);
             metrics
@@ -175,14 +141,21 @@ impl TraceApi for Traces {
         request: &'a DecodedSpans,
         is_dry_run: bool,
     ) -> Reply<'a, Restored> {
-        Box::pin(
-            self.restorer
-                .restore(&self.writer, caller, &request.spans, is_dry_run),
-        )
+        Box::pin(async move {
+            let view = self.node.groups.services().view.known()?;
+            Ok(Restored {
+                added: self
+                    .node
+                    .groups
+                    .restore(caller, &request.spans, is_dry_run)
+                    .await?,
+                retention_ms: view.limit(&SPAN_RETENTION, &caller.tenant),
+            })
+        })
     }
 
     fn span_metrics_settings<'a>(&'a self, caller: &'a Caller) -> Reply<'a, SpanMetricsSettings> {
-        span_metrics::settings::get(&self.node.services.documents, caller).boxed()
+        span_metrics::settings::get(&self.node.groups.services().documents, caller).boxed()
     }
 
     fn set_span_metrics_settings<'a>(
@@ -191,13 +164,13 @@ impl TraceApi for Traces {
         request: SetSpanMetricsSettingsRequest,
         record: Change,
     ) -> Reply<'a, SpanMetricsSettings> {
-        span_metrics::settings::set(&self.node.services.documents, caller, request, record).boxed()
+        span_metrics::settings::set(&self.node.groups.services().documents, caller, request, record).boxed()
     }
 
     fn trace<'a>(&'a self, caller: &'a Caller, id: TraceId, read: ReadOptions) -> Reply<'a, Trace> {
         Box::pin(async move {
             match self
-                .reads
+                .node
                 .read_groups(caller, ReadQuery::Trace(id), read)
                 .await?
                 .pop()
@@ -262,7 +235,7 @@ impl TraceApi for Traces {
     ) -> Reply<'a, Vec<Option<Trace>>> {
         Box::pin(async move {
             let query = ReadQuery::SmallTraces(ids.to_vec(), SMALL_TRACES_BYTES);
-            let responses = self.reads.read_groups(caller, query, read).await?;
+            let responses = self.node.read_groups(caller, query, read).await?;
             let replies: Vec<_> = replies!(responses, Response::SmallTraces);
             let mut found: HashMap<TraceId, Blob> = replies.into_iter().flatten().collect();
             let decode = |id| {
@@ -290,7 +263,7 @@ impl TraceApi for Traces {
             // A mistake is reported also while there are no groups to ask.
             plan(&search.query)?;
             let responses = self
-                .reads
+                .node
                 .read_groups(caller, ReadQuery::Search(search), read)
                 .await?;
             Ok(quorate_search::merge(
@@ -308,12 +281,12 @@ impl TraceApi for Traces {
     ) -> Reply<'a, MetricsResult> {
         Box::pin(async move {
             let plan = MetricsPlan::new(&query).map_err(metrics_error)?;
-            let services = &self.node.services;
+            let services = self.node.groups.services();
             services
                 .documents
                 .require_level(level::TRACEQL_METRICS, "a TraceQL metrics query")?;
             let responses = self
-                .reads
+                .node
                 .read_groups(caller, ReadQuery::Metrics(query), read)
                 .await?;
             let partials: Vec<PartialMetrics> = replies!(responses, Response::Metrics);
@@ -338,7 +311,7 @@ impl TraceApi for Traces {
         Box::pin(async move {
             filter_of(&spans)?;
             let responses = self
-                .reads
+                .node
                 .read_groups(caller, ReadQuery::Keys(spans), read)
                 .await?;
             Ok(merge_lists(replies!(responses, Response::Keys), Ord::cmp))
@@ -355,7 +328,7 @@ impl TraceApi for Traces {
         Box::pin(async move {
             filter_of(&spans)?;
             let responses = self
-                .reads
+                .node
                 .read_groups(caller, ReadQuery::Values(fields, spans), read)
                 .await?;
             Ok(merge_lists(replies!(responses, Response::Values), order_values))
@@ -371,7 +344,7 @@ impl TraceApi for Traces {
     ) -> Reply<'a, Listed<(Text, Kind)>> {
         Box::pin(async move {
             let responses = self
-                .reads
+                .node
                 .read_groups(caller, ReadQuery::Operations(service, window), read)
                 .await?;
             Ok(merge_lists(replies!(responses, Response::Operations), Ord::cmp))
@@ -379,12 +352,6 @@ impl TraceApi for Traces {
     }
 
     fn delete<'a>(&'a self, caller: &'a Caller, deletion: Deletion, change: Change) -> Reply<'a, ()> {
-        Box::pin(async move {
-            self.node.services.audit.record(change).await?;
-            match self.reads.placement(true, caller.deadline).await? {
-                Some(placement) => self.writer.delete(caller, placement, &deletion).await,
-                None => Ok(()),
-            }
-        })
+        self.node.groups.delete(caller, deletion, change).boxed()
     }
 }

@@ -1,9 +1,10 @@
 //! Narrows the suggested tags down by conditions that need whole traces, such as those on the root.
 
-use quorate_records::{Reader, StoreError};
+use quorate_records::StoreError;
 use quorate_records_api::{MAX_SPANS_OF_TRACE, Selection};
 use quorate_search::{TRACE_REACH_NS, TagTraces};
 use quorate_span::{Field, Filter, Window};
+use quorate_span_store::Reader;
 
 /// An editor waits for the list. If a group has more traces that may match, none is read, and too much is suggested.
 pub(crate) const MAX_TAG_TRACES: usize = 100;

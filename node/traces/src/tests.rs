@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use quorate_api::{Caller, Change, ReadOptions};
 use quorate_cluster::memory::MemoryBudget;
-use quorate_cluster::meta::{Command, Reply, SPAN_GROUPS};
+use quorate_cluster::meta::{Command, Reply};
 use quorate_cluster::{Audit, DocumentStore, Gate};
 use quorate_config::Config;
 use quorate_fakes::Fake;
@@ -15,18 +15,22 @@ use quorate_ingest::spans::DecodedSpans;
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_read::{QueryMemory, ReplicaPolicy, Router};
+use quorate_record_groups::NodeServices;
 use quorate_records_api::{Deletion, MAX_TRACES, Selection, TraceApi as _};
 use quorate_runtime::{Bound, SystemClock, next_tick};
 use quorate_search::{Query, Search};
 use quorate_span::{Attribute, Field, SERVICE_NAME, Span, SpanId, Stream, TraceId, Value, Window};
 use quorate_testbed::{LIMIT, Node, Testbed, until};
 
-use crate::{NodeServices, Traces, group_kind};
+use crate::{SPAN_GROUPS, Traces};
 
 const MEMORY_BYTES: u64 = 1 << 40;
 
 async fn start(config: Config) -> (Testbed, [Arc<Traces>; 3]) {
-    let (testbed, config) = (Testbed::start(|db| group_kind(db.path())).await, Arc::new(config));
+    let (testbed, config) = (
+        Testbed::start(|db| SPAN_GROUPS.group_kind(db.path())).await,
+        Arc::new(config),
+    );
     let gate = Arc::new(Gate::new(Arc::new(SystemClock)));
     gate.assume_clocks_agree();
     let compared = gate.clone();
@@ -56,10 +60,14 @@ fn serve(node: &Node, config: &Arc<Config>, gate: &Arc<Gate>) -> Arc<Traces> {
         max_waiting_per_tenant: Bound::NONE,
         documents: DocumentStore::new(view.clone(), peers.clone(), meta.clone()),
         audit: Audit { peers, view, meta },
-        write: Arc::new(Fake::default()),
+        flushing: Arc::default(),
     };
-    let traces = Arc::new(Traces::new(parts, &Metrics::new(config)));
-    node.serve(traces.clone());
+    let traces = Arc::new(Traces::new(
+        parts,
+        Arc::new(Fake::default()),
+        &Metrics::new(config),
+    ));
+    node.serve(traces.handler());
     traces
 }
 
@@ -93,7 +101,7 @@ fn request(ids: impl IntoIterator<Item = u64>) -> DecodedSpans {
 /// Stores traces, and waits until their groups have leaders.
 async fn store(testbed: &Testbed, traces: &Traces, tenant: &str, request: DecodedSpans) {
     traces.store("test", &caller(tenant), &request).await.unwrap();
-    for group in SPAN_GROUPS.take(3) {
+    for group in SPAN_GROUPS.groups.clone().take(3) {
         testbed.leader(group).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Puts a store of spans under a Raft group.
+//! Puts a store of records under a Raft group. It needs no node, so a simulation can run it too.
 
 use std::io;
 use std::sync::Arc;
@@ -11,22 +11,25 @@ use quorate_raft_log::{
 };
 use quorate_records::{Install, PartOutcome, Position, Snapshot, Store};
 
-/// The reply to an entry of writes has one of these bytes for each part.
-pub(crate) const STORED: u8 = 0;
-pub(crate) const MALFORMED: u8 = 1;
+/// The reply to an entry of writes has a byte for each part. This one says that the part is stored.
+pub const STORED: u8 = 0;
+/// This one says that it can't be decoded.
+pub const MALFORMED: u8 = 1;
 
-/// One replica of a span group.
-pub(crate) struct Machine {
-    pub(crate) store: Arc<Store>,
+/// One replica of a record group.
+pub struct Machine {
+    /// Its records.
+    pub store: Arc<Store>,
     /// The bytes of snapshots that have arrived. They show the planner that a move goes on. Each install shares it.
-    pub(crate) received_bytes: Arc<AtomicU64>,
+    pub received_bytes: Arc<AtomicU64>,
     /// The bytes of the entries that were applied since the log was last purged.
-    pub(crate) log_bytes: AtomicU64,
+    pub log_bytes: AtomicU64,
     may_have_staged: AtomicBool,
 }
 
 impl Machine {
-    pub(crate) fn new(store: Arc<Store>) -> Machine {
+    /// The state machine of a store.
+    pub fn new(store: Arc<Store>) -> Machine {
         Machine {
             store,
             received_bytes: Arc::default(),
@@ -35,7 +38,7 @@ impl Machine {
         }
     }
 
-    /// A replica that follows the log again doesn't need an interrupted snapshot, whose spans would never expire.
+    /// A replica that follows the log again doesn't need an interrupted snapshot, whose records would never expire.
     fn discard_staged(&self) {
         if Arc::strong_count(&self.received_bytes) == 1
             && self.may_have_staged.swap(false, Ordering::Relaxed)

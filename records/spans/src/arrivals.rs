@@ -5,17 +5,14 @@ use std::collections::BTreeMap;
 
 use hashbrown::HashMap;
 use quorate_fault::mutant;
+use quorate_records::select::keep;
+use quorate_records::{Arrival, Extent, Result, Scanner, Source, StoreError, Table};
 use quorate_span::{Span, Text};
 
-use crate::columns::{Arrival, Tag};
-use crate::error::{Result, StoreError};
-use crate::extent::Extent;
+use crate::fields::property;
+use crate::items;
 use crate::rows::SpanDecoder;
-use crate::scan::{Scanner, Source};
-use crate::select::keep;
-use crate::store::Store;
-use crate::table::Table;
-use crate::values;
+use crate::store::Spans;
 
 /// Takes a tenant, and spans of one of its traces, each with its arrival.
 pub type VisitTrace<'a> = dyn FnMut(&str, &[(Arrival, Span)]) + 'a;
@@ -53,33 +50,11 @@ impl Trace {
 
 type Traces = HashMap<u128, Trace>;
 
-impl Store {
-    /// An index through which about `max_spans` arrived after `after_index`, and at least one entry with spans. It is the
-    /// applied index if fewer arrived. Flushed entries are counted in steps of about a row group.
-    pub fn arrivals(&self, after_index: u64, max_spans: usize) -> u64 {
-        let (view, mut spans) = (self.view(), 0);
-        let mut later = view
-            .intervals()
-            .filter(|interval| interval.last_index > after_index);
-        let enough = later.find(|interval| {
-            spans += interval.spans;
-            spans >= max_spans as u64
-        });
-        let applied = view.position.map_or(0, |position| position.index);
-        enough.map_or(applied, |interval| interval.last_index)
-    }
-
-    /// The last entry that has brought spans, or 0.
-    pub fn last_arrival(&self) -> u64 {
-        let view = self.view();
-        let last = view.intervals().last();
-        last.map_or(0, |interval| interval.last_index)
-    }
-
+impl Spans<'_> {
     /// Visits each trace with a span in the entries after `after_index` through `through_index`, by tenant and id.
     ///
     /// It gives those spans, and the trace's spans of earlier entries that arrived at most `lookback_ms` before its first
-    /// entry in the range, up to [`Options::max_lookback_spans`](crate::Options::max_lookback_spans) of the latest. They
+    /// entry in the range, up to [`Spans::max_lookback_spans`] of the latest. They
     /// are in the order of their ids. A span that came twice appears once, with its first entry. Spans of different
     /// kinds are distinct, because Zipkin's clients and servers share an id. Restored spans are left out.
     ///
@@ -92,7 +67,7 @@ impl Store {
         wanted_of: &dyn Fn(&str) -> Wanted<'a>,
         visit: &mut VisitTrace<'_>,
     ) -> Result<(), StoreError> {
-        let (scanner, max_earlier) = (Scanner::new(self.view()), self.options.max_lookback_spans);
+        let (scanner, max_earlier) = (self.store.scanner(), self.max_lookback_spans);
         let mut tenants: BTreeMap<Text, Traces> = BTreeMap::new();
         let is_in_range =
             |extent: &Extent| extent.index.max > after_index && extent.index.min <= through_index;
@@ -158,8 +133,8 @@ pub(crate) fn decoder<'a>(
     };
     scanner.mask(source).keep_visible(table, selection)?;
     if !mutant!("restored_spans_counted") {
-        let details = table.property(Tag::Details)?;
-        let is_restored = |item| values::details(item).is_some_and(|details| details.is_restored);
+        let details = table.property(property::DETAILS)?;
+        let is_restored = |item| items::details(item).is_some_and(|details| details.is_restored);
         let restored: Vec<bool> = details.items().map(is_restored).collect();
         keep(selection, &details.codes, |code| !restored[*code as usize]);
     }
@@ -187,7 +162,7 @@ fn add_new(
         .iter()
         .filter(|run| selection[run.rows.clone()].contains(&true))
     {
-        let trace = traces.entry(run.trace_id).or_insert_with(|| Trace {
+        let trace = traces.entry(run.key).or_insert_with(|| Trace {
             first_ms: i64::MAX,
             spans: Vec::with_capacity(run.rows.len()),
             earlier: Vec::new(),
@@ -211,7 +186,7 @@ fn add_earlier(
     let table = scanner.table(source)?;
     let mut selection = vec![false; table.rows];
     for run in table.runs()? {
-        if let Some(trace) = traces.get(&run.trace_id) {
+        if let Some(trace) = traces.get(&run.key) {
             let arrivals = table.arrivals()?;
             run.rows
                 .clone()
@@ -223,7 +198,7 @@ fn add_earlier(
     };
     let arrivals = table.arrivals()?;
     for run in table.runs()? {
-        let Some(trace) = traces.get_mut(&run.trace_id) else {
+        let Some(trace) = traces.get_mut(&run.key) else {
             continue;
         };
         for row in run.rows.clone().filter(|row| selection[*row]) {

@@ -3,19 +3,15 @@
 use std::collections::BTreeMap;
 
 use hashbrown::{HashMap, HashSet};
+use quorate_records::select::selected;
+use quorate_records::{Arrival, Dictionary, Extent, Result, StoreError, Table};
 use quorate_span::{Kind, Span, Text};
 
 use crate::arrivals::{Wanted, decoder};
-use crate::columns::{Arrival, Tag};
-use crate::dictionary::Dictionary;
-use crate::error::{Result, StoreError};
-use crate::extent::Extent;
-use crate::scan::Scanner;
-use crate::select::selected;
-use crate::store::Store;
-use crate::table::Table;
+use crate::fields::{PARENT_IDS, SPAN_IDS, property};
+use crate::store::Spans;
 
-/// Which calls [`Store::visit_unanswered`] looks at. A call is a client or producer span. Its answer is a server or consumer
+/// Which calls [`Spans::visit_unanswered`] looks at. A call is a client or producer span. Its answer is a server or consumer
 /// span that is its child, or has its id.
 #[derive(Debug, Clone, Copy)]
 pub struct Calls<'a> {
@@ -40,27 +36,7 @@ struct Open {
     calls: HashMap<(u128, u64), Arrival>,
 }
 
-impl Store {
-    /// An index through which all spans have waited for `wait_ms`, by the end of the entries through `through_index`. If no
-    /// later entry has spans, that end is `now_ms`. Flushed entries are judged in steps of up to a minute.
-    pub fn waited_through(&self, through_index: u64, now_ms: i64, wait_ms: i64) -> u64 {
-        let (view, log_ms) = (self.view(), self.now_ms());
-        let earlier = || {
-            view.intervals()
-                .take_while(|interval| interval.last_index <= through_index)
-        };
-        let has_later = view
-            .intervals()
-            .any(|interval| interval.last_index > through_index);
-        let last = earlier().last().filter(|_| has_later);
-        let end_ms = last.map_or(now_ms, |last| last.last_ms.min(now_ms));
-        // What a wrong clock has stamped ahead would wait until that time.
-        let waited = earlier().take_while(|interval| {
-            interval.last_ms < end_ms.saturating_sub(wait_ms) || interval.last_ms > log_ms
-        });
-        waited.last().map_or(0, |interval| interval.last_index)
-    }
-
+impl Spans<'_> {
     /// Visits each call without an answer, with its tenant. A call that came twice within `pairing_ms` appears only with its
     /// first entry. Restored calls are left out. `wanted_of` is asked for each tenant.
     pub fn visit_unanswered<'a>(
@@ -69,7 +45,7 @@ impl Store {
         wanted_of: &dyn Fn(&str) -> Wanted<'a>,
         visit: &mut dyn FnMut(&str, Arrival, &Span),
     ) -> Result<(), StoreError> {
-        let (scanner, mut tenants) = (Scanner::new(self.view()), BTreeMap::<Text, Open>::new());
+        let (scanner, mut tenants) = (self.store.scanner(), BTreeMap::<Text, Open>::new());
         let has_calls = |extent: &Extent| {
             extent.index.max.min(calls.through_index) >= extent.index.min.max(calls.after_index + 1)
         };
@@ -127,13 +103,13 @@ fn each_call(
     let Some(attribute) = table.find_attribute(calls.key) else {
         return Ok(());
     };
-    let (runs, ids) = (table.runs()?, table.span_ids()?);
-    let (kinds, arrivals) = (table.property(Tag::Kind)?, table.arrivals()?);
+    let (runs, ids) = (table.runs()?, table.ids(SPAN_IDS)?);
+    let (kinds, arrivals) = (table.property(property::KIND)?, table.arrivals()?);
     for row in table.rows_with(attribute)? {
         let is_in_range = (calls.after_index + 1..=calls.through_index).contains(&arrivals[row].index);
         if is_in_range && matches!(kind_of(kinds, row), Some(Kind::Client | Kind::Producer)) {
             let run = &runs[runs.partition_point(|run| run.rows.end <= row)];
-            visit(row, (run.trace_id, ids[row]), arrivals[row]);
+            visit(row, (run.key, ids[row]), arrivals[row]);
         }
     }
     Ok(())
@@ -152,13 +128,9 @@ impl Open {
 
     /// Also removes the calls of which the table has an earlier copy. A deleted answer is an answer still.
     fn remove_answered(&mut self, table: &Table, calls: Calls<'_>) -> Result<()> {
-        for run in table
-            .runs()?
-            .iter()
-            .filter(|run| self.traces.contains(&run.trace_id))
-        {
-            let (ids, parents) = (table.span_ids()?, table.parent_ids()?);
-            let (kinds, arrivals) = (table.property(Tag::Kind)?, table.arrivals()?);
+        for run in table.runs()?.iter().filter(|run| self.traces.contains(&run.key)) {
+            let (ids, parents) = (table.ids(SPAN_IDS)?, table.ids(PARENT_IDS)?);
+            let (kinds, arrivals) = (table.property(property::KIND)?, table.arrivals()?);
             for row in run.rows.clone() {
                 let arrival = arrivals[row];
                 let mut remove = |id: u64, is_in_time: &dyn Fn(&Arrival) -> bool| {
@@ -166,8 +138,8 @@ impl Open {
                         call.time_ms.abs_diff(arrival.time_ms) <= calls.pairing_ms.unsigned_abs()
                             && is_in_time(call)
                     };
-                    if self.calls.get(&(run.trace_id, id)).is_some_and(is_paired) {
-                        self.calls.remove(&(run.trace_id, id));
+                    if self.calls.get(&(run.key, id)).is_some_and(is_paired) {
+                        self.calls.remove(&(run.key, id));
                     }
                 };
                 match kind_of(kinds, row) {

@@ -8,13 +8,9 @@ use std::ops::Range;
 
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry;
+use quorate_records::{Bounds, Reader, Result, Source, StoreError, Table};
 
-use crate::columns::Tag;
-use crate::error::{Result, StoreError};
-use crate::extent::Bounds;
-use crate::reader::Reader;
-use crate::scan::Source;
-use crate::table::Table;
+use crate::fields::{SPAN_IDS, property};
 
 /// What lies behind the scan is forgotten when this many entries, or twice as many as were left last time, are known.
 const MIN_FORGOTTEN: usize = 4_096;
@@ -99,7 +95,7 @@ impl<'a> Copies<'a> {
                 let is_plain =
                     matches!(sources[place], Source::RowGroup(..)) && !has_copies(&table, &run.rows)?;
                 let only = is_plain.then_some((place as u32, number as u32));
-                match self.traces.entry(run.trace_id) {
+                match self.traces.entry(run.key) {
                     Entry::Vacant(entry) => {
                         entry.insert((bounds(place).max, only));
                         own.extend(only.is_none().then_some(number));
@@ -132,15 +128,10 @@ impl<'a> Copies<'a> {
         let mask = self.reader.scanner.mask(&self.sources[place]);
         mask.keep_visible(table, &mut visible)?;
         let (starts, durations) = (table.starts()?, table.durations()?);
-        let (ids, kinds) = (table.span_ids()?, table.property(Tag::Kind)?);
+        let (ids, kinds) = (table.ids(SPAN_IDS)?, table.property(property::KIND)?);
         for run in runs.iter().map(|run| &all[*run]) {
             for row in run.rows.clone().filter(|row| visible[*row]) {
-                let key = (
-                    run.trace_id,
-                    starts[row],
-                    ids[row],
-                    kinds.of_row(row).first().copied(),
-                );
+                let key = (run.key, starts[row], ids[row], kinds.of_row(row).first().copied());
                 let mut copy = Row {
                     duration_ns: durations[row],
                     source: place as u32,
@@ -168,7 +159,7 @@ fn has_copies(table: &Table, rows: &Range<usize>) -> Result<bool> {
     let mut first = rows.start;
     for same in table.starts()?[rows.clone()].chunk_by(|one, next| one == next) {
         if same.len() > 1 {
-            let ids = &table.span_ids()?[first..first + same.len()];
+            let ids = &table.ids(SPAN_IDS)?[first..first + same.len()];
             if ids.len() > MAX_COMPARED || (1..ids.len()).any(|at| ids[..at].contains(&ids[at])) {
                 return Ok(true);
             }

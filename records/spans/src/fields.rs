@@ -1,262 +1,162 @@
-//! Finds the values of fields in the items of dictionaries, without an allocation. Filters, the index and listings all
-//! see spans through these functions, so they agree with each other.
+//! Spans as a signal of the store: their columns and fields. All numbers here are a part of the formats.
 
-use quorate_series::varint::Reader;
-use quorate_span::{Attribute, Field, Kind, Scope, Status, Stream, ValueRef};
+use quorate_fault::mutant;
+use quorate_records::field::{
+    self, ATTRIBUTE, DURATION, FieldRef, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SCOPE_NAME,
+    SCOPE_VERSION, SERVICE, VisitField, with_digits,
+};
+use quorate_records::page::{rest, whole};
+use quorate_records::values::{small, walk_attributes};
+use quorate_records::{FieldKeys, IdColumn, Items, Order, Signal};
+use quorate_span::{Attribute, Field, Filter, Kind, Scope, Status, Value, ValueRef, find};
 
-use crate::columns::Tag;
-use crate::page::{rest, whole};
-use crate::values::{self, MAX_DEPTH, small};
+use crate::items;
+
+/// The numbers of the properties.
+pub(crate) mod property {
+    pub(crate) const NAME: usize = 1;
+    pub(crate) const KIND: usize = 2;
+    pub(crate) const STATUS: usize = 3;
+    pub(crate) const DETAILS: usize = 4;
+    pub(crate) const EVENTS: usize = 5;
+    pub(crate) const LINKS: usize = 6;
+}
+
+/// The number of the column with the ids of the spans.
+pub(crate) const SPAN_IDS: usize = 0;
+/// That of the column with the ids of their parents. A root has 0.
+pub(crate) const PARENT_IDS: usize = 1;
 
 const NAME: u8 = 0;
-const SERVICE: u8 = 1;
 const KIND: u8 = 2;
 const STATUS: u8 = 3;
 const STATUS_MESSAGE: u8 = 4;
-const DURATION: u8 = 5;
 const TRACE_ID: u8 = 6;
 const SPAN_ID: u8 = 7;
 const PARENT_ID: u8 = 8;
-const SCOPE_NAME: u8 = 9;
-const SCOPE_VERSION: u8 = 10;
 const EVENT_NAME: u8 = 11;
 const LINK_TRACE_ID: u8 = 12;
 const LINK_SPAN_ID: u8 = 13;
-/// The attributes of the first of [`SCOPES`].
-const ATTRIBUTES: u8 = 32;
-const SCOPES: [Scope; 5] = [
-    Scope::Resource,
-    Scope::Instrumentation,
-    Scope::Span,
-    Scope::Event,
-    Scope::Link,
-];
+const EVENT_ATTRIBUTE: u8 = 35;
+const LINK_ATTRIBUTE: u8 = 36;
 
-/// A borrowed [`Field`]. Its number is a part of the formats.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct FieldRef<'a> {
-    pub(crate) number: u8,
-    /// Empty unless it is an attribute.
-    pub(crate) key: &'a str,
+/// The signal of spans. The run key is the trace id.
+pub static SPANS: Signal = Signal {
+    id: 1,
+    records: "spans",
+    properties: &["name", "kind", "status", "details", "events", "links"],
+    ids: &[IdColumn::Random, IdColumn::Reference],
+    order: Order::Start,
+    fields: &[
+        (NAME, Place::Property(property::NAME)),
+        (KIND, Place::Property(property::KIND)),
+        (STATUS, Place::Property(property::STATUS)),
+        (STATUS_MESSAGE, Place::Property(property::STATUS)),
+        (TRACE_ID, Place::RunKey),
+        (SPAN_ID, Place::Id(SPAN_IDS)),
+        (PARENT_ID, Place::Id(PARENT_IDS)),
+        (EVENT_NAME, Place::Property(property::EVENTS)),
+        (LINK_TRACE_ID, Place::Property(property::LINKS)),
+        (LINK_SPAN_ID, Place::Property(property::LINKS)),
+        (EVENT_ATTRIBUTE, Place::Property(property::EVENTS)),
+        (LINK_ATTRIBUTE, Place::Property(property::LINKS)),
+    ],
+    items: &SpanItems,
+};
+
+/// The field number of the attributes of a scope.
+pub(crate) fn number_of(scope: Scope) -> u8 {
+    match scope {
+        Scope::Resource => RESOURCE_ATTRIBUTE,
+        Scope::Instrumentation => SCOPE_ATTRIBUTE,
+        Scope::Span => ATTRIBUTE,
+        Scope::Event => EVENT_ATTRIBUTE,
+        Scope::Link => LINK_ATTRIBUTE,
+    }
 }
 
-impl<'a> FieldRef<'a> {
-    fn intrinsic(number: u8) -> FieldRef<'a> {
-        FieldRef { number, key: "" }
-    }
+pub(crate) fn stored_field(field: &Field) -> field::Field {
+    let (number, key) = match field {
+        Field::Name => (NAME, ""),
+        Field::Service => (SERVICE, ""),
+        Field::Kind => (KIND, ""),
+        Field::Status => (STATUS, ""),
+        Field::StatusMessage => (STATUS_MESSAGE, ""),
+        Field::Duration => (DURATION, ""),
+        Field::TraceId => (TRACE_ID, ""),
+        Field::SpanId => (SPAN_ID, ""),
+        Field::ParentId => (PARENT_ID, ""),
+        Field::ScopeName => (SCOPE_NAME, ""),
+        Field::ScopeVersion => (SCOPE_VERSION, ""),
+        Field::EventName => (EVENT_NAME, ""),
+        Field::LinkTraceId => (LINK_TRACE_ID, ""),
+        Field::LinkSpanId => (LINK_SPAN_ID, ""),
+        Field::Attribute(scope, key) => (number_of(*scope), &**key),
+    };
+    SPANS
+        .field(number, key)
+        .expect("the signal declares every field of a span")
+}
 
-    pub(crate) fn attribute(scope: Scope, key: &'a str) -> FieldRef<'a> {
-        let number = ATTRIBUTES + SCOPES.iter().take_while(|other| **other != scope).count() as u8;
-        FieldRef { number, key }
-    }
+/// A condition on spans, as the store takes it.
+pub fn stored_filter(filter: &Filter) -> field::Filter {
+    filter.map(stored_field)
+}
 
-    pub(crate) fn of(field: &'a Field) -> FieldRef<'a> {
-        FieldRef::intrinsic(match field {
-            Field::Name => NAME,
-            Field::Service => SERVICE,
-            Field::Kind => KIND,
-            Field::Status => STATUS,
-            Field::StatusMessage => STATUS_MESSAGE,
-            Field::Duration => DURATION,
-            Field::TraceId => TRACE_ID,
-            Field::SpanId => SPAN_ID,
-            Field::ParentId => PARENT_ID,
-            Field::ScopeName => SCOPE_NAME,
-            Field::ScopeVersion => SCOPE_VERSION,
-            Field::EventName => EVENT_NAME,
-            Field::LinkTraceId => LINK_TRACE_ID,
-            Field::LinkSpanId => LINK_SPAN_ID,
-            Field::Attribute(scope, key) => return FieldRef::attribute(*scope, key),
+struct SpanItems;
+
+impl Items for SpanItems {
+    fn walk(&self, property: usize, item: &[u8], visit: &mut VisitField<'_>) -> Option<()> {
+        let (field, last_text) = (FieldRef::intrinsic, |bytes| str::from_utf8(bytes).ok());
+        whole(item, |reader| {
+            match property {
+                property::NAME => visit(field(NAME), ValueRef::Text(last_text(rest(reader))?)),
+                property::KIND => visit(
+                    field(KIND),
+                    ValueRef::Text(Kind::from_number(reader.u8()?.into())?.name()),
+                ),
+                property::STATUS => {
+                    let status = Status::from_number(reader.u8()?.into())?;
+                    visit(field(STATUS), ValueRef::Text(status.name()));
+                    visit(field(STATUS_MESSAGE), ValueRef::Text(last_text(rest(reader))?));
+                }
+                property::DETAILS => items::details(rest(reader)).map(drop)?,
+                property::EVENTS => {
+                    for _ in 0..reader.varint()? {
+                        reader.varint_i64()?;
+                        visit(field(EVENT_NAME), ValueRef::Text(reader.text()?));
+                        walk_attributes(reader, EVENT_ATTRIBUTE, visit)?;
+                    }
+                }
+                property::LINKS => {
+                    for _ in 0..reader.varint()? {
+                        with_digits(reader.take(16)?, |id| visit(field(LINK_TRACE_ID), id));
+                        with_digits(reader.take(8)?, |id| visit(field(LINK_SPAN_ID), id));
+                        reader.text()?;
+                        small(reader)?;
+                        walk_attributes(reader, LINK_ATTRIBUTE, visit)?;
+                    }
+                }
+                _ => return None,
+            }
+            Some(())
         })
     }
 
-    /// Its scope, if it is an attribute.
-    pub(crate) fn scope(self) -> Option<Scope> {
-        SCOPES
-            .get(usize::from(self.number.checked_sub(ATTRIBUTES)?))
-            .copied()
-    }
-
-    pub(crate) fn to_field(self) -> Option<Field> {
-        Some(match self.number {
-            NAME => Field::Name,
-            SERVICE => Field::Service,
-            KIND => Field::Kind,
-            STATUS => Field::Status,
-            STATUS_MESSAGE => Field::StatusMessage,
-            DURATION => Field::Duration,
-            TRACE_ID => Field::TraceId,
-            SPAN_ID => Field::SpanId,
-            PARENT_ID => Field::ParentId,
-            SCOPE_NAME => Field::ScopeName,
-            SCOPE_VERSION => Field::ScopeVersion,
-            EVENT_NAME => Field::EventName,
-            LINK_TRACE_ID => Field::LinkTraceId,
-            LINK_SPAN_ID => Field::LinkSpanId,
-            _ => Field::Attribute(self.scope()?, self.key.into()),
+    fn attribute(&self, property: usize, item: &[u8], key: &str) -> Option<Option<Value>> {
+        let of = |attributes: &[Attribute]| find(attributes, key).cloned();
+        Some(match property {
+            property::EVENTS => items::events(item, 0)?
+                .iter()
+                .find_map(|event| of(&event.attributes)),
+            property::LINKS => items::links(item)?.iter().find_map(|link| of(&link.attributes)),
+            _ => None,
         })
     }
-}
 
-/// Where the values of a field are.
-pub(crate) enum FieldColumn<'a> {
-    Property(Tag),
-    Attribute(&'a str),
-    Duration,
-    TraceId,
-    SpanId,
-    ParentId,
-}
-
-pub(crate) fn place_of(field: &Field) -> FieldColumn<'_> {
-    FieldColumn::Property(match field {
-        Field::Name => Tag::Name,
-        Field::Kind => Tag::Kind,
-        Field::Status | Field::StatusMessage => Tag::Status,
-        Field::Service | Field::ScopeName | Field::ScopeVersion => Tag::Stream,
-        Field::Attribute(Scope::Resource | Scope::Instrumentation, _) => Tag::Stream,
-        Field::EventName | Field::Attribute(Scope::Event, _) => Tag::Events,
-        Field::LinkTraceId | Field::LinkSpanId | Field::Attribute(Scope::Link, _) => Tag::Links,
-        Field::Attribute(Scope::Span, key) => return FieldColumn::Attribute(key),
-        Field::Duration => return FieldColumn::Duration,
-        Field::TraceId => return FieldColumn::TraceId,
-        Field::SpanId => return FieldColumn::SpanId,
-        Field::ParentId => return FieldColumn::ParentId,
-    })
-}
-
-/// Calls `with` with the digits of an id of at most 16 bytes.
-pub(crate) fn with_digits<T>(id: &[u8], with: impl FnOnce(ValueRef<'_>) -> T) -> T {
-    let mut digits = [0; 32];
-    for (pair, byte) in digits.chunks_exact_mut(2).zip(id) {
-        pair.copy_from_slice(&[byte >> 4, byte & 15].map(|half| b"0123456789abcdef"[usize::from(half)]));
-    }
-    with(ValueRef::Text(
-        str::from_utf8(&digits[..2 * id.len()]).expect("digits are ASCII"),
-    ))
-}
-
-/// A duration as filters see it.
-pub(crate) fn duration_value(duration_ns: u64) -> ValueRef<'static> {
-    ValueRef::Int(i64::try_from(duration_ns).unwrap_or(i64::MAX))
-}
-
-/// Visits the value in an item of an attribute's column, or its elements. `None` if the item is malformed.
-pub(crate) fn walk_attribute(item: &[u8], mut visit: impl FnMut(ValueRef<'_>)) -> Option<()> {
-    whole(item, |reader| elements(reader, &mut visit))
-}
-
-fn elements(reader: &mut Reader<'_>, visit: &mut impl FnMut(ValueRef<'_>)) -> Option<()> {
-    let mut array = *reader;
-    if array.u8()? == values::ARRAY
-        && let count @ 1.. = array.varint()?
-    {
-        *reader = array;
-        return (0..count).try_for_each(|_| value(reader, 1).map(&mut *visit));
-    }
-    value(reader, 0).map(visit)
-}
-
-fn value<'a>(reader: &mut Reader<'a>, depth: usize) -> Option<ValueRef<'a>> {
-    Some(match reader.u8()? {
-        values::EMPTY => ValueRef::Other,
-        values::TEXT => ValueRef::Text(reader.text()?),
-        values::LAST_TEXT => ValueRef::Text(str::from_utf8(rest(reader)).ok()?),
-        values::FALSE => ValueRef::Bool(false),
-        values::TRUE => ValueRef::Bool(true),
-        values::INT => ValueRef::Int(reader.varint_i64()?),
-        values::FLOAT => ValueRef::Float(reader.f64()?),
-        values::BYTES => reader.bytes().map(|_| ValueRef::Other)?,
-        tag @ (values::ARRAY | values::MAP) if depth < MAX_DEPTH => {
-            for _ in 0..reader.varint()? {
-                if tag == values::MAP {
-                    reader.text()?;
-                }
-                value(reader, depth + 1)?;
-            }
-            ValueRef::Other
-        }
-        _ => return None,
-    })
-}
-
-/// Reads a list of attributes, and the number of dropped ones.
-fn attributes(
-    reader: &mut Reader<'_>,
-    scope: Scope,
-    visit: &mut impl FnMut(FieldRef<'_>, ValueRef<'_>),
-) -> Option<()> {
-    for _ in 0..reader.varint()? {
-        let field = FieldRef::attribute(scope, reader.text()?);
-        elements(reader, &mut |value| visit(field, value))?;
-    }
-    small(reader).map(drop)
-}
-
-/// A stream that has nothing but the attributes of its resource with these keys.
-pub(crate) fn resource_with(stream: &[u8], keys: &[&str]) -> Option<Stream> {
-    let (reader, mut resource) = (&mut Reader::new(stream), Vec::with_capacity(1));
-    reader.bytes()?;
-    for _ in 0..reader.varint()? {
-        let key = reader.bytes()?;
-        match keys.iter().find(|wanted| wanted.as_bytes() == key) {
-            Some(key) => resource.push(Attribute::new(*key, values::value(reader, 0)?)),
-            None => value(reader, 0).map(drop)?,
+    fn put_keys(&self, field: FieldRef<'_>, value: ValueRef<'_>, keys: &mut Vec<u32>) {
+        if !(matches!(field.number, EVENT_NAME | EVENT_ATTRIBUTE) && mutant!("span_index_misses_events")) {
+            FieldKeys::of(field).put(value, keys);
         }
     }
-    Some(Stream {
-        resource,
-        ..Stream::default()
-    })
-}
-
-/// Visits each value of each field in an item of one of the properties. `None` if the item is malformed.
-pub(crate) fn walk_property(
-    tag: Tag,
-    item: &[u8],
-    mut visit: impl FnMut(FieldRef<'_>, ValueRef<'_>),
-) -> Option<()> {
-    let (field, last_text) = (FieldRef::intrinsic, |bytes| str::from_utf8(bytes).ok());
-    whole(item, |reader| {
-        match tag {
-            Tag::Name => visit(field(NAME), ValueRef::Text(last_text(rest(reader))?)),
-            Tag::Kind => visit(
-                field(KIND),
-                ValueRef::Text(Kind::from_number(reader.u8()?.into())?.name()),
-            ),
-            Tag::Status => {
-                let status = Status::from_number(reader.u8()?.into())?;
-                visit(field(STATUS), ValueRef::Text(status.name()));
-                visit(field(STATUS_MESSAGE), ValueRef::Text(last_text(rest(reader))?));
-            }
-            Tag::Stream => {
-                visit(field(SERVICE), ValueRef::Text(reader.text()?));
-                attributes(reader, Scope::Resource, &mut visit)?;
-                reader.text()?;
-                visit(field(SCOPE_NAME), ValueRef::Text(reader.text()?));
-                visit(field(SCOPE_VERSION), ValueRef::Text(reader.text()?));
-                attributes(reader, Scope::Instrumentation, &mut visit)?;
-                reader.text()?;
-            }
-            Tag::Events => {
-                for _ in 0..reader.varint()? {
-                    reader.varint_i64()?;
-                    visit(field(EVENT_NAME), ValueRef::Text(reader.text()?));
-                    attributes(reader, Scope::Event, &mut visit)?;
-                }
-            }
-            Tag::Links => {
-                for _ in 0..reader.varint()? {
-                    with_digits(reader.take(16)?, |id| visit(field(LINK_TRACE_ID), id));
-                    with_digits(reader.take(8)?, |id| visit(field(LINK_SPAN_ID), id));
-                    reader.text()?;
-                    small(reader)?;
-                    attributes(reader, Scope::Link, &mut visit)?;
-                }
-            }
-            Tag::Details => values::details(rest(reader)).map(drop)?,
-            Tag::Shape | Tag::Arrival | Tag::TraceId | Tag::SpanId | Tag::Parent | Tag::Times => return None,
-        }
-        Some(())
-    })
 }

@@ -4,24 +4,14 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use hashbrown::{HashMap, HashSet};
+use hashbrown::HashMap;
+use quorate_records::select::{Selection, keep_matching};
+use quorate_records::{Result, Source, StoreError, Table, field};
 use quorate_span::{Filter, Span, TraceId, Window};
 
-use crate::error::{Result, StoreError};
-use crate::part::short_id;
+use crate::fields::{PARENT_IDS, stored_filter};
 use crate::reader::Reader;
 use crate::rows::SpanDecoder;
-use crate::scan::Source;
-use crate::select::{Selection, keep_matching};
-use crate::table::Table;
-
-/// Reading the trace ids of a row group costs about as much as this many lookups in an index.
-const LOOKUPS_PER_ROW_GROUP: usize = 8;
-/// Blocks outside of the times that were asked for are searched, the nearest first, for the cost of this many lookups. So a
-/// few traces are found whole however long they last, and no read slows down as history grows.
-const MAX_FAR_LOOKUPS: usize = 4_096;
-/// Opening a block costs about as much as this many lookups.
-const LOOKUPS_PER_BLOCK: usize = 8;
 
 /// How much of each trace [`Reader::traces`] reads. The fields are the arguments of [`Reader::trace_with`].
 #[derive(Debug, Clone, Copy)]
@@ -73,6 +63,7 @@ impl Reader {
         counts_children: bool,
     ) -> Result<Outlines, StoreError> {
         let places: Places = ids.iter().map(|id| id.0).zip(0..).collect();
+        let filters = Vec::from_iter(filters.iter().map(stored_filter));
         let mut outlines = Outlines {
             times: vec![None; ids.len()],
             max_children: vec![0; ids.len()],
@@ -83,7 +74,7 @@ impl Reader {
         for source in self.sources_of(ids, around)? {
             StoreError::unless(&|| self.must_stop(bytes))?;
             if let Some(pieces) = self.pieces(&source, &places)? {
-                outlines.add(&pieces, filters, counts_children)?;
+                outlines.add(&pieces, &filters, counts_children)?;
             }
         }
         Ok(outlines)
@@ -149,55 +140,15 @@ impl Reader {
         Ok(())
     }
 
-    /// The parts and row groups that may have some of the traces, oldest first.
     fn sources_of(&self, ids: &[TraceId], around: Window) -> Result<Vec<Source>> {
-        let scanner = &self.scanner;
-        let blocks = scanner.holdings(&self.tenant);
-        let mut blocks =
-            Vec::from_iter(blocks.map(|(number, holding)| (holding.extent.distance_ns(around), number)));
-        blocks.sort_unstable();
-        let (mut found, mut spare) = (Vec::new(), MAX_FAR_LOOKUPS);
-        for (distance_ns, number) in blocks {
-            let index = scanner.view.manifest.blocks[number].block.summary.index;
-            let cost = |row_groups: usize| ids.len().min(row_groups * LOOKUPS_PER_ROW_GROUP);
-            let left = spare.checked_sub(cost(index.row_groups as usize) + LOOKUPS_PER_BLOCK);
-            if distance_ns > 0 && left.is_none() {
-                continue;
-            }
-            let open = scanner.block(number)?;
-            let mut row_groups: Vec<u32> = (0..index.row_groups).collect();
-            if left.is_none() {
-                let all = open.row_groups()?;
-                row_groups.retain(|row_group| all[*row_group as usize].extent.distance_ns(around) == 0);
-            }
-            spare = left.unwrap_or(spare);
-            if cost(row_groups.len()) == ids.len() {
-                let mut indexed = BTreeSet::new();
-                for id in ids {
-                    StoreError::unless(&|| self.must_stop(0))?;
-                    indexed.extend(index.row_groups_of_trace(&open.file, *id)?);
-                }
-                row_groups = indexed.into_iter().collect();
-            }
-            found.push((
-                number,
-                scanner.sources(number, &self.tenant, &row_groups, |_| true)?,
-            ));
-        }
-        found.sort_unstable_by_key(|(number, _)| *number);
-        let short_ids: HashSet<u32> = ids.iter().map(|id| short_id(id.0)).collect();
-        let parts = scanner.parts(&self.tenant);
-        let parts = parts.filter(|part| part.short_ids.iter().any(|id| short_ids.contains(id)));
-        let row_groups = found.into_iter().flat_map(|(_, sources)| sources);
-        Ok(row_groups.chain(parts.cloned().map(Source::Part)).collect())
+        self.sources_of_runs(&Vec::from_iter(ids.iter().map(|id| id.0)), around)
     }
 
     /// `None` if the source has none of the traces.
     fn pieces(&self, source: &Source, places: &Places) -> Result<Option<Pieces>> {
         let table = self.scanner.table(source)?;
         let runs = table.runs()?.iter();
-        let runs =
-            Vec::from_iter(runs.filter_map(|run| Some((*places.get(&run.trace_id)?, run.rows.clone()))));
+        let runs = Vec::from_iter(runs.filter_map(|run| Some((*places.get(&run.key)?, run.rows.clone()))));
         if runs.is_empty() {
             return Ok(None);
         }
@@ -214,7 +165,7 @@ impl Reader {
 }
 
 impl Outlines {
-    fn add(&mut self, pieces: &Pieces, filters: &[Filter], counts_children: bool) -> Result<()> {
+    fn add(&mut self, pieces: &Pieces, filters: &[field::Filter], counts_children: bool) -> Result<()> {
         let Pieces {
             table,
             runs,
@@ -240,7 +191,7 @@ impl Outlines {
             }
         }
         if counts_children {
-            let (all, mut parents) = (table.parent_ids()?, Vec::new());
+            let (all, mut parents) = (table.ids(PARENT_IDS)?, Vec::new());
             for (place, rows) in runs {
                 parents.clear();
                 parents.extend(visible(rows).map(|row| all[row]).filter(|id| *id != 0));

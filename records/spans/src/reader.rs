@@ -1,17 +1,16 @@
 //! Reads and finds the traces of one tenant.
 
 use std::collections::{BTreeMap, BinaryHeap};
+use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use hashbrown::{HashMap, HashSet};
+use quorate_records::select::selected;
+use quorate_records::{NewestFirst, Result, Source, StoreError};
 use quorate_span::{Filter, Kind, Span, SpanId, Status, Stream, TraceId, Window};
 
-use crate::columns::Tag;
-use crate::error::{Result, StoreError};
+use crate::fields::{SPAN_IDS, property, stored_filter};
 use crate::rows::SpanDecoder;
-use crate::scan::{NewestFirst, Scanner, Source, View};
-use crate::select::selected;
 
 /// Beyond its limits, [`Reader::trace`] returns at most this many failed spans.
 pub const MAX_FURTHER_FAILED_SPANS: usize = 1_000;
@@ -19,12 +18,14 @@ pub const MAX_FURTHER_FAILED_SPANS: usize = 1_000;
 const MAX_FURTHER_FAILED_BYTES: usize = 16 << 20;
 
 /// The spans of one tenant, as they were when the reader was made.
-pub struct Reader {
-    pub(crate) scanner: Scanner,
-    pub(crate) tenant: String,
-    stop: Arc<dyn Fn() -> bool + Send + Sync>,
-    reserve: Box<dyn Fn(u64) -> bool + Send + Sync>,
-    callers_bytes: AtomicUsize,
+pub struct Reader(pub(crate) quorate_records::Reader);
+
+impl Deref for Reader {
+    type Target = quorate_records::Reader;
+
+    fn deref(&self) -> &quorate_records::Reader {
+        &self.0
+    }
 }
 
 /// The start, id and kind of a span. Spans that agree in these are copies.
@@ -101,36 +102,9 @@ impl FirstSpans {
 }
 
 impl Reader {
-    pub(crate) fn new(view: View, tenant: &str, stop: Arc<dyn Fn() -> bool + Send + Sync>) -> Reader {
-        let (scanner, tenant) = (Scanner::new(view), tenant.to_owned());
-        Reader {
-            scanner,
-            tenant,
-            stop,
-            reserve: Box::new(|_| true),
-            callers_bytes: AtomicUsize::new(0),
-        }
-    }
-
-    /// The same reader, which calls `reserve` after each part or row group with about how many bytes it holds. If that returns
-    /// false, the read ends as if it were stopped.
-    #[must_use]
-    pub fn reserving(self, reserve: impl Fn(u64) -> bool + Send + Sync + 'static) -> Reader {
-        Reader {
-            reserve: Box::new(reserve),
-            ..self
-        }
-    }
-
-    /// Says how much memory the caller has built from the spans so far. It is reserved together with the reader's own.
-    pub fn note_held(&self, bytes: usize) {
-        self.callers_bytes.store(bytes, Relaxed);
-    }
-
-    /// Whether a read that holds `bytes`, besides its row groups, has to end.
-    pub(crate) fn must_stop(&self, bytes: usize) -> bool {
-        let bytes = bytes + self.callers_bytes.load(Relaxed);
-        (self.stop)() || !(self.reserve)((bytes + self.scanner.cached_bytes()) as u64)
+    /// `reader` is that of a store of [`SPANS`](crate::SPANS).
+    pub fn new(reader: quorate_records::Reader) -> Reader {
+        Reader(reader)
     }
 
     /// The spans of a trace by start and id, and how many were omitted. Of spans with the same id, kind and start, only
@@ -148,7 +122,7 @@ impl Reader {
         self.trace_with(id, max_spans, max_bytes, None)
     }
 
-    /// Like [`Reader::trace`]. With `only`, it reads as little as [`Store::visit_arrivals`](crate::Store::visit_arrivals) does.
+    /// Like [`Reader::trace`]. With `only`, it reads as little as [`Spans::visit_arrivals`](crate::Spans::visit_arrivals) does.
     pub fn trace_with(
         &self,
         id: TraceId,
@@ -162,7 +136,7 @@ impl Reader {
             max_bytes.saturating_add(MAX_FURTHER_FAILED_BYTES),
         );
         let mut stored = 0;
-        self.scanner.each_source_of_trace(&self.tenant, id, |source| {
+        self.scanner.each_source_of_run(&self.tenant, id.0, |source| {
             stored += self.offer_spans(&source, id, only, &mut first, &mut failed)?;
             StoreError::unless(&|| self.must_stop(first.bytes + failed.bytes))
         })?;
@@ -186,7 +160,7 @@ impl Reader {
     ) -> Result<(Vec<Span>, bool), StoreError> {
         let (mut page, mut failed) = (FirstSpans::new(max_spans, max_bytes), FirstSpans::new(0, 0));
         page.after = after.map(|(start_ns, id, kind)| (start_ns, id.0, Some(kind as u8)));
-        self.scanner.each_source_of_trace(&self.tenant, id, |source| {
+        self.scanner.each_source_of_run(&self.tenant, id.0, |source| {
             self.offer_spans(&source, id, None, &mut page, &mut failed)?;
             StoreError::unless(&|| self.must_stop(page.bytes))
         })?;
@@ -205,15 +179,15 @@ impl Reader {
     ) -> Result<u64> {
         let table = self.scanner.table(source)?;
         let mut selection = vec![false; table.rows];
-        for run in table.runs()?.iter().filter(|run| run.trace_id == id.0) {
+        for run in table.runs()?.iter().filter(|run| run.key == id.0) {
             selection[run.rows.clone()].fill(true);
         }
         self.scanner.mask(source).keep_visible(&table, &mut selection)?;
         if !selection.contains(&true) {
             return Ok(0);
         }
-        let (starts, durations, ids) = (table.starts()?, table.durations()?, table.span_ids()?);
-        let (kinds, statuses) = (table.property(Tag::Kind)?, table.property(Tag::Status)?);
+        let (starts, durations, ids) = (table.starts()?, table.durations()?, table.ids(SPAN_IDS)?);
+        let (kinds, statuses) = (table.property(property::KIND)?, table.property(property::STATUS)?);
         // Of most row groups of a huge trace, no span is needed.
         let mut decoder = None;
         let mut decode = |row| match &mut decoder {
@@ -240,7 +214,7 @@ impl Reader {
         window: Window,
     ) -> impl Iterator<Item = Result<(u64, TraceId), StoreError>> + 'a {
         let mut candidates = Some(Candidates {
-            walk: NewestFirst::new(&self.scanner, &self.tenant, filter, window),
+            walk: self.newest_first(stored_filter(filter), window),
             found: BinaryHeap::new(),
             returned: HashSet::new(),
         });
@@ -288,7 +262,7 @@ impl Candidates<'_> {
                         .map(|row| starts[row])
                         .max();
                     self.found
-                        .extend(latest_ns.map(|start_ns| (start_ns, TraceId(run.trace_id))));
+                        .extend(latest_ns.map(|start_ns| (start_ns, TraceId(run.key))));
                 }
             }
         }

@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use quorate_records::{
-    Arrival, Command, MAX_FURTHER_FAILED_SPANS, Options, PartOutcome, Store, StoreError, Wanted,
-};
+use quorate_records::{Arrival, Command, Options, PartOutcome, Store, StoreError};
 use quorate_span::{Attribute, Event, Field, Filter, Scope, Span, Status, Stream, TraceId, Window};
+use quorate_span_store::{MAX_FURTHER_FAILED_SPANS, Reader, SPANS, Spans, Wanted};
 
 use crate::replica::{Replica, TENANT, at, part, reader, small, span};
 
@@ -22,7 +21,7 @@ fn a_repeated_part_is_stored_once() {
     replica = replica.reopen();
     replica.now_ms += HOUR_MS;
     assert_eq!(replica.write(&[span(1, 1)]), PartOutcome::Repeated);
-    assert_eq!(replica.store.stats().spans, 1);
+    assert_eq!(replica.store.stats().records, 1);
     replica.now_ms += 1;
     assert_eq!(replica.write(&[span(1, 1)]), PartOutcome::Stored);
     assert_eq!(replica.trace(1), [span(1, 1)]);
@@ -65,7 +64,7 @@ fn a_deletion_survives_a_restart_and_is_then_erased() {
     replica.settle();
     assert!(!is_in_manifest(&replica) && !before[0].exists());
     assert_eq!(
-        (replica.store.stats().spans, replica.store.pending_deletions()),
+        (replica.store.stats().records, replica.store.pending_deletions()),
         (1, 0)
     );
 }
@@ -130,7 +129,7 @@ fn a_huge_trace_gives_its_first_spans_and_failed_ones() {
 fn reads_end_at_their_limit_and_when_they_are_stopped() {
     let replica = Replica::new(small());
     replica.write(&[span(1, 1), span(2, 2), span(3, 3)]);
-    let ids = |reader: &quorate_records::Reader, limit| {
+    let ids = |reader: &Reader, limit| {
         let (ids, is_partial) = reader
             .values(&[Field::SpanId], &Filter::EVERY_SPAN, Window::ALL, limit)
             .unwrap();
@@ -138,7 +137,7 @@ fn reads_end_at_their_limit_and_when_they_are_stopped() {
     };
     let (running, stopped) = (
         reader(&replica.store, TENANT),
-        replica.store.reader(TENANT, Arc::new(|| true)),
+        Reader::new(replica.store.reader(TENANT, Arc::new(|| true))),
     );
     assert_eq!(
         [ids(&running, 3), ids(&running, 2), ids(&stopped, 3)],
@@ -232,8 +231,7 @@ fn watermarks_follow_age_and_disk_bytes() {
 #[test]
 fn arrivals_are_taken_in_steps_with_a_bounded_lookback() {
     let replica = Replica::new(Options {
-        max_lookback_spans: 2,
-        row_group_spans: 1,
+        row_group_records: 1,
         ..small()
     });
     replica.store.apply_blank(at(1));
@@ -248,8 +246,11 @@ fn arrivals_are_taken_in_steps_with_a_bounded_lookback() {
         let mut visit = |_: &str, spans: &[(Arrival, Span)]| {
             indexes.extend(spans.iter().map(|(arrival, _)| arrival.index))
         };
-        replica
-            .store
+        let spans = Spans {
+            max_lookback_spans: 2,
+            ..Spans::of(&replica.store)
+        };
+        spans
             .visit_arrivals(8, 9, HOUR_MS, &|_| Wanted::Everything, &mut visit)
             .unwrap();
         assert_eq!(indexes, [7, 8, 9]);
@@ -260,7 +261,7 @@ fn arrivals_are_taken_in_steps_with_a_bounded_lookback() {
 #[test]
 fn compaction_keeps_files_few_and_within_their_limit() {
     let replica = Replica::new(Options {
-        row_group_spans: 8,
+        row_group_records: 8,
         ..Options::default()
     });
     replica.store.set_max_block_bytes(4_000);
@@ -309,7 +310,7 @@ fn open_removes_orphans_and_finishes_an_erase() {
     assert!(orphans.iter().all(|path| !path.exists()) && replica.trace(1).len() == 1);
     std::fs::remove_file(&replica.files("QRMF")[0]).unwrap();
     assert!(
-        Store::open(replica.dir.path(), small())
+        Store::open(&SPANS, replica.dir.path(), small())
             .err()
             .unwrap()
             .is_damage()
@@ -318,7 +319,7 @@ fn open_removes_orphans_and_finishes_an_erase() {
     replica = replica.reopen();
     assert_eq!((replica.store.applied(), replica.files("QRGN").len()), (None, 0));
     let nested = replica.dir.path().join("x/y");
-    drop(Store::open(&nested, small()).unwrap());
+    drop(Store::open(&SPANS, &nested, small()).unwrap());
     for _ in ["present", "missing"] {
         Store::erase(&nested).unwrap();
         assert!(!nested.exists());
@@ -392,8 +393,7 @@ fn large_resources_count_for_the_memory_of_a_trace_and_are_left_out_of_arrivals(
     let mut visited = Vec::new();
     let mut visit =
         |_: &str, spans: &[(Arrival, Span)]| visited.extend(spans.iter().map(|(_, span)| span.clone()));
-    replica
-        .store
+    Spans::of(&replica.store)
         .visit_arrivals(0, u64::MAX, 0, &|_| Wanted::Attributes(&["kept"]), &mut visit)
         .unwrap();
     let kept = [Attribute::new("kept", 1)];
@@ -402,5 +402,24 @@ fn large_resources_count_for_the_memory_of_a_trace_and_are_left_out_of_arrivals(
         visited
             .iter()
             .all(|span| span.attributes == kept && span.stream.resource == kept && span.events.is_empty())
+    );
+}
+
+#[test]
+fn the_head_stays_packed_and_a_flush_with_little_memory_loses_nothing() {
+    let replica = Replica::new(Options::default());
+    let wordy = |id: u64| Span {
+        attributes: vec![Attribute::new("text", &*format!("{id} ").repeat(500))],
+        ..span(1, id)
+    };
+    let spans = Vec::from_iter((1..=40).map(wordy));
+    spans.chunks(20).for_each(|spans| _ = replica.write(spans));
+    let (stats, before) = (replica.store.stats(), replica.store.checksum().unwrap());
+    assert!(stats.head_bytes < stats.plain_head_bytes / 4, "{stats:?}");
+    replica.store.set_sort_bytes(1);
+    replica.flush();
+    assert_eq!(
+        (replica.trace(1), replica.store.checksum().unwrap()),
+        (spans, before)
     );
 }

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use proptest::prelude::{any, proptest};
 use quorate_golden as golden;
 use quorate_records::{
-    Checkpoint, Command, Extension, Options, PartOutcome, Store, StoreError, Wanted, decode_spans,
-    encode_entry, encode_spans,
+    Checkpoint, Command, Extension, Options, PartOutcome, Signal, Store, StoreError, encode_entry,
 };
 use quorate_span::{
     Attribute, Event, Field, Filter, Kind, Link, Scope, Span, SpanId, Status, Test, TraceId, Value, Window,
 };
+use quorate_span_store::{SPANS, Spans, Wanted, decode_spans, encode_spans, stored_filter};
 
 use crate::random::Random;
 use crate::replica::{Replica, TENANT, at, chunks, part, reader, scrub, small, span};
@@ -53,7 +53,7 @@ fn nesting_is_bounded() {
         assert_eq!(
             replica.apply(&Command::Delete {
                 tenant,
-                filter,
+                filter: stored_filter(&filter),
                 window
             }),
             outcomes
@@ -119,7 +119,10 @@ fn commands() -> [Command; 4] {
         },
         Command::Delete {
             tenant: TENANT.into(),
-            filter: Filter::Any(vec![exists, Filter::equal(Field::SpanId, "0000000000000004")]),
+            filter: stored_filter(&Filter::Any(vec![
+                exists,
+                Filter::equal(Field::SpanId, "0000000000000004"),
+            ])),
             window: Window {
                 start_ns: 1,
                 end_ns: 9,
@@ -147,10 +150,13 @@ fn example_replica() -> Replica {
 fn a_deletion_with_a_negation_is_that_of_its_golden_file() {
     let command = Command::Delete {
         tenant: TENANT.into(),
-        filter: Filter::Not(Box::new(Filter::equal(Field::SpanId, "0000000000000004"))),
+        filter: stored_filter(&Filter::Not(Box::new(Filter::equal(
+            Field::SpanId,
+            "0000000000000004",
+        )))),
         window: Window::ALL,
     };
-    golden::check("entry-delete-not", &encode_entry(1_000, &command));
+    golden::check("entry-delete-not", &encode_entry(&SPANS, 1_000, &command));
     let replica = Replica::new(small());
     replica.write(&examples());
     replica.apply(&command);
@@ -162,22 +168,22 @@ fn formats_are_those_of_the_golden_files() {
     golden::check("spans", &encode_spans(&examples().iter().collect::<Vec<_>>()));
     golden::check("part", &part(TENANT, &examples()));
     for (name, command) in ["write", "cut", "delete", "mark"].iter().zip(commands()) {
-        golden::check(&format!("entry-{name}"), &encode_entry(1_000, &command));
+        golden::check(&format!("entry-{name}"), &encode_entry(&SPANS, 1_000, &command));
     }
-    golden::check("entry-set-back", &encode_entry(1_000, &Command::SetBack));
+    golden::check("entry-set-back", &encode_entry(&SPANS, 1_000, &Command::SetBack));
     let extended = Checkpoint {
         index: 1,
         time_ms: 2,
         pending: Some((3, 4)),
         extension: Some(Extension {
-            calls_after_index: 5,
-            calls_through_index: 6,
+            delayed_after_index: 5,
+            delayed_through_index: 6,
             revision: 7,
         }),
     };
     golden::check(
         "entry-mark-extended",
-        &encode_entry(1_000, &Command::Checkpoint(extended)),
+        &encode_entry(&SPANS, 1_000, &Command::Checkpoint(extended)),
     );
     let replica = example_replica();
     for (name, magic) in [
@@ -223,7 +229,7 @@ fn damage_of_any_byte_on_disk_is_an_error_and_never_a_wrong_answer() {
             .chain(cut)
         {
             std::fs::write(&path, damaged).unwrap();
-            let verified = Store::open(replica.dir.path(), small()).and_then(|store| {
+            let verified = Store::open(&SPANS, replica.dir.path(), small()).and_then(|store| {
                 for (answer, expected) in answers(&store).into_iter().zip(&expected) {
                     assert!(answer.map_or_else(|error| error.is_damage(), |answer| answer == *expected));
                 }
@@ -274,16 +280,17 @@ fn malformed_entries_and_parts_never_fail_apply_reads_or_flushes() {
         }
     }
     let before = replica.store.checksum().unwrap();
-    replica
-        .store
+    Spans::of(&replica.store)
         .visit_arrivals(0, u64::MAX, 0, &|_| Wanted::Everything, &mut |_, _| ())
         .unwrap();
     replica.flush();
     assert_eq!(replica.store.checksum().unwrap(), before);
 
-    let (store, mut index): (Arc<Store>, u64) =
-        (Store::open(&replica.dir.path().join("x"), small()).unwrap(), 0);
-    for entry in commands().map(|command| encode_entry(1, &command)) {
+    let (store, mut index): (Arc<Store>, u64) = (
+        Store::open(&SPANS, &replica.dir.path().join("x"), small()).unwrap(),
+        0,
+    );
+    for entry in commands().map(|command| encode_entry(&SPANS, 1, &command)) {
         for place in 0..entry.len() {
             index += 2;
             let damaged = changed(&entry, place, 0x41);
@@ -295,4 +302,31 @@ fn malformed_entries_and_parts_never_fail_apply_reads_or_flushes() {
         }
     }
     assert_eq!(store.flush().unwrap(), Some(index + 1));
+}
+
+#[test]
+fn a_store_refuses_the_files_snapshots_and_entries_of_another_signal() {
+    static OTHER: Signal = Signal {
+        id: 2,
+        records: "notes",
+        ..SPANS
+    };
+    let (replica, dir) = (example_replica(), tempfile::tempdir().unwrap());
+    let other = Store::open(&OTHER, dir.path(), small()).unwrap();
+    let entry = encode_entry(&SPANS, 1, &commands()[0]);
+    assert_eq!(other.apply(at(1), &entry).unwrap(), [PartOutcome::Malformed]);
+    let chunk = &chunks(&mut replica.store.snapshot().unwrap())[0];
+    let errors = [
+        other.begin_install().unwrap().write(chunk).unwrap_err(),
+        Store::open(&OTHER, replica.dir.path(), small())
+            .map(drop)
+            .unwrap_err(),
+    ];
+    for error in errors {
+        assert!(
+            !error.is_damage() && error.to_string().contains("records of signal 1, not notes"),
+            "{error}"
+        );
+    }
+    assert_eq!(replica.reopen().trace(1), examples()[..2]);
 }

@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use quorate_allocations::peak_of;
-use quorate_records::{Command, Options, Reader, TraceLimits, Wanted};
+use quorate_records::{Command, Options};
 use quorate_span::{
     Attribute, Comparison, Field, Filter, Kind, Scope, Span, SpanId, Status, Stream, Test, TraceId, Window,
 };
+use quorate_span_store::{Reader, Spans, TraceLimits, Wanted};
 
 use crate::random::Random;
 use crate::replica::{Replica, TENANT, part, reader, span};
@@ -111,8 +112,8 @@ fn a_typical_span_takes_at_most_36_bytes() {
     replica.flush();
     let stats = replica.store.stats();
     let (disk, head) = (
-        stats.disk_bytes as f64 / stats.spans as f64,
-        head_bytes / stats.spans,
+        stats.disk_bytes as f64 / stats.records as f64,
+        head_bytes / stats.records,
     );
     println!("a span takes {disk:.1} bytes on disk, and {head} in the head");
     assert!(disk <= 36.0, "{disk}");
@@ -133,7 +134,7 @@ fn the_memory_of_a_flush_and_a_compaction_is_bounded_with_unique_keys() {
     let ((), flush_bytes) = peak_of(|| replica.flush());
     replica.delete(Filter::equal(Field::Attribute(Scope::Span, "80".into()), true));
     let ((), compaction_bytes) = peak_of(|| replica.settle());
-    assert_eq!(replica.store.stats().spans, 1_599);
+    assert_eq!(replica.store.stats().records, 1_599);
     assert!(
         flush_bytes < 48 << 20 && compaction_bytes < 16 << 20,
         "{flush_bytes} and {compaction_bytes}"
@@ -147,7 +148,7 @@ fn timed<T>(seconds: &mut f64, work: impl FnOnce() -> T) -> T {
 }
 
 #[test]
-#[ignore = "a measurement: QUORATE_SPANS=10000000 make test-records ARGS='--ignored --nocapture manual_'"]
+#[ignore = "a measurement: QUORATE_SPANS=10000000 make test-span-store ARGS='--ignored --nocapture manual_'"]
 fn manual_measure_writes_and_searches() {
     let spans: u64 = std::env::var("QUORATE_SPANS").map_or(1_000_000, |spans| spans.parse().unwrap());
     let (replica, mut load, mut seconds) = (Replica::new(Options::default()), Load::new(), [0.0; 5]);
@@ -158,7 +159,7 @@ fn manual_measure_writes_and_searches() {
         let part = timed(&mut seconds[0], || part(TENANT, &request));
         timed(&mut seconds[1], || replica.apply(&Command::Write(vec![part])));
         timed(&mut seconds[2], || {
-            store
+            Spans::of(&store)
                 .visit_arrivals(index - 1, index, -1, &|_| Wanted::Attributes(&[]), &mut |_, _| ())
                 .unwrap()
         });

@@ -1,4 +1,4 @@
-//! The integration tests of the store of spans.
+//! The integration tests of the store of records, with spans as its signal.
 
 #![allow(clippy::unwrap_used)]
 

@@ -6,10 +6,9 @@ use std::fmt::Debug;
 
 use bytes::Bytes;
 use proptest::prelude::{ProptestConfig, any, proptest};
-use quorate_records::{
-    Arrival, Checkpoint, Command, Extension, Options, PartOutcome, Store, TraceLimits, Wanted, encode_entry,
-};
+use quorate_records::{Arrival, Checkpoint, Command, Extension, Options, PartOutcome, Store, encode_entry};
 use quorate_span::{Field, Filter, Scope, Span, Status, TraceId, Value, ValueRef, Window, find};
+use quorate_span_store::{SPANS, Spans, TraceLimits, Wanted, stored_filter};
 
 use crate::random::{Random, TRACES, trace_id};
 use crate::replica::{Replica, at, part, reader, scrub, small};
@@ -68,7 +67,7 @@ impl Model {
                 let tenant = tenant.into();
                 Command::Delete {
                     tenant,
-                    filter,
+                    filter: stored_filter(&filter),
                     window,
                 }
             }
@@ -85,8 +84,8 @@ impl Model {
                     time_ms,
                     pending,
                     extension: random.pick(&[false, true]).then_some(Extension {
-                        calls_after_index: index / 3,
-                        calls_through_index: index / 2,
+                        delayed_after_index: index / 3,
+                        delayed_through_index: index / 2,
                         revision: u64::MAX,
                     }),
                 };
@@ -97,7 +96,7 @@ impl Model {
             }
             _ => Command::Write(random.some(3, |random| self.write(random, index, &mut outcomes))),
         };
-        self.log.push((encode_entry(time_ms, &command), outcomes));
+        self.log.push((encode_entry(&SPANS, time_ms, &command), outcomes));
     }
 
     fn write(&mut self, random: &mut Random, index: u64, outcomes: &mut Vec<PartOutcome>) -> Bytes {
@@ -230,8 +229,7 @@ impl Model {
         });
         let (mut expected, mut found) = (Vec::from_iter(expected), Vec::new());
         let scanned = reader(store, tenant).scan(&filter, window, &fields, &mut |batch| {
-            for (row, (start_ns, duration_ns)) in batch.starts_ns.iter().zip(&batch.durations_ns).enumerate()
-            {
+            for (row, (start_ns, duration_ns)) in batch.starts_ns.iter().zip(batch.durations_ns).enumerate() {
                 let values = Vec::from_iter(
                     batch
                         .columns
@@ -240,7 +238,7 @@ impl Model {
                 );
                 found.push(format!(
                     "{:?} {start_ns} {duration_ns} {values:?}",
-                    batch.ids(row)?
+                    (batch.ids)(row)?
                 ));
             }
             Ok(())
@@ -374,7 +372,7 @@ impl Model {
         let mut visited = Vec::new();
         let mut visit =
             |tenant: &str, spans: &[(Arrival, Span)]| visited.push((tenant.to_owned(), spans.to_vec()));
-        store
+        Spans::of(&store)
             .visit_arrivals(after, through, lookback_ms, &|_| Wanted::Everything, &mut visit)
             .unwrap();
         assert_eq!(visited, expected);
@@ -429,8 +427,8 @@ fn assert_lists<T: Debug>((found, is_partial): (Vec<T>, bool), expected: Vec<T>)
 
 fn run(seed: u64) {
     let (mut random, mut model) = (Random::new(seed), Model::default());
-    let options = |row_group_spans, max_block_bytes| Options {
-        row_group_spans,
+    let options = |row_group_records, max_block_bytes| Options {
+        row_group_records,
         max_block_bytes,
         max_fingerprints: MAX_FINGERPRINTS,
         ..small()

@@ -4,17 +4,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_records::{
-    Command, Options, PartOutcome, Position, Reader, Snapshot, Store, StoreError, encode_entry, encode_part,
-};
+use quorate_records::{Command, Options, PartOutcome, Position, Snapshot, Store, StoreError, encode_entry};
 use quorate_span::{Attribute, Filter, Span, SpanId, Stream, TraceId, Window};
+use quorate_span_store::{Reader, SPANS, encode_part, stored_filter};
 use tempfile::TempDir;
 
 pub(crate) const TENANT: &str = "a";
 
 pub(crate) fn small() -> Options {
     Options {
-        row_group_spans: 8,
+        row_group_records: 8,
         min_compacted_blocks: 2,
         ..Options::default()
     }
@@ -44,7 +43,7 @@ pub(crate) fn part(tenant: &str, spans: &[Span]) -> Bytes {
 }
 
 pub(crate) fn reader(store: &Store, tenant: &str) -> Reader {
-    store.reader(tenant, Arc::new(|| false))
+    Reader::new(store.reader(tenant, Arc::new(|| false)))
 }
 
 pub(crate) fn chunks(snapshot: &mut Snapshot) -> Vec<Bytes> {
@@ -71,7 +70,7 @@ impl Replica {
             .or_else(|_| tempfile::tempdir())
             .unwrap();
         Replica {
-            store: Store::open(dir.path(), options.clone()).unwrap(),
+            store: Store::open(&SPANS, dir.path(), options.clone()).unwrap(),
             dir,
             now_ms: 1_000,
             options,
@@ -81,14 +80,14 @@ impl Replica {
     /// Loses what is not flushed.
     pub(crate) fn reopen(self) -> Replica {
         drop(self.store);
-        let store = Store::open(self.dir.path(), self.options.clone()).unwrap();
+        let store = Store::open(&SPANS, self.dir.path(), self.options.clone()).unwrap();
         Replica { store, ..self }
     }
 
     pub(crate) fn apply(&self, command: &Command) -> Vec<PartOutcome> {
         let index = self.store.applied().map_or(1, |position| position.index + 1);
         self.store
-            .apply(at(index), &encode_entry(self.now_ms, command))
+            .apply(at(index), &encode_entry(&SPANS, self.now_ms, command))
             .unwrap()
     }
 
@@ -100,7 +99,7 @@ impl Replica {
         let (tenant, window) = (TENANT.into(), Window::ALL);
         self.apply(&Command::Delete {
             tenant,
-            filter,
+            filter: stored_filter(&filter),
             window,
         });
     }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use quorate_records::{Checksum, Command, Store, encode_entry};
 use quorate_span::{Span, TraceId};
+use quorate_span_store::SPANS;
 
 use crate::random::Random;
 use crate::replica::{Replica, TENANT, at, chunks, part, reader, scrub, small, span};
@@ -76,7 +77,7 @@ impl Group {
                 command
             }
         };
-        let bytes = encode_entry(index.cast_signed() * 1_000, &command);
+        let bytes = encode_entry(&SPANS, index.cast_signed() * 1_000, &command);
         self.log.push(Entry { bytes, visible });
     }
 
@@ -151,7 +152,7 @@ impl Group {
             .map_or(&[][..], |entry| &entry.visible);
         let checksum = store.checksum().unwrap();
         assert_eq!(
-            checksum.spans,
+            checksum.records,
             visible.len() as u64,
             "seed {}, index {index}",
             self.seed

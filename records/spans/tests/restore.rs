@@ -1,14 +1,15 @@
 //! Reading a tenant's spans for a restore, and storing them again.
 
-use quorate_records::{Arrival, Command, Omitted, PartOutcome, StoreError, Wanted};
+use quorate_records::{Arrival, Command, Omitted, PartOutcome, StoreError};
 use quorate_span::{Field, Filter, Kind, Span};
+use quorate_span_store::{Spans, Wanted};
 
 use crate::replica::{Replica, TENANT, part, small, span};
 
 fn restore(replica: &Replica, spans: &[Span]) -> PartOutcome {
-    let missing = replica.store.missing(TENANT, spans).unwrap();
+    let missing = Spans::of(&replica.store).missing(TENANT, spans).unwrap();
     replica.apply(&Command::Write(vec![
-        replica.store.restored_part(TENANT, &missing),
+        Spans::of(&replica.store).restored_part(TENANT, &missing),
     ]))[0]
 }
 
@@ -17,8 +18,7 @@ fn counted(replica: &Replica) -> Vec<u64> {
     let mut ids = Vec::new();
     let mut visit =
         |_: &str, spans: &[(Arrival, Span)]| ids.extend(spans.iter().map(|(_, span)| span.span_id.0));
-    replica
-        .store
+    Spans::of(&replica.store)
         .visit_arrivals(0, u64::MAX, 0, &|_| Wanted::Everything, &mut visit)
         .unwrap();
     ids
@@ -34,7 +34,7 @@ fn restored_spans_are_read_like_others_and_never_counted() {
     replica.write(std::slice::from_ref(&sent));
     restore(&replica, &[sent.clone(), restored.clone()]);
     for _ in ["in memory", "in files"] {
-        assert_eq!(replica.store.stats().spans, 2);
+        assert_eq!(replica.store.stats().records, 2);
         assert_eq!(replica.trace(1), [sent.clone(), restored.clone()]);
         assert_eq!(counted(&replica), [1]);
         replica.settle();
@@ -63,13 +63,16 @@ fn a_span_is_missing_unless_the_tenant_can_read_it() {
         span(4, 4),
         other_kind.clone(),
     ];
-    let missing = replica.store.missing(TENANT, &offered).unwrap();
+    let missing = Spans::of(&replica.store).missing(TENANT, &offered).unwrap();
     assert_eq!(missing, [&span(4, 4), &deleted, &other_kind]);
     let copies = [0, 2, 1].map(|duration_ns| Span {
         duration_ns,
         ..span(1, 1)
     });
-    assert_eq!(replica.store.missing(TENANT, &copies).unwrap(), [&copies[1]]);
+    assert_eq!(
+        Spans::of(&replica.store).missing(TENANT, &copies).unwrap(),
+        [&copies[1]]
+    );
 }
 
 #[test]
@@ -93,7 +96,7 @@ fn every_span_of_a_tenant_is_visited_or_counted_as_omitted() {
     replica.apply(&Command::Write(vec![part("other", &[span(5, 5)])]));
     let mut visited = Vec::new();
     replica.delete(Filter::equal(Field::Name, "deleted"));
-    let omitted = replica.store.visit_tenant(TENANT, replica.now_ms, &mut |span| {
+    let omitted = Spans::of(&replica.store).visit_tenant(TENANT, replica.now_ms, &mut |span| {
         visited.push(span);
         true
     });
@@ -105,6 +108,6 @@ fn every_span_of_a_tenant_is_visited_or_counted_as_omitted() {
         }
     );
     assert_eq!(visited, [span(4, 4)]);
-    let stopped = replica.store.visit_tenant(TENANT, 0, &mut |_| false);
+    let stopped = Spans::of(&replica.store).visit_tenant(TENANT, 0, &mut |_| false);
     assert!(matches!(stopped, Err(StoreError::Stopped)));
 }

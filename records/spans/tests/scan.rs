@@ -5,13 +5,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use quorate_records::{Options, StoreError};
 use quorate_span::{Filter, Span, TraceId, Window};
+use quorate_span_store::Reader;
 
 use crate::replica::{Replica, TENANT, reader, small, span};
 
 #[test]
 fn a_long_scan_counts_final_copies_once_and_forgets_those_behind_it() {
     let replica = Replica::new(Options {
-        row_group_spans: 500,
+        row_group_records: 500,
         ..Options::default()
     });
     let spans = |first: u64, duration_ns| {
@@ -27,10 +28,11 @@ fn a_long_scan_counts_final_copies_once_and_forgets_those_behind_it() {
     }
     let (peak, mut durations) = (Arc::new(AtomicU64::new(0)), [0, 0]);
     let noted = peak.clone();
-    let reader = reader(&replica.store, TENANT).reserving(move |bytes| {
+    let of_tenant = || replica.store.reader(TENANT, Arc::new(|| false));
+    let reader = Reader::new(of_tenant().reserving(move |bytes| {
         noted.fetch_max(bytes, Ordering::Relaxed);
         true
-    });
+    }));
     let scanned = reader.scan(&Filter::EVERY_SPAN, Window::ALL, &[], &mut |batch| {
         batch
             .durations_ns
@@ -41,7 +43,7 @@ fn a_long_scan_counts_final_copies_once_and_forgets_those_behind_it() {
     assert_eq!((scanned.is_ok(), durations), (true, [250, 30_000]));
     let peak = peak.load(Ordering::Relaxed);
     assert!((100_000..2_000_000).contains(&peak), "{peak}");
-    let refused = reader.reserving(|bytes| bytes < 100_000);
+    let refused = Reader::new(of_tenant().reserving(|bytes| bytes < 100_000));
     let scanned = refused.scan(&Filter::EVERY_SPAN, Window::ALL, &[], &mut |_| Ok(()));
     assert!(matches!(scanned, Err(StoreError::Stopped)));
 }
@@ -49,7 +51,7 @@ fn a_long_scan_counts_final_copies_once_and_forgets_those_behind_it() {
 #[test]
 fn few_traces_are_followed_through_history_and_many_only_around_their_time() {
     let replica = Replica::new(Options {
-        row_group_spans: 1,
+        row_group_records: 1,
         ..small()
     });
     for start_ns in [1, 1_000] {

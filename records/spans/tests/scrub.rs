@@ -4,6 +4,7 @@ use std::path::Path;
 
 use quorate_records::{Options, Position, Store, StoreError, verify_directory};
 use quorate_span::{Attribute, Span, TraceId};
+use quorate_span_store::SPANS;
 
 use crate::random::Random;
 use crate::replica::{Replica, TENANT, reader, scrub, small, span};
@@ -91,7 +92,7 @@ fn each_file_that_is_damaged_or_missing_is_found_whether_the_store_is_open_or_no
     let (store, dir) = (&replica.store, replica.dir.path());
     let orphan = dir.join("7.tmp");
     std::fs::write(&orphan, "left by a crash").unwrap();
-    let sound = verify_directory(dir, None);
+    let sound = verify_directory(&SPANS, dir, None);
     assert_eq!(
         (sound.files, sound.bytes, sound.problems.len()),
         (2, store.stats().disk_bytes, 0)
@@ -106,7 +107,7 @@ fn each_file_that_is_damaged_or_missing_is_found_whether_the_store_is_open_or_no
         for harm in harms {
             harm(&path);
             assert!(scrub(store).is_err());
-            let mut found = verify_directory(dir, None).problems;
+            let mut found = verify_directory(&SPANS, dir, None).problems;
             found.extend(store.damage());
             let names_it = found
                 .iter()
@@ -117,12 +118,12 @@ fn each_file_that_is_damaged_or_missing_is_found_whether_the_store_is_open_or_no
         }
     }
     Store::erase(dir).unwrap();
-    assert!(verify_directory(dir, None).problems.is_empty());
+    assert!(verify_directory(&SPANS, dir, None).problems.is_empty());
 }
 
 #[test]
 fn a_store_that_lacks_purged_entries_is_not_sound() {
-    let problems = |dir: &Path, purged| verify_directory(dir, purged).problems.len();
+    let problems = |dir: &Path, purged| verify_directory(&SPANS, dir, purged).problems.len();
     let replica = with_one_span();
     let (dir, durable) = (replica.dir.path(), replica.store.durable().0);
     let later = durable.map(|Position { term, index }| Position {
@@ -133,7 +134,7 @@ fn a_store_that_lacks_purged_entries_is_not_sound() {
     let parent = tempfile::tempdir().unwrap();
     let lost = parent.path().join("lost");
     assert_eq!((problems(&lost, None), problems(&lost, durable)), (0, 1));
-    drop(Store::open(&lost, Options::default()).unwrap());
+    drop(Store::open(&SPANS, &lost, Options::default()).unwrap());
     assert_eq!((problems(&lost, None), problems(&lost, durable)), (0, 1));
 }
 

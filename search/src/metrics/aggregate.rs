@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use hashbrown::HashMap;
-use quorate_span::{Field, Span, TraceId, Value};
+use quorate_span::{Column, Field, Span, TraceId, Value};
 
 use super::compare::Counter;
 use super::plan::MetricsPlan;
@@ -17,7 +17,7 @@ use crate::overview::summarize;
 use crate::plan::{exact_filter, named_keys};
 use crate::program::{as_float, scalar};
 use crate::property::Property;
-use crate::source::{Batch, Column, Source};
+use crate::source::{Batch, Source};
 
 /// Is given the memory that the series take so far, and may end the read.
 type Admit<'a, E> = &'a dyn Fn(usize) -> Result<(), E>;
@@ -199,7 +199,7 @@ impl Layout {
     }
 }
 
-fn first_value<'a>(columns: &[Column<'a>], row: usize) -> Option<&'a Value> {
+fn first_value(columns: &[Column], row: usize) -> Option<&Value> {
     columns
         .iter()
         .find_map(|column| column.values[column.codes[row] as usize].as_ref())

@@ -21,6 +21,8 @@ pub struct KindSpec {
     pub name: &'static str,
     /// The ids of its groups. The ranges of two kinds must not overlap.
     pub ids: RangeInclusive<GroupId>,
+    /// What messages call the content of a [record group](crate::meta::is_record_group), such as `spans`. Otherwise empty.
+    pub records: &'static str,
     /// Whether followers that the majority doesn't need may get entries late. That saves work in groups with many entries.
     pub has_spares: bool,
     /// Whether the kind decides when its replicas are flushed, in place of [`run_flushes`](super::run_flushes).
@@ -43,6 +45,7 @@ impl KindSpec {
         KindSpec {
             name,
             ids,
+            records: "",
             has_spares: false,
             schedules_flushes: false,
             uses_disk_reserve: false,

@@ -38,7 +38,7 @@ pub use moves::MoveCommand;
 pub use nodes::{Members, NodeInfo, NodeSettings, NodeState};
 pub use placement::{
     FIRST_ALLOTTED_REPLICA, FIRST_RESTORED_REPLICA, GroupInfo, META_GROUP, Move, MoveReason, MoveStep,
-    RULES_GROUP, ReplicaInfo, ReplicaRole, SHARD_GROUPS, SPAN_GROUPS, is_scrubbed, is_shard,
+    RULES_GROUP, ReplicaInfo, ReplicaRole, SHARD_GROUPS, is_record_group, is_scrubbed, is_shard,
 };
 pub use recovery::{Recovery, Revival};
 pub use repairs::ScrubCommand;

@@ -13,18 +13,23 @@ pub(super) const LAST_SHARD: GroupId = 0xffff;
 pub const SHARD_GROUPS: RangeInclusive<GroupId> = META_GROUP + 1..=LAST_SHARD;
 /// The group that holds rules, alerts and notifications.
 pub const RULES_GROUP: GroupId = 0x1_0000;
-/// The ids of the groups that store spans.
-pub const SPAN_GROUPS: RangeInclusive<GroupId> = 0x2_0000..=0x2_003f;
+/// The ids of the groups that store records. Each signal takes a range within these.
+const RECORD_GROUPS: RangeInclusive<GroupId> = 0x2_0000..=0x2_ffff;
 
 /// Whether a group is a shard of series.
 pub fn is_shard(group: GroupId) -> bool {
     SHARD_GROUPS.contains(&group)
 }
 
+/// Whether a group stores records of any signal. Such a group is balanced, scrubbed and repaired as a shard is.
+pub fn is_record_group(group: GroupId) -> bool {
+    RECORD_GROUPS.contains(&group)
+}
+
 /// Whether the replicas of a group are scrubbed, and repaired when they are damaged. The meta group checks commands with
 /// this, so it can't depend on the kinds that a node has.
 pub fn is_scrubbed(group: GroupId) -> bool {
-    is_shard(group) || SPAN_GROUPS.contains(&group)
+    is_shard(group) || is_record_group(group)
 }
 
 /// Replica ids below this are given out at the bootstrap, by the position of the node.

@@ -162,7 +162,12 @@ impl Node {
 
     /// Has `handler` answer the requests of other nodes from now on.
     pub fn serve(&self, handler: Arc<dyn GroupHandler>) {
-        let is_first = self.groups.set(GroupServer::new(vec![handler])).is_ok();
+        self.serve_all(vec![handler]);
+    }
+
+    /// Like [`Node::serve`], with several handlers.
+    pub fn serve_all(&self, handlers: Vec<Arc<dyn GroupHandler>>) {
+        let is_first = self.groups.set(GroupServer::new(handlers)).is_ok();
         assert!(is_first, "node {} has a handler already", self.id());
     }
 

@@ -119,6 +119,12 @@ impl Administration {
             .keys()
             .filter_map(|&node| Some((node, self.peers.failing_sources(node)?)));
         Ok(health::assess(&Facts {
+            kinds: self
+                .replicas
+                .kinds()
+                .iter()
+                .map(|kind| kind.spec().clone())
+                .collect(),
             own: self.peers.own(),
             now_ms: SystemClock.now_ms(),
             overview: &overview,

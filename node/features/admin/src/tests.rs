@@ -15,7 +15,7 @@ use crate::{Credentials, Invitations, limits};
 
 /// A testbed needs a kind of group. No test stores a span, so no group of it is created.
 async fn start() -> Testbed {
-    Testbed::start(|db| quorate_record_groups::group_kind(db.path())).await
+    Testbed::start(|db| quorate_traces::SPAN_GROUPS.group_kind(db.path())).await
 }
 
 fn audit(node: &Node) -> Audit {

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use quorate_api::ApiError;
 use quorate_backup_store::{BackupId, BackupStore, Choice, Manifest, Reason, Recheck, StoreError};
 use quorate_cluster::groups::GroupClient;
-use quorate_cluster::meta::{META_GROUP, SPAN_GROUPS, is_shard};
+use quorate_cluster::meta::{META_GROUP, is_record_group, is_shard};
 use quorate_cluster::{is_recovered_from, level};
 use quorate_config::StoreUrl;
 use quorate_fault::mutant;
@@ -214,12 +214,12 @@ async fn open(
 
 impl Coordinator<'_> {
     /// Shards come last (BAK-1). The other groups say how far Kafka, rules and aggregation have got, and that must not be
-    /// ahead of the samples. Span groups are in between: Kafka fills them, and their metrics go to the shards.
+    /// ahead of the samples. Record groups are in between: Kafka fills them, and their metrics go to the shards.
     async fn upload_all(&self) -> Result<Vec<Uploaded>, BackupError> {
         let groups: Vec<GroupId> = self.progress.lock().keys().copied().collect();
         let (shards, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| is_shard(*group));
-        let (spans, others) = others.into_iter().partition(|group| SPAN_GROUPS.contains(group));
-        let mut phases = [others, spans, shards];
+        let (records, others) = others.into_iter().partition(|group| is_record_group(*group));
+        let mut phases = [others, records, shards];
         if mutant!("offsets_read_last") {
             phases.reverse();
         }

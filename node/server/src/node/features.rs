@@ -14,9 +14,9 @@ use quorate_dashboards::Dashboards;
 use quorate_metrics::Metrics;
 use quorate_operator::{Operator, ReadOnlyCopies};
 use quorate_pushgateway::Pushgateway;
-use quorate_record_groups::Traces;
 use quorate_ruler::{RULES_TABLE, Ruler};
 use quorate_scrape_service::Scraping;
+use quorate_traces::Traces;
 
 use super::groups::Groups;
 use super::paths::Paths;
@@ -137,9 +137,9 @@ fn start_traces(
         max_waiting_per_tenant: settings::max_waiting_per_tenant(config),
         documents: groups.documents(),
         audit: groups.audit(),
-        write: paths.write.clone(),
+        flushing: Arc::default(),
     };
-    let traces = Arc::new(Traces::new(parts, metrics));
+    let traces = Arc::new(Traces::new(parts, paths.write.clone(), metrics));
     tasks.essential("span groups", traces.maintain());
     tasks.essential("span metrics", traces.compute_metrics());
     traces

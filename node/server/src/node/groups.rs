@@ -93,8 +93,10 @@ impl Groups {
                 gate: gate.clone(),
             }),
             quorate_ruler::group_kind(db.clone()),
-            quorate_record_groups::group_kind(db.path()),
         ];
+        let of_signals = crate::signals::SIGNALS
+            .iter()
+            .map(|spec| spec.group_kind(db.path()));
         let (instance, stop) = (
             instance_name(&identity.cluster_id, &identity.origin),
             tasks.stopping().clone(),
@@ -107,7 +109,11 @@ impl Groups {
             stop,
         );
         let replicas = Arc::new(Replicas::new(
-            kinds.into_iter().map(|kind| seeder.wrap(kind)).collect(),
+            kinds
+                .into_iter()
+                .chain(of_signals)
+                .map(|kind| seeder.wrap(kind))
+                .collect(),
         ));
         gate.follow_kinds(&replicas);
         let leaders = Arc::new(Leaders::new(

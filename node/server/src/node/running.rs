@@ -117,7 +117,7 @@ impl Node {
             groups: GroupServer::new(vec![
                 self.features.ruler.clone(),
                 self.features.backups.handler(),
-                self.features.traces.clone(),
+                self.features.traces.handler(),
             ]),
             scraping: self.features.scraping.clone(),
             reports: self.reports.clone(),
@@ -141,6 +141,7 @@ impl Core for Node {
             view: self.groups.view.clone(),
             meta: self.groups.meta.clone(),
             leaders: self.groups.leaders.clone(),
+            replicas: self.groups.replicas.clone(),
             planner: self.maintenance.planner.clone(),
         });
         Apis {

@@ -6,10 +6,11 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use quorate_cli::print::printed;
-use quorate_cluster::meta::{META_GROUP, RULES_GROUP, SPAN_GROUPS};
+use quorate_cluster::meta::{META_GROUP, RULES_GROUP};
 use quorate_cluster::table::Table;
 use quorate_raft_log::{EntryKind, LogKey, LogPosition, LogReport, describe_membership, inspect_logs};
 use quorate_series::show_time_ms;
+use quorate_server::signals::signal_of;
 use quorate_storage::inspect::describe_entry;
 use serde_json::{Value, json};
 
@@ -161,9 +162,10 @@ fn check_command(log: LogKey, payload: &[u8]) -> Result<(), String> {
     match log.group {
         META_GROUP => Ok(()),
         RULES_GROUP => Table::check_entry(payload),
-        group if SPAN_GROUPS.contains(&group) => quorate_record_groups::describe_entry(payload)
+        group if let Some(spec) = signal_of(group) => spec
+            .describe_entry(payload)
             .map(drop)
-            .ok_or_else(|| "it is no entry of a span group".to_owned()),
+            .ok_or_else(|| format!("it is no entry of a {}", spec.group_name)),
         _ => describe_entry(payload)
             .map(drop)
             .map_err(|error| error.to_string()),
@@ -181,9 +183,9 @@ fn describe(log: LogKey, kind: EntryKind, payload: &[u8]) -> String {
             format!("change of rules and alerts, {} bytes", payload.len())
         }
         EntryKind::Command if log.group == META_GROUP => format!("meta command, {} bytes", payload.len()),
-        EntryKind::Command if SPAN_GROUPS.contains(&log.group) => {
-            quorate_record_groups::describe_entry(payload).unwrap_or_else(|| "command, unreadable".to_owned())
-        }
+        EntryKind::Command if let Some(spec) = signal_of(log.group) => spec
+            .describe_entry(payload)
+            .unwrap_or_else(|| "command, unreadable".to_owned()),
         EntryKind::Command => match describe_entry(payload) {
             Ok(entry) if entry.kind == 1 => format!(
                 "write at {}: {} samples, {} series with labels, {} parts, {} bytes",

@@ -10,8 +10,9 @@ use clap::{Args, Subcommand};
 use quorate_cli::print::{self, printed};
 use quorate_cluster::meta::has_left;
 use quorate_raft_log::{LogKey, LogPosition, inspect_logs};
-use quorate_record_groups::{Verified, verify_replicas};
+use quorate_record_groups::Verified;
 use quorate_series::show_time_ms;
+use quorate_server::signals::SIGNALS;
 use quorate_storage::inspect::{self, ReplicaReport, StoredReplica};
 use serde_json::{Value, json};
 
@@ -85,16 +86,25 @@ fn verify(selection: &DirArgs) -> anyhow::Result<()> {
     let mut problems = offline.problems;
     let purged = purged(&offline.db).unwrap_or_else(|error| {
         print::note(format_args!(
-            "the logs can't be read, so lost spans may go unnoticed: {error}"
+            "the logs can't be read, so lost records may go unnoticed: {error}"
         ));
         // Damage of the journal may have been counted already.
         problems = problems.max(u64::from(error.kind() == io::ErrorKind::InvalidData));
         BTreeMap::new()
     });
-    let of_spans = verify_replicas(offline.db.path(), &purged, selection.shard)
-        .context("can't list the replicas of span groups")?;
+    let mut of_records = Vec::new();
+    for spec in SIGNALS {
+        let verified = spec.verify_replicas(offline.db.path(), &purged, selection.shard);
+        let verified =
+            verified.with_context(|| format!("can't list the replicas of {}s", spec.group_name))?;
+        of_records.extend(
+            verified
+                .into_iter()
+                .map(|(replica, found)| (spec.group_name, replica, found)),
+        );
+    }
     let shards = match selection.shard {
-        Some(_) if !of_spans.is_empty() => Vec::new(),
+        Some(_) if !of_records.is_empty() => Vec::new(),
         shard => replicas(&offline.db, shard)?,
     };
     for replica in shards {
@@ -103,9 +113,9 @@ fn verify(selection: &DirArgs) -> anyhow::Result<()> {
         // The exit code reports the result even if the pipe is closed.
         written = written.and_then(|()| describe(&mut out, &replica, &report));
     }
-    for (replica, verified) in &of_spans {
+    for (kind, replica, verified) in &of_records {
         problems += verified.problems.len() as u64;
-        written = written.and_then(|()| describe_spans(&mut out, *replica, verified));
+        written = written.and_then(|()| describe_records(&mut out, kind, *replica, verified));
     }
     printed(written)?;
     database::conclude(problems)
@@ -120,15 +130,16 @@ fn purged(db: &quorate_cluster::Db) -> io::Result<BTreeMap<LogKey, LogPosition>>
     Ok(purged.filter(|(log, _)| !has_left(db, *log)).collect())
 }
 
-fn describe_spans(
+fn describe_records(
     out: &mut impl Write,
+    kind: &str,
     LogKey { group, replica }: LogKey,
     found: &Verified,
 ) -> io::Result<()> {
     let verdict = database::verdict(found.problems.len() as u64);
     writeln!(
         out,
-        "span group {group} replica {replica}: {verdict}; {} bytes in {} files",
+        "{kind} {group} replica {replica}: {verdict}; {} bytes in {} files",
         found.bytes, found.files
     )?;
     found

@@ -6,9 +6,12 @@ use anyhow::Context as _;
 use quorate_backup::restore::Download;
 use quorate_backup_store::GroupEntry;
 use quorate_cli::{OmittedSpans, StoredDashboard, TenantReader, TenantRows, TenantSelection};
-use quorate_cluster::meta::{RULES_GROUP, SPAN_GROUPS};
+use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::table::Received;
+use quorate_records::{Signal, Store, StoreError};
+use quorate_server::signals::signal_of;
 use quorate_span::Span;
+use quorate_span_store::{SPANS, Spans};
 use tokio_util::sync::CancellationToken;
 
 use super::backup::{REPLICA, scratch_dir};
@@ -67,16 +70,33 @@ fn rows(selection: &TenantSelection) -> anyhow::Result<TenantRows> {
     })
 }
 
-/// One span group at a time is unpacked on the disk.
 fn spans(
     selection: &TenantSelection,
     from_ms: i64,
     visit: &mut (dyn FnMut(Span) -> bool + '_),
 ) -> anyhow::Result<OmittedSpans> {
-    let (mut omitted, groups) = (OmittedSpans::default(), selection.manifest.groups.iter());
-    for entry in groups.filter(|entry| SPAN_GROUPS.contains(&entry.group)) {
+    let mut omitted = OmittedSpans::default();
+    each_store(selection, &SPANS, &mut |store| {
+        let left_out = Spans::of(store).visit_tenant(&selection.tenant, from_ms, visit)?;
+        omitted.deleted += left_out.hidden;
+        omitted.too_old += left_out.too_old;
+        Ok(())
+    })?;
+    Ok(omitted)
+}
+
+/// Visits the groups of a signal. One at a time is unpacked on the disk.
+fn each_store(
+    selection: &TenantSelection,
+    signal: &Signal,
+    visit: &mut dyn FnMut(&Store) -> Result<(), StoreError>,
+) -> anyhow::Result<()> {
+    for entry in &selection.manifest.groups {
+        let Some(spec) = signal_of(entry.group).filter(|spec| spec.signal.id == signal.id) else {
+            continue;
+        };
         let dir = scratch_dir(&selection.scratch_dir)?;
-        let (store, machine) = quorate_record_groups::open_detached(&dir.path().join("spans"))?;
+        let (store, machine) = spec.open_detached(&dir.path().join(signal.records))?;
         let failed = || {
             format!(
                 "can't read group {} of backup {}",
@@ -86,11 +106,7 @@ fn spans(
         download(selection, entry, &CancellationToken::new())
             .install(&machine)
             .with_context(failed)?;
-        let left_out = store
-            .visit_tenant(&selection.tenant, from_ms, visit)
-            .with_context(failed)?;
-        omitted.deleted += left_out.hidden;
-        omitted.too_old += left_out.too_old;
+        visit(&store).with_context(failed)?;
     }
-    Ok(omitted)
+    Ok(())
 }

@@ -20,12 +20,12 @@ use futures_util::future::join_all;
 use quorate_api::limits::MAX_SPAN_OPERATIONS;
 use quorate_api::{ApiError, Caller};
 use quorate_cluster::groups::Replica;
-use quorate_cluster::meta::SPAN_GROUPS;
 use quorate_cluster::{MAX_CLOCK_LAG_MS, level};
 use quorate_fault::{crash_point, mutant};
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
-use quorate_records::{Checkpoint, Command, Store};
+use quorate_record_groups::{blocking, store_of};
+use quorate_records::{Checkpoint, Store};
 use quorate_runtime::{at_low_priority, off_worker, tick_time, until_multiple};
 use tokio::sync::Mutex;
 
@@ -34,8 +34,8 @@ use self::count::{Counted, Counts, Subject};
 use self::series::Deltas;
 use self::settings::Settings;
 use self::step::{Goal, Step};
-use crate::kind::store_of;
-use crate::node::{Node, blocking, propose};
+use crate::node::Node;
+use crate::signal::SPAN_GROUPS;
 
 /// In each period of this length, every group has two milliseconds of its own: one for counts, and one for zeros. So no
 /// label has to distinguish the groups, and their deltas never conflict.
@@ -46,19 +46,22 @@ const MANY_SUBJECTS: usize = 1_000;
 
 /// Never returns. It has no timer until the cluster stores spans.
 pub(crate) async fn run(node: Arc<Node>) {
-    let (placement, counting) = (node.placement().await, Mutex::new(()));
-    let spacing = node.services.config.traces.metrics_interval / placement.count;
+    let (placement, counting) = (node.groups.placement().await, Mutex::new(()));
+    let spacing = node.groups.services().config.traces.metrics_interval / placement.count;
     let groups = placement.groups().zip(0u32..);
     join_all(groups.map(|(group, number)| run_group(&node, group, spacing * number, &counting))).await;
 }
 
 /// Each group has its own `offset` in the interval, which spreads their work.
 async fn run_group(node: &Node, group: GroupId, offset: Duration, counting: &Mutex<()>) {
-    let (interval, mut tenants) = (node.services.config.traces.metrics_interval, BTreeMap::new());
+    let (interval, mut tenants) = (
+        node.groups.services().config.traces.metrics_interval,
+        BTreeMap::new(),
+    );
     loop {
         let since = tick_time(tokio::time::Instant::now()).saturating_sub(offset);
         tokio::time::sleep(until_multiple(since, interval)).await;
-        let led = node.services.leaders.led_here(group);
+        let led = node.groups.services().leaders.led_here(group);
         let Some((store, replica)) = led.and_then(|replica| Some((store_of(&replica)?, replica))) else {
             tenants.clear();
             continue;
@@ -88,7 +91,7 @@ struct Pass<'a> {
 
 impl Pass<'_> {
     async fn run(&mut self) -> Result<(), ApiError> {
-        let services = &self.node.services;
+        let services = self.node.groups.services();
         self.replica
             .catch_up(services.config.write.request_timeout)
             .await?;
@@ -115,8 +118,8 @@ impl Pass<'_> {
 
     /// Returns the step that is pending, or else commits the next one. `None` if the goal is reached.
     async fn begin(&self, goal: Goal) -> Result<Option<Step>, ApiError> {
-        let (checkpoint, view) = (self.store.checkpoint(), self.node.services.view.known()?);
-        let now_ms = self.node.services.gate.stamp()?;
+        let (checkpoint, view) = (self.store.checkpoint(), self.node.groups.services().view.known()?);
+        let now_ms = self.node.groups.services().gate.stamp()?;
         // After the clock was set back, counts at the time of the checkpoint would be refused.
         let is_set_back = checkpoint.time_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS;
         let time_ms = self.own_time(if is_set_back {
@@ -143,7 +146,7 @@ impl Pass<'_> {
 
     /// Counts the spans of a step, writes the counts, and commits that it is done.
     async fn finish(&mut self, step: Step) -> Result<(), ApiError> {
-        let services = &self.node.services;
+        let services = self.node.groups.services();
         let (view, now_ms) = (services.view.known()?, services.gate.stamp()?);
         let mut documents = view.documents.clone();
         if step
@@ -186,18 +189,12 @@ impl Pass<'_> {
 
     /// The group's millisecond for counts, in the period of `time_ms`.
     fn own_time(&self, time_ms: i64) -> i64 {
-        time_ms - time_ms % PERIOD_MS + 2 * i64::from(self.replica.id() - SPAN_GROUPS.start()) + 1
+        time_ms - time_ms % PERIOD_MS + 2 * i64::from(self.replica.id() - SPAN_GROUPS.groups.start()) + 1
     }
 
     /// The store ignores a checkpoint that doesn't advance, such as that of a leader that was replaced meanwhile.
     async fn commit(&self, checkpoint: Checkpoint) -> Result<(), ApiError> {
-        propose(
-            &self.node.services.gate,
-            &self.node.services.view,
-            self.replica,
-            &Command::Checkpoint(checkpoint),
-        )
-        .await?;
+        self.node.groups.checkpoint(self.replica, checkpoint).await?;
         if self.store.checkpoint() == checkpoint {
             Ok(())
         } else {
@@ -229,7 +226,7 @@ impl Pass<'_> {
         counts: &[(&Subject, &Counts)],
         time_ms: i64,
     ) -> Result<(), ApiError> {
-        let write = &self.node.services.write;
+        let write = &self.node.write;
         for counts in counts.chunks(SUBJECTS_PER_WRITE) {
             let (mut batch, limits) = (write.batch()?, write.decode_limits(tenant));
             let mut deltas = Deltas {
@@ -244,7 +241,7 @@ impl Pass<'_> {
             let too_large = pushed.and_then(|()| deltas.describe()).err();
             // A step may be repeated long after its time.
             batch.set_backfill(true);
-            let timeout = self.node.services.config.write.request_timeout;
+            let timeout = self.node.groups.services().config.write.request_timeout;
             let caller = Caller {
                 tenant: tenant.into(),
                 deadline: Instant::now() + timeout,

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use quorate_api::ApiError;
 use quorate_cluster::meta::Documents;
 use quorate_proto::ErrorCode;
-use quorate_records::{Calls, Checkpoint, Extension, Store, StoreError, Wanted};
+use quorate_records::{Checkpoint, Extension, Store, StoreError};
+use quorate_span_store::{Calls, Spans, Wanted};
 
 use super::count::{Bounds, Counted, Counter, PAIRING_MS, PEER, keys};
 use super::settings::Settings;
@@ -55,7 +56,7 @@ impl Step {
         let through_index = store.arrivals(checkpoint.index, RANGE_SPANS);
         let extension = revision.map(|revision| {
             let calls_after_index = match checkpoint.extension {
-                Some(previous) => previous.calls_through_index,
+                Some(previous) => previous.delayed_through_index,
                 // The first such step takes over the calls that may still get an answer.
                 None => store
                     .waited_through(through_index, goal.log_ms, 2 * PAIRING_MS)
@@ -64,12 +65,12 @@ impl Step {
             let waited = store.waited_through(through_index, goal.log_ms, PAIRING_MS);
             let calls_through_index = waited.min(store.arrivals(calls_after_index, RANGE_SPANS));
             Extension {
-                calls_after_index,
-                calls_through_index: calls_through_index.max(calls_after_index),
+                delayed_after_index: calls_after_index,
+                delayed_through_index: calls_through_index.max(calls_after_index),
                 revision,
             }
         });
-        let has_calls = extension.is_some_and(|new| new.calls_through_index > new.calls_after_index);
+        let has_calls = extension.is_some_and(|new| new.delayed_through_index > new.delayed_after_index);
         (checkpoint.index < goal.index || has_calls).then_some(Step {
             after_index: checkpoint.index,
             through_index,
@@ -121,7 +122,7 @@ impl Step {
     ) -> Result<BTreeMap<String, Counted>, StoreError> {
         let bounds = Bounds {
             after_index: self.after_index,
-            calls_after_index: self.extension.map(|extension| extension.calls_after_index),
+            calls_after_index: self.extension.map(|extension| extension.delayed_after_index),
             time_ms: self.time_ms,
         };
         let (mut keys_of, mut counters) = (BTreeMap::new(), BTreeMap::new());
@@ -134,7 +135,7 @@ impl Step {
             None => Wanted::Nothing,
         };
         let (after_index, through_index) = (self.after_index, self.through_index);
-        store.visit_arrivals(
+        Spans::of(store).visit_arrivals(
             after_index,
             through_index,
             PAIRING_MS,
@@ -147,13 +148,13 @@ impl Step {
         )?;
         if let Some(extension) = self.extension {
             let calls = Calls {
-                after_index: extension.calls_after_index,
-                through_index: extension.calls_through_index,
+                after_index: extension.delayed_after_index,
+                through_index: extension.delayed_through_index,
                 key: PEER,
                 answers_through_index: through_index,
                 pairing_ms: PAIRING_MS,
             };
-            store.visit_unanswered(calls, &wanted_of, &mut |tenant, arrival, call| {
+            Spans::of(store).visit_unanswered(calls, &wanted_of, &mut |tenant, arrival, call| {
                 if let Some(counter) = counters.get_mut(tenant) {
                     counter.count_unanswered(arrival, call);
                 }

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use quorate_cluster::meta::Documents;
 use quorate_proto::v1::SetSpanMetricsSettingsRequest;
-use quorate_records::{Command, Options, Position, Store, encode_entry, encode_part};
+use quorate_records::{Command, Options, Position, Store, encode_entry};
 use quorate_span::{Attribute, Kind, SERVICE_NAME, Span, SpanId, Status, Stream, TraceId};
+use quorate_span_store::{SPANS, encode_part};
 use tempfile::TempDir;
 
 use super::count::{Counted, PEER, Topic};
@@ -35,7 +36,7 @@ impl Group {
             .or_else(|_| tempfile::tempdir())
             .unwrap();
         Group {
-            store: Store::open(dir.path(), Options::default()).unwrap(),
+            store: Store::open(&SPANS, dir.path(), Options::default()).unwrap(),
             _dir: dir,
             now_ms: START_MS,
             documents: Documents::default(),
@@ -48,7 +49,7 @@ impl Group {
 
     fn apply(&self, command: &Command) {
         let index = self.store.applied().map_or(1, |position| position.index + 1);
-        let entry = encode_entry(self.now_ms, command);
+        let entry = encode_entry(&SPANS, self.now_ms, command);
         self.store.apply(Position { term: 1, index }, &entry).unwrap();
     }
 

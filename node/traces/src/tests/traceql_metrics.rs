@@ -3,9 +3,10 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
-use quorate_records::{Options, Position, Store, encode_entry, encode_part};
+use quorate_records::{Options, Position, Store, encode_entry};
 use quorate_search::{MetricsError, MetricsPlan, MetricsQuery, MetricsResult, Step, finish};
 use quorate_span::{Event, Status};
+use quorate_span_store::{SPANS, encode_part};
 
 use super::*;
 use crate::execute::execute;
@@ -30,14 +31,14 @@ fn stored(entries: &[(Vec<Span>, bool)]) -> (Arc<Store>, tempfile::TempDir) {
         .or_else(|_| tempfile::tempdir())
         .unwrap();
     let options = Options {
-        row_group_spans: 4,
+        row_group_records: 4,
         ..Options::default()
     };
-    let store = Store::open(dir.path(), options).unwrap();
+    let store = Store::open(&SPANS, dir.path(), options).unwrap();
     for ((spans, is_flushed), index) in entries.iter().zip(1..) {
         let write = quorate_records::Command::Write(vec![encode_part("a", &Vec::from_iter(spans))]);
         store
-            .apply(Position { term: 1, index }, &encode_entry(1, &write))
+            .apply(Position { term: 1, index }, &encode_entry(&SPANS, 1, &write))
             .unwrap();
         if *is_flushed {
             store.flush().unwrap();
@@ -48,7 +49,7 @@ fn stored(entries: &[(Vec<Span>, bool)]) -> (Arc<Store>, tempfile::TempDir) {
 
 fn computed(store: &Store, text: &str) -> MetricsResult {
     let reader = store.reader("a", Arc::new(|| false));
-    let response = execute(&reader, &ReadQuery::Metrics(query(text)), MEMORY_BYTES).unwrap();
+    let response = execute(reader, &ReadQuery::Metrics(query(text)), MEMORY_BYTES).unwrap();
     let sent = postcard::to_allocvec(&response).unwrap();
     let Response::Metrics(partial) = postcard::from_bytes(&sent).unwrap() else {
         panic!("{response:?}");
@@ -185,7 +186,7 @@ fn the_messages_keep_their_bytes_and_no_change_of_them_causes_a_panic() {
     let mut spans = request([1]).spans;
     spans[0].start_ns = 9;
     let (store, _dir) = stored(&[(spans, false)]);
-    let response = execute(&store.reader("a", Arc::new(|| false)), &asked, MEMORY_BYTES).unwrap();
+    let response = execute(store.reader("a", Arc::new(|| false)), &asked, MEMORY_BYTES).unwrap();
     let bytes = postcard::to_allocvec(&response).unwrap();
     let (groups, cells, exemplars) = (b"\x01\x01\x01\x03odd", [1, 0, 1, 0, 1], [1, 0, 1, 0, 1, 9]);
     assert_eq!(
@@ -224,7 +225,7 @@ fn the_series_count_as_memory_of_the_read_and_are_bounded() {
             .reader("a", Arc::new(|| false))
             .reserving(move |bytes| bytes <= max_bytes);
         let by_name = ReadQuery::Metrics(query("{} | rate() by (name)"));
-        execute(&reader, &by_name, MEMORY_BYTES).map(drop).unwrap_err()
+        execute(reader, &by_name, MEMORY_BYTES).map(drop).unwrap_err()
     };
     assert_eq!(refusal(48 << 20).code, ErrorCode::Timeout);
     let error = refusal(u64::MAX);

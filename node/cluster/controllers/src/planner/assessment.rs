@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_api::settings::REBALANCE;
 use quorate_cluster::meta::{
-    Cluster, GroupInfo, META_GROUP, MoveStep, NodeState, ReplicaInfo, SPAN_GROUPS, is_shard,
+    Cluster, GroupInfo, META_GROUP, MoveStep, NodeState, ReplicaInfo, is_record_group, is_shard,
 };
 use quorate_raft_log::GroupId;
 use quorate_ring::planner::{self as ring, GroupKind, Health, Plan, Reason};
@@ -94,8 +94,8 @@ pub(super) fn is_as_bootstrapped(cluster: &Cluster) -> bool {
 fn kind(group: GroupId) -> GroupKind {
     match group {
         META_GROUP => GroupKind::Meta,
-        // Span groups are as large as shards, so they count for the balance.
-        _ if is_shard(group) || SPAN_GROUPS.contains(&group) => GroupKind::Shard,
+        // Record groups are as large as shards, so they count for the balance.
+        _ if is_shard(group) || is_record_group(group) => GroupKind::Shard,
         _ => GroupKind::Other,
     }
 }

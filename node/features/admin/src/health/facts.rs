@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_api::{NoReport, NodeReport, Overview};
+use quorate_cluster::groups::KindSpec;
 use quorate_cluster::{LinkState, LinkStatus};
 use quorate_fault::mutant;
 use quorate_proto::v1::{BackupStatus, MembershipStatus};
@@ -21,6 +22,8 @@ pub(crate) struct Facts<'a> {
     pub overview: &'a Overview,
     /// The nodes with the voters of each group, also of the groups that the overview doesn't list.
     pub voters: BTreeMap<u32, Vec<u64>>,
+    /// The kinds of groups that this node knows.
+    pub kinds: Vec<KindSpec>,
     /// The links of this node, and those that its peers have lately reported.
     pub links: Vec<LinkStatus>,
     /// By node, the weight of the discovery and Kafka sources that it can't read. Nodes that don't report this are missing.
@@ -62,6 +65,12 @@ impl Facts<'_> {
 
     pub(super) fn report(&self, node: u64) -> Option<&NodeReport> {
         self.overview.reports.get(&node)?.as_ref().ok()
+    }
+
+    /// What messages call the groups of the same kind.
+    pub(super) fn kind_of(&self, group: u32) -> &'static str {
+        let kind = self.kinds.iter().find(|kind| kind.ids.contains(&group));
+        kind.map_or("group", |kind| kind.name)
     }
 
     pub(super) fn known_membership(&self) -> Option<&MembershipStatus> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_cluster::meta::{META_GROUP, RULES_GROUP, is_shard};
+use quorate_cluster::meta::{META_GROUP, RULES_GROUP, is_record_group, is_shard};
 use quorate_proto::v1::Problem;
 use quorate_proto::v1::problem::{Kind, Severity};
 
@@ -44,7 +44,7 @@ pub(super) fn leaderless(facts: &Facts<'_>, up: &BTreeSet<u64>, leaders: &BTreeM
 }
 
 /// One problem for all groups without a leader.
-pub(super) fn problem(leaderless: &[u32]) -> Option<Problem> {
+pub(super) fn problem(facts: &Facts<'_>, leaderless: &[u32]) -> Option<Problem> {
     if leaderless.is_empty() {
         return None;
     }
@@ -53,7 +53,11 @@ pub(super) fn problem(leaderless: &[u32]) -> Option<Problem> {
         .copied()
         .filter(|&group| is_shard(group))
         .collect();
-    let span_groups = leaderless.iter().filter(|&&group| group > RULES_GROUP).count();
+    let mut of_records: BTreeMap<&str, usize> = BTreeMap::new();
+    for group in leaderless.iter().filter(|group| is_record_group(**group)) {
+        *of_records.entry(facts.kind_of(*group)).or_default() += 1;
+    }
+    let of_records = of_records.into_iter().map(|(kind, count)| counted(count, kind));
     let names = [
         (!shards.is_empty()).then(|| {
             format!(
@@ -68,10 +72,9 @@ pub(super) fn problem(leaderless: &[u32]) -> Option<Problem> {
         leaderless
             .contains(&RULES_GROUP)
             .then(|| "the rules group".to_owned()),
-        (span_groups > 0).then(|| counted(span_groups, "span group")),
     ];
     let (names, verb) = (
-        listed(names.iter().flatten()),
+        listed(names.into_iter().flatten().chain(of_records)),
         inflected(leaderless.len(), "has", "have"),
     );
     Some(problem::new(

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use quorate_api::ClusterStatus;
-use quorate_cluster::meta::is_shard;
 use quorate_proto::v1::problem::{Kind, Severity};
 use quorate_proto::v1::{BackupStatus, MembershipStatus, Problem, ReplicaScrub, healing};
 
@@ -12,7 +11,7 @@ use super::problem::{self, counted, inflected, listed, sentence};
 
 pub(super) fn problems(facts: &Facts<'_>) -> Vec<Problem> {
     let mut found = match &facts.membership {
-        Some(Ok(status)) => membership(status),
+        Some(Ok(status)) => membership(facts, status),
         Some(Err(error)) => vec![unknown("replicas", error)],
         None => Vec::new(),
     };
@@ -51,8 +50,12 @@ fn unknown(subject: &str, error: &str) -> Problem {
     warning(Kind::Unknown, &summary, error, "If this lasts, ask another node.")
 }
 
-fn membership(status: &MembershipStatus) -> Vec<Problem> {
-    let mut found: Vec<Problem> = status.scrubs.iter().filter_map(damage).collect();
+fn membership(facts: &Facts<'_>, status: &MembershipStatus) -> Vec<Problem> {
+    let mut found: Vec<Problem> = status
+        .scrubs
+        .iter()
+        .filter_map(|scrub| damage(facts, scrub))
+        .collect();
     let setup = |text: &String| warning(Kind::Setup, "The setup of the nodes needs a change.", text, "");
     found.extend(status.warnings.iter().map(setup));
     // The plan lacks the replicas of a node that didn't respond. That node, or the link to it, is the problem.
@@ -89,13 +92,9 @@ fn membership(status: &MembershipStatus) -> Vec<Problem> {
     found
 }
 
-fn damage(scrub: &ReplicaScrub) -> Option<Problem> {
+fn damage(facts: &Facts<'_>, scrub: &ReplicaScrub) -> Option<Problem> {
     let error = format!("The error: {}.", scrub.damage.as_ref()?.trim_end_matches('.'));
-    let kind = if is_shard(scrub.group) {
-        "shard"
-    } else {
-        "span group"
-    };
+    let kind = facts.kind_of(scrub.group);
     let summary = format!(
         "The replica of {kind} {} on node {} is damaged.",
         scrub.group, scrub.node

@@ -27,7 +27,7 @@ pub(crate) fn assess(facts: &Facts<'_>) -> ClusterHealth {
     let leaderless = groups::leaderless(facts, &up, &leaders);
     let links = links::impaired(facts, &up);
 
-    let mut problems = Vec::from_iter(groups::problem(&leaderless));
+    let mut problems = Vec::from_iter(groups::problem(facts, &leaderless));
     problems.extend(nodes::problems(facts, &up, !leaderless.is_empty()));
     problems.extend(links.iter().map(links::problem));
     problems.extend(maintenance::problems(facts));

@@ -115,6 +115,10 @@ impl Fixture {
 
     fn assess(&self) -> ClusterHealth {
         assess(&Facts {
+            kinds: vec![quorate_cluster::groups::KindSpec::new(
+                "shard",
+                quorate_cluster::meta::SHARD_GROUPS,
+            )],
             own: 1,
             now_ms: NOW_MS,
             overview: &self.overview,

@@ -34,6 +34,8 @@ pub struct Membership {
     pub meta: MetaReplica,
     /// The known leaders of all groups.
     pub leaders: Arc<Leaders>,
+    /// Knows the kinds of groups.
+    pub replicas: Arc<quorate_cluster::groups::Replicas>,
     /// Plans the moves.
     pub planner: Arc<Planner>,
 }
@@ -91,6 +93,7 @@ impl Membership {
                         .node(group)
                         .filter(|_| self.leaders.lost(group).is_none())
                 },
+                |group| self.replicas.kind(group).map(|kind| kind.spec().clone()),
                 SystemClock.now_ms(),
             )
         }

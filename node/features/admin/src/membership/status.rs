@@ -1,6 +1,7 @@
 //! Describes the meta state and the planner's status in the terms of the public API.
 
 use quorate_api::settings::settings_message;
+use quorate_cluster::groups::KindSpec;
 use quorate_cluster::meta::{
     Cluster, GroupInfo, META_GROUP, MoveReason, NodeInfo, NodeState, ReplicaInfo, ReplicaRole,
 };
@@ -16,6 +17,7 @@ pub(super) fn describe(
     cluster: &Cluster,
     plan: &Status,
     leader_of: impl Fn(u32) -> Option<u64>,
+    kind_of: impl Fn(u32) -> Option<KindSpec>,
     now_ms: i64,
 ) -> MembershipStatus {
     let members = cluster
@@ -25,7 +27,7 @@ pub(super) fn describe(
     let groups = cluster
         .groups
         .iter()
-        .map(|(&group, info)| placement(group, info, leader_of(group)));
+        .map(|(&group, info)| placement(group, info, leader_of(group), kind_of(group)));
     let leader_moves = plan.leaders.iter().map(|change| LeaderMove {
         group: change.group,
         from_node: change.from,
@@ -114,7 +116,13 @@ fn describe_healing(found: &Healing) -> v1::Healing {
     }
 }
 
-fn placement(group: u32, info: &GroupInfo, leader_node: Option<u64>) -> GroupPlacement {
+fn placement(
+    group: u32,
+    info: &GroupInfo,
+    leader_node: Option<u64>,
+    kind: Option<KindSpec>,
+) -> GroupPlacement {
+    let (kind, records) = kind.map_or(("", ""), |kind| (kind.name, kind.records));
     let nodes = |replicas: &[ReplicaInfo]| replicas.iter().map(|replica| replica.node).collect();
     GroupPlacement {
         group,
@@ -123,6 +131,8 @@ fn placement(group: u32, info: &GroupInfo, leader_node: Option<u64>) -> GroupPla
         joining: nodes(info.joining()),
         leaving: nodes(info.leaving()),
         learners: nodes(&info.learners),
+        kind: kind.to_owned(),
+        records: records.to_owned(),
     }
 }
 

@@ -5,7 +5,8 @@ use std::io;
 use quorate_backup_store::{BackupStore, Choice, Manifest, StoreError};
 use quorate_cluster::level;
 use quorate_cluster::meta::{
-    Cluster, Command, META_GROUP, MetaState, SPAN_GROUPS, cluster_of_snapshot, is_shard, snapshot_of_cluster,
+    Cluster, Command, META_GROUP, MetaState, cluster_of_snapshot, is_record_group, is_shard,
+    snapshot_of_cluster,
 };
 use quorate_config::{StoreConfig, StoreUrl};
 use quorate_raft_log::{StateMachine, seed_of};
@@ -112,12 +113,17 @@ impl Restore {
             weight: node.weight,
             zone: node.zone.clone(),
         });
-        let span_groups = manifest
+        let record_groups = manifest
             .groups
             .iter()
             .map(|entry| entry.group)
-            .filter(|group| SPAN_GROUPS.contains(group));
-        let spread = place(&Vec::from_iter(span_groups), &Vec::from_iter(specs), nodes.len()).ok();
+            .filter(|group| is_record_group(*group));
+        let spread = place(
+            &Vec::from_iter(record_groups),
+            &Vec::from_iter(specs),
+            nodes.len(),
+        )
+        .ok();
         let own = state.tenants.retentions(&state.limits);
         let shortest_ms = own.into_values().fold(state.limits.retention_ms, u64::min);
         let oldest_ms = manifest

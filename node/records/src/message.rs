@@ -1,0 +1,95 @@
+//! What nodes ask each other about a record group. The variants are encoded by position, so they can only be appended to.
+
+use std::marker::PhantomData;
+
+use bytes::Bytes;
+use quorate_cluster::groups::GroupRequest;
+use quorate_cluster::table::Blob;
+use serde::{Deserialize, Serialize};
+
+use crate::spec::Message;
+
+/// `D` is the signal's deletion, and `Q` its query. A sender that needs neither leaves them out.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum Request<D = (), Q = ()> {
+    /// For the leader, which responds with [`Changed`].
+    Change(GroupChange<D>),
+    /// For any replica.
+    Read(Read<Q>),
+    /// For the leader, from format level 7 on. It responds with the number of records that the group didn't have.
+    Restore(Restore),
+}
+
+/// Records of which the leader stores those that the group doesn't have.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Restore {
+    pub(crate) tenant: String,
+    pub(crate) records: Blob,
+    pub(crate) is_dry_run: bool,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum GroupChange<D> {
+    Write(Blob),
+    Delete { tenant: String, deletion: D },
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Read<Q> {
+    pub(crate) tenant: String,
+    pub(crate) query: Q,
+    pub(crate) is_linearizable: bool,
+    pub(crate) timeout_ms: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Changed {
+    Committed,
+}
+
+/// A request whose response is an `R`.
+pub(crate) struct Call<R, D = (), Q = ()>(Request<D, Q>, PhantomData<R>);
+
+impl<R, D, Q> Call<R, D, Q> {
+    pub(crate) fn new(request: Request<D, Q>) -> Self {
+        Call(request, PhantomData)
+    }
+}
+
+impl<R: Message, D: Message, Q: Message> GroupRequest for Call<R, D, Q> {
+    type Response = R;
+    type Error = postcard::Error;
+
+    fn encode(&self) -> Result<Bytes, postcard::Error> {
+        postcard::to_allocvec(&self.0).map(Bytes::from)
+    }
+
+    fn decode_response(&self, response: Bytes) -> Result<R, postcard::Error> {
+        postcard::from_bytes(&response)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_and_the_response_to_a_change_have_their_released_bytes() {
+        let encoded = |request: Request<u8, u8>| Call::<Changed, _, _>::new(request).encode().unwrap();
+        let write = GroupChange::Write(Blob(Bytes::from_static(b"p")));
+        assert_eq!(*encoded(Request::Change(write)), *b"\0\0\x01p");
+        let (tenant, deletion) = ("t".to_owned(), 9);
+        assert_eq!(
+            *encoded(Request::Change(GroupChange::Delete { tenant, deletion })),
+            *b"\0\x01\x01t\x09"
+        );
+        let read = Read {
+            tenant: "t".into(),
+            query: 9,
+            is_linearizable: true,
+            timeout_ms: 5,
+        };
+        assert_eq!(*encoded(Request::Read(read)), *b"\x01\x01t\x09\x01\x05");
+        assert_eq!(postcard::to_allocvec(&Changed::Committed).unwrap(), [0]);
+    }
+}

@@ -1,0 +1,159 @@
+//! What the service of a signal and other nodes call.
+
+use std::marker::PhantomData;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, try_join_all};
+use quorate_api::{ApiError, Caller, Change, ReadOptions};
+use quorate_cluster::groups::{CallError, GroupHandler, Replica};
+use quorate_metrics::Metrics;
+use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
+use quorate_records::{Checkpoint, Command};
+
+use crate::maintenance;
+use crate::message::{GroupChange, Request};
+use crate::metrics::GroupMetrics;
+use crate::node::{Node, NodeServices};
+use crate::placement::Placement;
+use crate::read::Reads;
+use crate::restore::Restorer;
+use crate::spec::GroupSignal;
+use crate::write::Writer;
+
+/// The records of one signal in the cluster, as one node serves them.
+pub struct RecordGroups<S> {
+    node: Arc<Node>,
+    writer: Writer,
+    restorer: Restorer,
+    reads: Reads,
+    signal: PhantomData<fn() -> S>,
+}
+
+impl<S: GroupSignal> RecordGroups<S> {
+    /// Registers its metrics. The node has to run [`RecordGroups::maintain`], and to pass it the requests of other nodes.
+    pub fn new(services: NodeServices, metrics: &Metrics) -> RecordGroups<S> {
+        let node = Arc::new(Node {
+            spec: S::SPEC,
+            services,
+            metrics: GroupMetrics::new(S::SPEC, metrics),
+        });
+        RecordGroups {
+            writer: Writer::new(node.clone()),
+            restorer: Restorer::default(),
+            reads: Reads::new(node.clone(), metrics),
+            node,
+            signal: PhantomData,
+        }
+    }
+
+    /// The parts of its node.
+    pub fn services(&self) -> &NodeServices {
+        &self.node.services
+    }
+
+    /// Flushes, compacts and expires records. It never returns.
+    pub fn maintain(&self) -> BoxFuture<'static, ()> {
+        maintenance::run(self.node.clone()).boxed()
+    }
+
+    /// Waits until the cluster has stored records of the signal.
+    pub async fn placement(&self) -> Placement {
+        self.node.placement().await
+    }
+
+    /// Stores records that take `memory_bytes`, and returns when all are committed. The first write creates the groups.
+    pub async fn store(
+        &self,
+        caller: &Caller,
+        records: &[S::Record],
+        memory_bytes: usize,
+    ) -> Result<(), ApiError> {
+        self.writer.store::<S>(caller, records, memory_bytes).await
+    }
+
+    /// Stores those of the records from a backup that the tenant lacks, and returns their number.
+    pub async fn restore(
+        &self,
+        caller: &Caller,
+        records: &[S::Record],
+        is_dry_run: bool,
+    ) -> Result<u64, ApiError> {
+        self.restorer
+            .restore::<S>(&self.writer, caller, records, is_dry_run)
+            .await
+    }
+
+    /// The responses of one replica of each group to which `route` gives a query. There is none before the first write.
+    pub async fn read(
+        &self,
+        caller: &Caller,
+        options: ReadOptions,
+        route: impl FnOnce(Placement) -> Vec<(GroupId, S::Query)>,
+    ) -> Result<Vec<S::Response>, ApiError> {
+        self.reads.read_groups::<S>(caller, options, route).await
+    }
+
+    /// Records a change in the audit log, and deletes records in all groups.
+    pub async fn delete(
+        &self,
+        caller: &Caller,
+        deletion: S::Deletion,
+        change: Change,
+    ) -> Result<(), ApiError> {
+        self.node.services.audit.record(change).await?;
+        let Some(placement) = self.reads.placement(true, caller.deadline).await? else {
+            return Ok(());
+        };
+        // A leader of an earlier release could give a new kind of deletion another meaning.
+        S::condition(&deletion, self.node.services.view.known()?.level)?;
+        let delete = |group| {
+            let (tenant, deletion) = (caller.tenant.to_string(), deletion.clone());
+            self.writer
+                .change::<S>(group, GroupChange::Delete { tenant, deletion }, caller.deadline)
+        };
+        try_join_all(placement.groups().map(delete)).await.map(drop)
+    }
+
+    /// Commits a checkpoint at a replica that leads.
+    pub async fn checkpoint(&self, replica: &Replica, checkpoint: Checkpoint) -> Result<(), ApiError> {
+        self.node
+            .propose(replica, &Command::Checkpoint(checkpoint))
+            .await
+            .map(drop)
+    }
+
+    async fn serve(&self, group: GroupId, request: &[u8]) -> Result<Bytes, CallError> {
+        let internal = |error| {
+            let what = format!("a message about {} is malformed: {error}", self.node.records());
+            ApiError::new(ErrorCode::Internal, what)
+        };
+        let leading = || self.node.services.leaders.require_leader(group);
+        let response = match postcard::from_bytes(request).map_err(internal)? {
+            Request::Change(change) => {
+                postcard::to_allocvec(&self.writer.commit::<S>(&leading()?, change).await?)
+            }
+            Request::Restore(restore) => postcard::to_allocvec(
+                &self
+                    .restorer
+                    .commit::<S>(&self.writer, leading()?, restore)
+                    .await?,
+            ),
+            Request::Read(read) => postcard::to_allocvec(&self.reads.here::<S>(group, read).await?),
+        };
+        Ok(response.map_err(internal)?.into())
+    }
+}
+
+impl<S: GroupSignal> GroupHandler for RecordGroups<S> {
+    fn groups(&self) -> RangeInclusive<GroupId> {
+        S::SPEC.groups.clone()
+    }
+
+    fn handle(&self, group: GroupId, request: Bytes) -> BoxFuture<'_, Result<Bytes, CallError>> {
+        async move { self.serve(group, &request).await }.boxed()
+    }
+}

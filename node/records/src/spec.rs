@@ -1,0 +1,92 @@
+//! What a signal declares, so that it has record groups.
+
+use std::ops::RangeInclusive;
+
+use bytes::Bytes;
+use quorate_api::ApiError;
+use quorate_api::limits::Limit;
+use quorate_config::Config;
+use quorate_raft_log::GroupId;
+use quorate_read::ReadKind;
+use quorate_records::field::Filter;
+use quorate_records::{Reader, Signal, Store, StoreError, TableBuilder};
+use quorate_runtime::QueueOptions;
+use quorate_span::Window;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// The fixed properties of a signal's groups.
+pub struct SignalSpec {
+    /// Its columns, order and index keys.
+    pub signal: &'static Signal,
+    /// What the names of metrics call one record: `span`.
+    pub record: &'static str,
+    /// What messages call a group: `span group`.
+    pub group_name: &'static str,
+    /// The ids of its groups, which must be those of [record groups](quorate_cluster::meta::is_record_group).
+    pub groups: RangeInclusive<GroupId>,
+    /// The format level from which every node can hold its replicas.
+    pub level: u32,
+    /// For how long a tenant's records are kept.
+    pub retention: &'static Limit,
+    /// How many records a node accepts from a tenant in a second.
+    pub rate: &'static Limit,
+    /// The key of [`SignalConfig::max_disk_bytes`], for messages.
+    pub disk_key: &'static str,
+    /// Takes its settings from the node's configuration.
+    pub config: fn(&Config) -> SignalConfig,
+}
+
+/// The settings of a signal on one node.
+pub struct SignalConfig {
+    /// The number of groups that the first write of the cluster creates.
+    pub groups: u32,
+    /// The disk space of its replicas. With 0, it shares a part of the disk with the other signals.
+    pub max_disk_bytes: u64,
+    /// The queue of the requests of clients. The tenants' own limits are added to it.
+    pub requests: QueueOptions,
+    /// The queue of the reads of the node's replicas.
+    pub replica_reads: QueueOptions,
+}
+
+/// What nodes send each other, encoded by postcard.
+pub trait Message: Serialize + DeserializeOwned + Send + Sync + 'static {}
+
+impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> Message for T {}
+
+/// The requests of a signal, and what they mean for the store of one group.
+pub trait GroupSignal: 'static {
+    /// Its fixed properties.
+    const SPEC: &'static SignalSpec;
+
+    /// One record.
+    type Record: Sync;
+    /// A read of one group.
+    type Query: Message + Clone;
+    /// What a replica responds to it.
+    type Response: Message;
+    /// Says which records are to be deleted.
+    type Deletion: Message + Clone;
+
+    /// The records of a tenant with the same key are in the same group.
+    fn placement_key(record: &Self::Record) -> u128;
+
+    /// The memory of a record, without what it shares with the one before it.
+    fn memory_bytes(record: &Self::Record, previous: Option<&Self::Record>) -> usize;
+
+    /// The records as the rows of a table.
+    fn table(records: &[&Self::Record]) -> TableBuilder;
+
+    /// Reads that take about equally long have the same kind.
+    fn read_kind(query: &Self::Query) -> ReadKind;
+
+    /// Responds to a query from one replica, within `query_bytes` of memory. It blocks.
+    fn execute(reader: Reader, query: &Self::Query, query_bytes: u64) -> Result<Self::Response, ApiError>;
+
+    /// What a deletion matches at a format level.
+    fn condition(deletion: &Self::Deletion, level: u32) -> Result<(Filter, Window), ApiError>;
+
+    /// How many of the records in a [message](quorate_records::decode_message) from a backup the tenant lacks, and the part
+    /// that adds them. It blocks.
+    fn missing(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes), StoreError>;
+}

@@ -1,0 +1,18 @@
+//! Traces in the cluster: spans as a signal of record groups, the service that frontends call, and the metrics from spans.
+//!
+//! The trace id places a span, so each trace is in one group, and a search runs at one replica of each group.
+
+mod execute;
+mod message;
+mod metrics;
+mod node;
+mod read;
+mod service;
+mod signal;
+mod span_metrics;
+mod tags;
+#[cfg(test)]
+mod tests;
+
+pub use service::Traces;
+pub use signal::SPAN_GROUPS;

@@ -1,0 +1,22 @@
+//! The spans of all tenants in a store.
+
+use quorate_records::Store;
+
+/// Reads a store of [`SPANS`](crate::SPANS).
+#[derive(Clone, Copy)]
+pub struct Spans<'a> {
+    /// The store.
+    pub store: &'a Store,
+    /// [`Spans::visit_arrivals`] gives at most this many earlier spans of a trace. It must be the same on all replicas.
+    pub max_lookback_spans: usize,
+}
+
+impl Spans<'_> {
+    /// With the limits that nodes use.
+    pub fn of(store: &Store) -> Spans<'_> {
+        Spans {
+            store,
+            max_lookback_spans: 50_000,
+        }
+    }
+}

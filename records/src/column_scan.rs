@@ -1,0 +1,220 @@
+//! The scan over columns. It gives the values of some fields in the matching rows, and builds no records.
+
+use quorate_span::{Column, Value, ValueRef, Window, find};
+
+use crate::dictionary::Dictionary;
+use crate::error::{Result, StoreError};
+use crate::field::{
+    EVERY_RECORD, Field, Filter, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SERVICE, duration_value,
+    with_digits,
+};
+use crate::page::whole;
+use crate::reader::Reader;
+use crate::scan::Source;
+use crate::select::{is_id, selected};
+use crate::signal::Signal;
+use crate::streams::{resource_with, service_of, stream};
+use crate::table::Table;
+use crate::values;
+
+/// In place of a code: the row has no item, or the item has no code yet.
+const NONE: u32 = u32::MAX;
+
+/// The matching rows of one part or row group. There is at least one. Columns are decoded when they are asked for.
+pub struct Matches<'a> {
+    /// The part or row group.
+    pub table: &'a Table,
+    /// The numbers of the rows, in ascending order.
+    pub rows: Vec<usize>,
+}
+
+/// Takes the matches of one table. An error ends the scan.
+pub type VisitMatches<'a> = dyn FnMut(&Matches<'_>) -> Result<()> + 'a;
+
+/// A scan that has found its sources.
+pub struct Scan<'a> {
+    /// The parts and row groups with starts in the window, oldest first.
+    pub sources: Vec<Source>,
+    /// The places of those that may match, by ascending first start.
+    matching: Vec<usize>,
+    reader: &'a Reader,
+    filter: &'a Filter,
+    window: Window,
+}
+
+impl Reader {
+    /// Prepares a scan of the records that start in the window and match.
+    pub fn scan<'a>(&'a self, filter: &'a Filter, window: Window) -> Result<Scan<'a>> {
+        let (sources, mut matching) = self.sources_in(filter, window)?;
+        matching.sort_by_key(|place| sources[*place].extent().start_ns.min);
+        Ok(Scan {
+            sources,
+            matching,
+            reader: self,
+            filter,
+            window,
+        })
+    }
+
+    /// The parts and row groups with starts in the window, oldest first, and the places of those that may match.
+    fn sources_in(&self, filter: &Filter, window: Window) -> Result<(Vec<Source>, Vec<usize>)> {
+        let (scanner, mut sources, mut matching) = (&self.scanner, Vec::new(), Vec::new());
+        for (number, holding) in scanner.holdings(&self.tenant) {
+            if !holding.extent.start_ns.overlaps(window) {
+                continue;
+            }
+            StoreError::unless(&|| self.must_stop(size_of_val(&sources[..])))?;
+            let indexed = scanner.row_groups(number, &self.tenant, filter, window)?;
+            let mut indexed = indexed.iter().map(Source::offset).peekable();
+            for source in scanner.row_groups(number, &self.tenant, &EVERY_RECORD, window)? {
+                matching.extend(indexed.next_if_eq(&source.offset()).map(|_| sources.len()));
+                sources.push(source);
+            }
+        }
+        for part in scanner.parts(&self.tenant) {
+            if part.extent.start_ns.overlaps(window) {
+                matching.extend(part.extent.may_match(filter, window).then_some(sources.len()));
+                sources.push(Source::Part(part.clone()));
+            }
+        }
+        Ok((sources, matching))
+    }
+}
+
+impl Scan<'_> {
+    /// Visits each matching record once. The tables come by their first start.
+    pub fn run(&self, visit: &mut VisitMatches<'_>) -> Result<()> {
+        self.run_narrowed(&mut |_, _| Ok(size_of_val(&self.sources[..])), visit)
+    }
+
+    /// Like [`Scan::run`]. `narrow` gets the place of each source with matches, and may unselect rows of it. It returns how
+    /// many bytes of memory it holds.
+    pub fn run_narrowed(
+        &self,
+        narrow: &mut dyn FnMut(usize, &mut [bool]) -> Result<usize>,
+        visit: &mut VisitMatches<'_>,
+    ) -> Result<()> {
+        let (scanner, mut held_bytes) = (&self.reader.scanner, size_of_val(&self.sources[..]));
+        for &place in &self.matching {
+            StoreError::unless(&|| self.reader.must_stop(held_bytes))?;
+            let Some((table, mut selection)) =
+                scanner.select(&self.sources[place], self.filter, self.window)?
+            else {
+                continue;
+            };
+            held_bytes = narrow(place, &mut selection)?;
+            let rows: Vec<usize> = selected(&selection).collect();
+            if !rows.is_empty() {
+                visit(&Matches { table: &table, rows })?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Matches<'_> {
+    /// The start of each.
+    pub fn starts_ns(&self) -> Result<Vec<u64>> {
+        self.table.starts().map(|starts| self.of_rows(starts))
+    }
+
+    /// The duration of each.
+    pub fn durations_ns(&self) -> Result<Vec<u64>> {
+        self.table.durations().map(|durations| self.of_rows(durations))
+    }
+
+    fn of_rows(&self, numbers: &[u64]) -> Vec<u64> {
+        self.rows.iter().map(|row| numbers[*row]).collect()
+    }
+
+    /// The first value of a field in each.
+    pub fn column(&self, field: &Field) -> Result<Column> {
+        let Matches { table, rows } = self;
+        let each = |value: &dyn Fn(usize) -> Result<Option<Value>>| {
+            Ok(Column {
+                values: rows.iter().map(|row| value(*row)).collect::<Result<_>>()?,
+                codes: (0..rows.len() as u32).collect(),
+            })
+        };
+        match field.place {
+            Place::Property(property) => {
+                let items = table.property(property)?;
+                let codes = rows.iter().map(|row| items.codes[*row]);
+                table.intact(of_items(items, codes, |item| {
+                    first_value(table.signal, property, item, field)
+                }))
+            }
+            Place::Attribute => {
+                let Some(attribute) = table.find_attribute(&field.key) else {
+                    let (values, codes) = (vec![None], vec![0; rows.len()]);
+                    return Ok(Column { values, codes });
+                };
+                let (items, mut codes) = (table.attribute(attribute)?, vec![NONE; table.rows]);
+                for (row, code) in table.rows_with(attribute)?.into_iter().zip(&items.codes) {
+                    codes[row] = *code;
+                }
+                let decode = |item: &[u8]| whole(item, |reader| values::value(reader, 0)).map(Some);
+                table.intact(of_items(items, rows.iter().map(|row| codes[*row]), decode))
+            }
+            Place::Duration => each(&|row| Ok(owned(duration_value(table.durations()?[row])))),
+            Place::RunKey => each(&|row| Ok(with_digits(&table.run_key(row)?.to_be_bytes(), owned))),
+            Place::Id(number) => {
+                let (ids, has) = (table.ids(number)?, is_id(table, number));
+                each(&|row| Ok(with_digits(&ids[row].to_be_bytes(), owned).filter(|_| has(ids[row]))))
+            }
+        }
+    }
+}
+
+/// Decodes each item that a row uses, once. `None` if one is malformed.
+fn of_items(
+    items: &Dictionary,
+    rows: impl ExactSizeIterator<Item = u32>,
+    decode: impl Fn(&[u8]) -> Option<Option<Value>>,
+) -> Option<Column> {
+    let (mut values, mut codes) = (Vec::new(), Vec::with_capacity(rows.len()));
+    let mut known = vec![NONE; items.distinct() + 1];
+    for item in rows {
+        let code = &mut known[(item as usize).min(items.distinct())];
+        if *code == NONE {
+            *code = values.len() as u32;
+            values.push(if item == NONE {
+                None
+            } else {
+                decode(items.get(item))?
+            });
+        }
+        codes.push(*code);
+    }
+    Some(Column { values, codes })
+}
+
+fn owned(value: ValueRef<'_>) -> Option<Value> {
+    match value {
+        ValueRef::Text(text) => Some(text.into()),
+        ValueRef::Int(number) => Some(number.into()),
+        ValueRef::Bool(value) => Some(Value::Bool(value)),
+        ValueRef::Float(number) => Some(Value::Float(number)),
+        ValueRef::Other => None,
+    }
+}
+
+/// The first value of a field in an item of a property. The outer `None` says that the item is malformed.
+#[allow(clippy::option_option)]
+fn first_value(signal: &Signal, property: usize, item: &[u8], field: &Field) -> Option<Option<Value>> {
+    let (key, mut first) = (&*field.key, None);
+    match field.number {
+        SERVICE => Some(Some(service_of(item)?.into())),
+        RESOURCE_ATTRIBUTE => Some(find(&resource_with(item, &[key])?.resource, key).cloned()),
+        SCOPE_ATTRIBUTE => Some(find(&stream(item)?.scope_attributes, key).cloned()),
+        number if number > SCOPE_ATTRIBUTE => signal.items.attribute(property, item, key),
+        number => {
+            signal.walk(property, item, |field, value| {
+                if first.is_none() && field.number == number {
+                    first = owned(value);
+                }
+            })?;
+            Some(first)
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! The fields by which filters, the index and scans see records. Their numbers are a part of the formats.
+
+use quorate_span::{Text, ValueRef};
+
+/// The service of the stream.
+pub const SERVICE: u8 = 1;
+/// The duration, as an integer of nanoseconds.
+pub const DURATION: u8 = 5;
+/// The name of the instrumentation scope.
+pub const SCOPE_NAME: u8 = 9;
+/// Its version.
+pub const SCOPE_VERSION: u8 = 10;
+/// An attribute of the resource. From this number on, fields are attributes, and have a key.
+pub const RESOURCE_ATTRIBUTE: u8 = 32;
+/// An attribute of the instrumentation scope.
+pub const SCOPE_ATTRIBUTE: u8 = 33;
+/// An attribute of the record itself.
+pub const ATTRIBUTE: u8 = 34;
+
+/// The first property of every record: its resource and instrumentation scope.
+pub const STREAM: usize = 0;
+
+/// The fields that every signal has.
+pub(crate) const COMMON: [(u8, Place); 7] = [
+    (SERVICE, Place::Property(STREAM)),
+    (DURATION, Place::Duration),
+    (SCOPE_NAME, Place::Property(STREAM)),
+    (SCOPE_VERSION, Place::Property(STREAM)),
+    (RESOURCE_ATTRIBUTE, Place::Property(STREAM)),
+    (SCOPE_ATTRIBUTE, Place::Property(STREAM)),
+    (ATTRIBUTE, Place::Attribute),
+];
+
+/// A condition on a record.
+pub type Filter = quorate_span::Filter<Field>;
+
+/// Matches every record.
+pub const EVERY_RECORD: Filter = Filter::All(Vec::new());
+
+/// Where the values of a field are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Place {
+    /// In the items of the property with this number.
+    Property(usize),
+    /// In the column with the field's key.
+    Attribute,
+    /// It is the duration.
+    Duration,
+    /// It is the key of the record's run, as 32 digits.
+    RunKey,
+    /// It is the id column with this number, as 16 digits.
+    Id(usize),
+}
+
+/// A field of a signal. [`Signal::field`](crate::Signal::field) makes one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Field {
+    pub(crate) number: u8,
+    pub(crate) key: Text,
+    pub(crate) place: Place,
+}
+
+impl Field {
+    /// The same field, borrowed.
+    pub fn borrowed(&self) -> FieldRef<'_> {
+        let (number, key) = (self.number, &*self.key);
+        FieldRef { number, key }
+    }
+}
+
+/// A borrowed [`Field`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FieldRef<'a> {
+    /// Its number.
+    pub number: u8,
+    /// Empty unless it is an attribute.
+    pub key: &'a str,
+}
+
+impl FieldRef<'_> {
+    /// A field that is no attribute.
+    #[inline]
+    pub const fn intrinsic(number: u8) -> FieldRef<'static> {
+        FieldRef { number, key: "" }
+    }
+}
+
+/// Takes one value of a field.
+pub type VisitField<'a> = dyn FnMut(FieldRef<'_>, ValueRef<'_>) + 'a;
+
+/// Calls `with` with the digits of an id of at most 16 bytes.
+pub fn with_digits<T>(id: &[u8], with: impl FnOnce(ValueRef<'_>) -> T) -> T {
+    let mut digits = [0; 32];
+    for (pair, byte) in digits.chunks_exact_mut(2).zip(id) {
+        pair.copy_from_slice(&[byte >> 4, byte & 15].map(|half| b"0123456789abcdef"[usize::from(half)]));
+    }
+    with(ValueRef::Text(
+        str::from_utf8(&digits[..2 * id.len()]).expect("digits are ASCII"),
+    ))
+}
+
+/// A duration as filters see it.
+pub(crate) fn duration_value(duration_ns: u64) -> ValueRef<'static> {
+    ValueRef::Int(i64::try_from(duration_ns).unwrap_or(i64::MAX))
+}

@@ -1,0 +1,83 @@
+//! The keys of the index, which are hashes of 24 bits.
+
+use quorate_span::{Comparison, Test, ValueRef};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::field::FieldRef;
+
+pub(crate) const HASH_BITS: u32 = 24;
+
+/// The keys that a row group must have if a test is to pass in it.
+#[derive(Debug, Clone)]
+pub enum Lookup {
+    /// It has this key.
+    Key(u32),
+    /// All of these hold. The empty list rules out no row group.
+    All(Vec<Lookup>),
+    /// One of these holds.
+    Any(Vec<Lookup>),
+}
+
+fn short(hash: u64) -> u32 {
+    (hash >> (64 - HASH_BITS)) as u32
+}
+
+/// Makes the keys of one field.
+#[derive(Debug, Clone, Copy)]
+pub struct FieldKeys(u64);
+
+impl FieldKeys {
+    /// Those of this field.
+    #[inline]
+    pub fn of(field: FieldRef<'_>) -> FieldKeys {
+        FieldKeys(xxh3_64_with_seed(field.key.as_bytes(), field.number.into()))
+    }
+
+    /// The key that says that the field exists.
+    #[inline]
+    pub fn exists(self) -> u32 {
+        short(self.0)
+    }
+
+    /// The key of a text, or of a piece of one.
+    #[inline]
+    pub fn text(self, text: &[u8]) -> u32 {
+        short(xxh3_64_with_seed(text, self.0))
+    }
+
+    /// Values that are equal have the same key, so integers count as floats. `None` for values that equal nothing.
+    #[inline]
+    pub fn value(self, value: ValueRef<'_>) -> Option<u32> {
+        // The addition turns -0 into 0.
+        let number = |number: f64| short(xxh3_64_with_seed(&(number + 0.0).to_le_bytes(), self.0 ^ 1));
+        Some(match value {
+            ValueRef::Text(text) => self.text(text.as_bytes()),
+            ValueRef::Int(value) => number(value as f64),
+            ValueRef::Float(value) => number(value),
+            ValueRef::Bool(value) => short(xxh3_64_with_seed(&[value.into()], self.0 ^ 2)),
+            ValueRef::Other => return None,
+        })
+    }
+
+    /// Adds the usual keys of a value: that its field exists, and what it equals.
+    #[inline]
+    pub fn put(self, value: ValueRef<'_>, keys: &mut Vec<u32>) {
+        keys.push(self.exists());
+        keys.extend(self.value(value));
+    }
+
+    /// What a test needs of the keys of [`FieldKeys::put`].
+    pub fn lookup(self, test: &Test) -> Lookup {
+        match test {
+            Test::Compare(Comparison::Equal, value) => self
+                .value(value.into())
+                .map_or(Lookup::Any(Vec::new()), Lookup::Key),
+            _ => Lookup::Key(self.exists()),
+        }
+    }
+}
+
+/// A run has two keys, because it is looked for in all blocks, and one key would name too many wrong row groups.
+pub(crate) fn run_keys(run_key: u128) -> [u32; 2] {
+    [0, 1].map(|seed| short(xxh3_64_with_seed(&run_key.to_be_bytes(), seed)))
+}

@@ -1,0 +1,60 @@
+//! What restoring one tenant needs of a store.
+
+use crate::error::Result;
+use crate::select::{keep, selected};
+use crate::store::Store;
+use crate::table::Table;
+
+/// The records of a tenant that [`Store::visit_tenant`] has left out.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Omitted {
+    /// These are deleted or expired, and compaction has not erased them yet.
+    pub hidden: u64,
+    /// These arrived too early.
+    pub too_old: u64,
+}
+
+impl Store {
+    /// Visits the records of a tenant that arrived from `from_ms` on, as the selected rows of one table at a time.
+    pub fn visit_tenant(
+        &self,
+        tenant: &str,
+        from_ms: i64,
+        visit: &mut dyn FnMut(&Table, &[bool]) -> Result<()>,
+    ) -> Result<Omitted> {
+        let scanner = self.scanner();
+        let extents = scanner.view.extents().filter(|(other, _)| *other == tenant);
+        let mut omitted = Omitted {
+            hidden: extents.map(|(_, extent)| extent.records).sum(),
+            too_old: 0,
+        };
+        scanner.each_source(
+            |_| true,
+            |source| {
+                if **source.tenant() != *tenant {
+                    return Ok(());
+                }
+                let table = scanner.table(&source)?;
+                let mut selection = vec![true; table.rows];
+                scanner.mask(&source).keep_visible(&table, &mut selection)?;
+                let visible = selected(&selection).count() as u64;
+                keep(&mut selection, table.arrivals()?, |arrival| {
+                    arrival.time_ms >= from_ms
+                });
+                omitted.hidden = omitted.hidden.saturating_sub(visible);
+                omitted.too_old += visible - selected(&selection).count() as u64;
+                if !selection.contains(&true) {
+                    return Ok(());
+                }
+                visit(&table, &selection)
+            },
+        )?;
+        Ok(omitted)
+    }
+
+    /// The salt for a [part](crate::encode_part) of restored records. A watermark leaves the fingerprints, so without it records
+    /// that were restored and expired within the hour would pass for a repeat.
+    pub fn restore_salt(&self, tenant: &str) -> u64 {
+        self.state.lock().masks.first_visible(tenant)
+    }
+}

@@ -1,0 +1,159 @@
+//! What a signal declares, so that the store can hold its records.
+
+use std::fmt::Display;
+
+use quorate_span::{Test, Value, ValueRef};
+
+use crate::error::{Result, StoreError};
+use crate::field::{COMMON, Field, FieldRef, Place, STREAM, VisitField};
+use crate::keys::{FieldKeys, Lookup};
+use crate::page::unseal;
+use crate::streams::walk_stream;
+
+const VERSION: u8 = 1;
+
+/// A kind of record. Every record has a stream, attributes, a start, a duration and a *run key* of 128 bits. A flush puts the
+/// records with the same run key next to each other, and the index finds them by it. All of this is a part of the formats.
+pub struct Signal {
+    /// Its number in the header of every format.
+    pub id: u8,
+    /// What messages call its records: `spans`.
+    pub records: &'static str,
+    /// The names of its *properties* after the [stream](STREAM), which have the numbers from 1 on. A property is a column
+    /// in which each record has one *item* of bytes. Equal items are stored once in a table.
+    pub properties: &'static [&'static str],
+    /// Its columns of 64-bit ids.
+    pub ids: &'static [IdColumn],
+    /// The order of its runs in a block. The records of a run are in the order of their starts, and then of their arrival.
+    pub order: Order,
+    /// The number and place of each field besides [those of every signal](crate::field).
+    pub fields: &'static [(u8, Place)],
+    /// Reads and indexes the items of its properties.
+    pub items: &'static dyn Items,
+}
+
+/// How a column of ids is stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum IdColumn {
+    /// The ids are random.
+    Random,
+    /// An id is 0 for none, or most likely that of another record of the run in the first column, which is [`Self::Random`].
+    Reference,
+}
+
+/// How the runs of a block are sorted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Order {
+    /// By their first start, which suits many short runs.
+    Start,
+    /// By their key, which suits runs that go on all the time.
+    RunKey,
+}
+
+/// What the items of a signal's own properties mean. Filters, the index and listings all see them through this, so they
+/// agree with each other. It is called for each distinct item of a table, not for each record.
+pub trait Items: Sync {
+    /// Visits each value of each field in an item. `None` if the item is malformed; apply then refuses its part.
+    fn walk(&self, property: usize, item: &[u8], visit: &mut VisitField<'_>) -> Option<()>;
+
+    /// The first whole value of the attribute with this key in an item. Only properties with attributes need it. The outer
+    /// `None` says that the item is malformed.
+    #[allow(clippy::option_option)]
+    fn attribute(&self, _property: usize, _item: &[u8], _key: &str) -> Option<Option<Value>> {
+        Some(None)
+    }
+
+    /// Adds the index keys of a value that [`Items::walk`] has given.
+    fn put_keys(&self, field: FieldRef<'_>, value: ValueRef<'_>, keys: &mut Vec<u32>) {
+        FieldKeys::of(field).put(value, keys);
+    }
+
+    /// The keys that [`Items::put_keys`] adds for every value that passes a test.
+    fn lookup(&self, field: FieldRef<'_>, test: &Test) -> Lookup {
+        FieldKeys::of(field).lookup(test)
+    }
+}
+
+impl Signal {
+    /// Its field with this number, if it has one. `key` is empty unless that is an attribute.
+    pub fn field(&self, number: u8, key: &str) -> Option<Field> {
+        let &(_, place) = COMMON
+            .iter()
+            .chain(self.fields)
+            .find(|(other, _)| *other == number)?;
+        Some(Field {
+            number,
+            key: key.into(),
+            place,
+        })
+    }
+
+    /// Visits each value of each field in an item of any property. `None` if the item is malformed.
+    pub(crate) fn walk(
+        &self,
+        property: usize,
+        item: &[u8],
+        mut visit: impl FnMut(FieldRef<'_>, ValueRef<'_>),
+    ) -> Option<()> {
+        match property {
+            STREAM => walk_stream(item, visit),
+            _ => self.items.walk(property, item, &mut visit),
+        }
+    }
+
+    /// The keys of each record's attributes, as the numbers of their columns. It follows the properties.
+    pub(crate) fn shape_column(&self) -> usize {
+        1 + self.properties.len()
+    }
+
+    /// The index and time of each record's entry. It has no rows in a part.
+    pub(crate) fn arrival_column(&self) -> usize {
+        self.shape_column() + 1
+    }
+
+    /// The lengths and keys of the runs.
+    pub(crate) fn run_column(&self) -> usize {
+        self.arrival_column() + 1
+    }
+
+    pub(crate) fn id_column(&self, number: usize) -> usize {
+        self.run_column() + 1 + number
+    }
+
+    /// The starts and the durations.
+    pub(crate) fn time_column(&self) -> usize {
+        self.id_column(self.ids.len())
+    }
+
+    /// The number of columns before those of attributes, and the tag of these.
+    pub(crate) fn fixed_columns(&self) -> usize {
+        self.time_column() + 1
+    }
+
+    /// The beginning of a format.
+    pub(crate) fn header(&self, magic: &[u8; 4]) -> Vec<u8> {
+        [magic, &[VERSION, self.id][..]].concat()
+    }
+
+    /// What is between the header and the checksum.
+    pub(crate) fn content<'a>(
+        &self,
+        magic: &[u8; 4],
+        bytes: &'a [u8],
+        place: impl Display,
+    ) -> Result<&'a [u8]> {
+        match unseal(bytes).and_then(|content| content.strip_prefix(magic)) {
+            Some([VERSION, signal, content @ ..]) if *signal == self.id => Ok(content),
+            Some(&[VERSION, signal, ..]) => Err(StoreError::OtherSignal {
+                place: place.to_string(),
+                signal,
+                expected: self.records,
+            }),
+            Some(&[version, _, ..]) => Err(StoreError::UnknownFormat {
+                place: place.to_string(),
+                version,
+            }),
+            _ => Err(StoreError::damaged(place, "its checksum or header is wrong")),
+        }
+    }
+}
