@@ -1,108 +1,40 @@
-//! Reads and finds the traces of one tenant.
+//! Reads the records of one tenant, within limits of time and memory.
 
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use hashbrown::{HashMap, HashSet};
-use quorate_span::{Filter, Kind, Span, SpanId, Status, Stream, TraceId, Window};
+use hashbrown::HashSet;
+use quorate_span::Window;
 
-use crate::columns::Tag;
 use crate::error::{Result, StoreError};
-use crate::rows::SpanDecoder;
-use crate::scan::{NewestFirst, Scanner, Source, View};
-use crate::select::selected;
+use crate::field::Filter;
+use crate::index::lookup_of_run;
+use crate::part::short_key;
+use crate::scan::{NewestFirst, Scanner, Source};
 
-/// Beyond its limits, [`Reader::trace`] returns at most this many failed spans.
-pub const MAX_FURTHER_FAILED_SPANS: usize = 1_000;
-/// These may take this much memory.
-const MAX_FURTHER_FAILED_BYTES: usize = 16 << 20;
+/// Reading the run keys of a row group costs about as much as this many lookups in an index.
+const LOOKUPS_PER_ROW_GROUP: usize = 8;
+/// Blocks outside of the times that were asked for are searched, the nearest first, for the cost of this many lookups. So a
+/// few runs are found whole however long they last, and no read slows down as history grows.
+const MAX_FAR_LOOKUPS: usize = 4_096;
+/// Opening a block costs about as much as this many lookups.
+const LOOKUPS_PER_BLOCK: usize = 8;
 
-/// The spans of one tenant, as they were when the reader was made.
+/// The records of one tenant, as they were when the reader was made.
 pub struct Reader {
-    pub(crate) scanner: Scanner,
-    pub(crate) tenant: String,
+    /// Reads the tables.
+    pub scanner: Scanner,
+    /// Whose records they are.
+    pub tenant: String,
     stop: Arc<dyn Fn() -> bool + Send + Sync>,
     reserve: Box<dyn Fn(u64) -> bool + Send + Sync>,
     callers_bytes: AtomicUsize,
 }
 
-/// The start, id and kind of a span. Spans that agree in these are copies.
-type SpanKey = (u64, u64, Option<u8>);
-
-/// The longest beginning of a trace that fits the limits, in whatever order its spans are offered.
-struct FirstSpans {
-    max_spans: usize,
-    max_bytes: usize,
-    /// Each with the number of its copies.
-    spans: BTreeMap<SpanKey, (Span, u64)>,
-    /// How many of them share each stream, whose memory counts once.
-    streams: HashMap<*const Stream, usize>,
-    bytes: usize,
-    /// The first span that is known not to fit.
-    end: Option<SpanKey>,
-    /// The spans up to this one were on earlier pages.
-    after: Option<SpanKey>,
-}
-
-impl FirstSpans {
-    fn new(max_spans: usize, max_bytes: usize) -> FirstSpans {
-        FirstSpans {
-            max_spans,
-            max_bytes,
-            spans: BTreeMap::new(),
-            streams: HashMap::new(),
-            bytes: 0,
-            end: None,
-            after: None,
-        }
-    }
-
-    fn offer(&mut self, key: SpanKey, duration_ns: u64, decode: impl FnOnce() -> Result<Span>) -> Result<()> {
-        let mut copies = 1;
-        if let Some((known, earlier)) = self.spans.get_mut(&key) {
-            *earlier += 1;
-            if duration_ns <= known.duration_ns {
-                return Ok(());
-            }
-            copies = *earlier;
-            self.remove(key);
-        }
-        if self.after < Some(key) && self.end.is_none_or(|end| key < end) {
-            let span = decode()?;
-            let uses = self.streams.entry(Arc::as_ptr(&span.stream)).or_default();
-            self.bytes += span.memory_bytes() + if *uses == 0 { span.stream.memory_bytes() } else { 0 };
-            *uses += 1;
-            self.spans.insert(key, (span, copies));
-        }
-        while (self.spans.len() > self.max_spans || self.bytes > self.max_bytes && self.spans.len() > 1)
-            && let Some(&key) = self.spans.keys().next_back()
-        {
-            self.remove(key);
-            self.end = Some(key);
-        }
-        Ok(())
-    }
-
-    fn remove(&mut self, key: SpanKey) {
-        let Some((span, _)) = self.spans.remove(&key) else {
-            return;
-        };
-        self.bytes -= span.memory_bytes();
-        let stream = Arc::as_ptr(&span.stream);
-        match self.streams.get_mut(&stream) {
-            Some(uses) if *uses > 1 => *uses -= 1,
-            _ => {
-                self.streams.remove(&stream);
-                self.bytes -= span.stream.memory_bytes();
-            }
-        }
-    }
-}
-
 impl Reader {
-    pub(crate) fn new(view: View, tenant: &str, stop: Arc<dyn Fn() -> bool + Send + Sync>) -> Reader {
-        let (scanner, tenant) = (Scanner::new(view), tenant.to_owned());
+    pub(crate) fn new(scanner: Scanner, tenant: &str, stop: Arc<dyn Fn() -> bool + Send + Sync>) -> Reader {
+        let tenant = tenant.to_owned();
         Reader {
             scanner,
             tenant,
@@ -122,175 +54,63 @@ impl Reader {
         }
     }
 
-    /// Says how much memory the caller has built from the spans so far. It is reserved together with the reader's own.
+    /// Says how much memory the caller has built from the records so far. It is reserved together with the reader's own.
     pub fn note_held(&self, bytes: usize) {
         self.callers_bytes.store(bytes, Relaxed);
     }
 
     /// Whether a read that holds `bytes`, besides its row groups, has to end.
-    pub(crate) fn must_stop(&self, bytes: usize) -> bool {
+    pub fn must_stop(&self, bytes: usize) -> bool {
         let bytes = bytes + self.callers_bytes.load(Relaxed);
         (self.stop)() || !(self.reserve)((bytes + self.scanner.cached_bytes()) as u64)
     }
 
-    /// The spans of a trace by start and id, and how many were omitted. Of spans with the same id, kind and start, only
-    /// the final copy is returned. That is the longest one, and of several such the one that arrived first.
-    ///
-    /// Beyond `max_spans`, or `max_bytes` of memory with their streams, these are the first spans and up to
-    /// [`MAX_FURTHER_FAILED_SPANS`] failed ones. The very first span is returned whatever its size. Each copy of an
-    /// omitted span counts, because telling them apart would take unbounded memory.
-    pub fn trace(
-        &self,
-        id: TraceId,
-        max_spans: usize,
-        max_bytes: usize,
-    ) -> Result<(Vec<Span>, u64), StoreError> {
-        self.trace_with(id, max_spans, max_bytes, None)
+    /// Goes through the parts and row groups that may match, by their latest start.
+    pub fn newest_first(&self, filter: Filter, window: Window) -> NewestFirst<'_> {
+        NewestFirst::new(&self.scanner, &self.tenant, filter, window)
     }
 
-    /// Like [`Reader::trace`]. With `only`, it reads as little as [`Store::visit_arrivals`](crate::Store::visit_arrivals) does.
-    pub fn trace_with(
-        &self,
-        id: TraceId,
-        max_spans: usize,
-        max_bytes: usize,
-        only: Option<&[&str]>,
-    ) -> Result<(Vec<Span>, u64), StoreError> {
-        let mut first = FirstSpans::new(max_spans, max_bytes);
-        let mut failed = FirstSpans::new(
-            max_spans.saturating_add(MAX_FURTHER_FAILED_SPANS),
-            max_bytes.saturating_add(MAX_FURTHER_FAILED_BYTES),
-        );
-        let mut stored = 0;
-        self.scanner.each_source_of_trace(&self.tenant, id, |source| {
-            stored += self.offer_spans(&source, id, only, &mut first, &mut failed)?;
-            StoreError::unless(&|| self.must_stop(first.bytes + failed.bytes))
-        })?;
-        let further = first
-            .end
-            .map(|end| failed.spans.split_off(&end))
-            .unwrap_or_default();
-        let further = further.into_values().take(MAX_FURTHER_FAILED_SPANS);
-        let (spans, copies): (Vec<Span>, Vec<u64>) = first.spans.into_values().chain(further).unzip();
-        Ok((spans, stored - copies.iter().sum::<u64>()))
-    }
-
-    /// Like [`Reader::trace`] without further failed spans, for the spans that follow the one with this start, id and kind.
-    /// It also returns whether more follow.
-    pub fn trace_page(
-        &self,
-        id: TraceId,
-        after: Option<(u64, SpanId, Kind)>,
-        max_spans: usize,
-        max_bytes: usize,
-    ) -> Result<(Vec<Span>, bool), StoreError> {
-        let (mut page, mut failed) = (FirstSpans::new(max_spans, max_bytes), FirstSpans::new(0, 0));
-        page.after = after.map(|(start_ns, id, kind)| (start_ns, id.0, Some(kind as u8)));
-        self.scanner.each_source_of_trace(&self.tenant, id, |source| {
-            self.offer_spans(&source, id, None, &mut page, &mut failed)?;
-            StoreError::unless(&|| self.must_stop(page.bytes))
-        })?;
-        let spans = page.spans.into_values().map(|(span, _)| span);
-        Ok((spans.collect(), page.end.is_some()))
-    }
-
-    /// Returns how many spans of the trace it has offered.
-    fn offer_spans(
-        &self,
-        source: &Source,
-        id: TraceId,
-        only: Option<&[&str]>,
-        first: &mut FirstSpans,
-        failed: &mut FirstSpans,
-    ) -> Result<u64> {
-        let table = self.scanner.table(source)?;
-        let mut selection = vec![false; table.rows];
-        for run in table.runs()?.iter().filter(|run| run.trace_id == id.0) {
-            selection[run.rows.clone()].fill(true);
-        }
-        self.scanner.mask(source).keep_visible(&table, &mut selection)?;
-        if !selection.contains(&true) {
-            return Ok(0);
-        }
-        let (starts, durations, ids) = (table.starts()?, table.durations()?, table.span_ids()?);
-        let (kinds, statuses) = (table.property(Tag::Kind)?, table.property(Tag::Status)?);
-        // Of most row groups of a huge trace, no span is needed.
-        let mut decoder = None;
-        let mut decode = |row| match &mut decoder {
-            Some(decoder) => SpanDecoder::span(decoder, row),
-            None => decoder
-                .insert(SpanDecoder::new(&table, only, &selection)?)
-                .span(row),
-        };
-        for row in selected(&selection) {
-            let key = (starts[row], ids[row], kinds.of_row(row).first().copied());
-            first.offer(key, durations[row], || decode(row))?;
-            if statuses.of_row(row).first() == Some(&(Status::Error as u8)) {
-                failed.offer(key, durations[row], || decode(row))?;
-            }
-        }
-        Ok(selected(&selection).count() as u64)
-    }
-
-    /// Each trace that has a matching span in the window, once, with the start of the latest such span. They come by
-    /// descending start and id, and row groups are read only as far as the caller goes. Nothing follows an error.
-    pub fn candidates<'a>(
-        &'a self,
-        filter: &'a Filter,
-        window: Window,
-    ) -> impl Iterator<Item = Result<(u64, TraceId), StoreError>> + 'a {
-        let mut candidates = Some(Candidates {
-            walk: NewestFirst::new(&self.scanner, &self.tenant, filter, window),
-            found: BinaryHeap::new(),
-            returned: HashSet::new(),
-        });
-        std::iter::from_fn(move || {
-            let next = candidates.as_mut()?.next(&|bytes| self.must_stop(bytes));
-            if next.is_err() {
-                candidates = None;
-            }
-            next.transpose()
-        })
-    }
-}
-
-struct Candidates<'a> {
-    walk: NewestFirst<'a>,
-    found: BinaryHeap<(u64, TraceId)>,
-    returned: HashSet<TraceId>,
-}
-
-impl Candidates<'_> {
-    fn next(&mut self, stop: &dyn Fn(usize) -> bool) -> Result<Option<(u64, TraceId)>> {
-        loop {
-            let unread_ns = self.walk.latest_ns();
-            if let Some(&(start_ns, id)) = self.found.peek()
-                && unread_ns.is_none_or(|unread_ns| unread_ns < start_ns)
-            {
-                self.found.pop();
-                if self.returned.insert(id) {
-                    return Ok(Some((start_ns, id)));
-                }
+    /// The parts and row groups that may have some of the runs, oldest first. Records that lie wholly outside of `around`
+    /// may be missing.
+    pub fn sources_of_runs(&self, keys: &[u128], around: Window) -> Result<Vec<Source>> {
+        let scanner = &self.scanner;
+        let blocks = scanner.holdings(&self.tenant);
+        let mut blocks =
+            Vec::from_iter(blocks.map(|(number, holding)| (holding.extent.distance_ns(around), number)));
+        blocks.sort_unstable();
+        let (mut found, mut spare) = (Vec::new(), MAX_FAR_LOOKUPS);
+        for (distance_ns, number) in blocks {
+            let index = scanner.view.manifest.blocks[number].block.summary.index;
+            let cost = |row_groups: usize| keys.len().min(row_groups * LOOKUPS_PER_ROW_GROUP);
+            let left = spare.checked_sub(cost(index.row_groups as usize) + LOOKUPS_PER_BLOCK);
+            if distance_ns > 0 && left.is_none() {
                 continue;
             }
-            if unread_ns.is_none() {
-                return Ok(None);
+            let open = scanner.block(number)?;
+            let mut row_groups: Vec<u32> = (0..index.row_groups).collect();
+            if left.is_none() {
+                let all = open.row_groups()?;
+                row_groups.retain(|row_group| all[*row_group as usize].extent.distance_ns(around) == 0);
             }
-            let bytes = (self.found.len() + self.returned.len()) * size_of::<(u64, TraceId)>();
-            StoreError::unless(&|| stop(bytes))?;
-            if let Some((table, selection)) = self.walk.step()? {
-                let starts = table.starts()?;
-                for run in table.runs()? {
-                    let latest_ns = run
-                        .rows
-                        .clone()
-                        .filter(|row| selection[*row])
-                        .map(|row| starts[row])
-                        .max();
-                    self.found
-                        .extend(latest_ns.map(|start_ns| (start_ns, TraceId(run.trace_id))));
+            spare = left.unwrap_or(spare);
+            if cost(row_groups.len()) == keys.len() {
+                let mut indexed = BTreeSet::new();
+                for key in keys {
+                    StoreError::unless(&|| self.must_stop(0))?;
+                    indexed.extend(index.row_groups_for(&open.file, &lookup_of_run(*key))?);
                 }
+                row_groups = indexed.into_iter().collect();
             }
+            found.push((
+                number,
+                scanner.sources(number, &self.tenant, &row_groups, |_| true)?,
+            ));
         }
+        found.sort_unstable_by_key(|(number, _)| *number);
+        let short_keys: HashSet<u32> = keys.iter().map(|key| short_key(*key)).collect();
+        let parts = scanner.parts(&self.tenant);
+        let parts = parts.filter(|part| part.short_keys.iter().any(|key| short_keys.contains(key)));
+        let row_groups = found.into_iter().flat_map(|(_, sources)| sources);
+        Ok(row_groups.chain(parts.cloned().map(Source::Part)).collect())
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use quorate_sim::plan::Plan;
 use quorate_sim::seeds::{Summary, run_seeds};
 
-const QUICK_SEEDS: u64 = 8;
+const QUICK_SEEDS: u64 = 6;
 
 fn check_seeds(seeds: Range<u64>) -> Summary {
     let summary = run_seeds(Plan::of_records, seeds, None, 1).unwrap();

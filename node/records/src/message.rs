@@ -1,99 +1,95 @@
-//! What nodes ask each other about a span group. The variants are encoded by position, so they can only be appended to.
+//! What nodes ask each other about a record group. The variants are encoded by position, so they can only be appended to.
+
+use std::marker::PhantomData;
 
 use bytes::Bytes;
-use quorate_api::ApiError;
 use quorate_cluster::groups::GroupRequest;
 use quorate_cluster::table::Blob;
-use quorate_proto::ErrorCode;
-use quorate_records_api::{Deletion, Listed, SearchPosition, Selection, SpanPosition};
-use quorate_search::{MetricsQuery, PartialMetrics, Search, SearchResult};
-use quorate_span::{Field, Kind, Scope, Text, TraceId, Value, Window};
 use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Request {
-    /// For the leader.
-    Change(GroupChange),
+use crate::spec::Message;
+
+/// `D` is the signal's deletion, and `Q` its query. A sender that needs neither leaves them out.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum Request<D = (), Q = ()> {
+    /// For the leader, which responds with [`Changed`].
+    Change(GroupChange<D>),
     /// For any replica.
-    Read(Read),
-    /// For the leader, from format level 7 on.
+    Read(Read<Q>),
+    /// For the leader, from format level 7 on. It responds with the number of records that the group didn't have.
     Restore(Restore),
 }
 
-/// Spans of which the leader stores those that the group doesn't have.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+/// Records of which the leader stores those that the group doesn't have.
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Restore {
     pub(crate) tenant: String,
-    pub(crate) spans: Blob,
+    pub(crate) records: Blob,
     pub(crate) is_dry_run: bool,
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum GroupChange {
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum GroupChange<D> {
     Write(Blob),
-    Delete { tenant: String, deletion: Deletion },
+    Delete { tenant: String, deletion: D },
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Read {
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Read<Q> {
     pub(crate) tenant: String,
-    pub(crate) query: ReadQuery,
+    pub(crate) query: Q,
     pub(crate) is_linearizable: bool,
     pub(crate) timeout_ms: u64,
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum ReadQuery {
-    Trace(TraceId),
-    Search(Search),
-    Keys(Selection),
-    Values(Vec<Field>, Selection),
-    Operations(String, Window),
-    /// Those of the first traces that are whole within the given bytes of memory.
-    SmallTraces(Vec<TraceId>, usize),
-    Metrics(MetricsQuery),
-    TracePage(TraceId, Option<SpanPosition>),
-    SearchPage(Search, Option<SearchPosition>),
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Changed {
+    Committed,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Response {
-    Changed,
-    /// The spans are encoded as columns, in which they share their streams.
-    Trace {
-        spans: Blob,
-        omitted: u64,
-    },
-    Search(SearchResult),
-    Keys(Listed<(Scope, Text)>),
-    Values(Listed<Value>),
-    Operations(Listed<(Text, Kind)>),
-    /// The spans of each.
-    SmallTraces(Vec<(TraceId, Blob)>),
-    /// How many spans the group didn't have.
-    Restored(u64),
-    Metrics(PartialMetrics),
-    /// The spans, and whether more follow.
-    TracePage(Blob, bool),
+/// A request whose response is an `R`.
+pub(crate) struct Call<R, D = (), Q = ()>(Request<D, Q>, PhantomData<R>);
+
+impl<R, D, Q> Call<R, D, Q> {
+    pub(crate) fn new(request: Request<D, Q>) -> Self {
+        Call(request, PhantomData)
+    }
 }
 
-/// The error for a response that belongs to another kind of request.
-pub(crate) fn mismatch() -> ApiError {
-    ApiError::new(
-        ErrorCode::Internal,
-        "a replica has answered another request than it was sent",
-    )
-}
-
-impl GroupRequest for Request {
-    type Response = Response;
+impl<R: Message, D: Message, Q: Message> GroupRequest for Call<R, D, Q> {
+    type Response = R;
     type Error = postcard::Error;
 
     fn encode(&self) -> Result<Bytes, postcard::Error> {
-        postcard::to_allocvec(self).map(Bytes::from)
+        postcard::to_allocvec(&self.0).map(Bytes::from)
     }
 
-    fn decode_response(&self, response: Bytes) -> Result<Response, postcard::Error> {
+    fn decode_response(&self, response: Bytes) -> Result<R, postcard::Error> {
         postcard::from_bytes(&response)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_and_the_response_to_a_change_have_their_released_bytes() {
+        let encoded = |request: Request<u8, u8>| Call::<Changed, _, _>::new(request).encode().unwrap();
+        let write = GroupChange::Write(Blob(Bytes::from_static(b"p")));
+        assert_eq!(*encoded(Request::Change(write)), *b"\0\0\x01p");
+        let (tenant, deletion) = ("t".to_owned(), 9);
+        assert_eq!(
+            *encoded(Request::Change(GroupChange::Delete { tenant, deletion })),
+            *b"\0\x01\x01t\x09"
+        );
+        let read = Read {
+            tenant: "t".into(),
+            query: 9,
+            is_linearizable: true,
+            timeout_ms: 5,
+        };
+        assert_eq!(*encoded(Request::Read(read)), *b"\x01\x01t\x09\x01\x05");
+        assert_eq!(postcard::to_allocvec(&Changed::Committed).unwrap(), [0]);
     }
 }

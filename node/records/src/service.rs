@@ -1,390 +1,159 @@
-//! What frontends and other nodes call.
+//! What the service of a signal and other nodes call.
 
-use std::collections::HashMap;
+use std::marker::PhantomData;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
-use quorate_api::limits::{MAX_SPAN_ATTRIBUTE_BYTES, MAX_SPAN_ATTRIBUTES};
+use futures_util::future::{BoxFuture, try_join_all};
 use quorate_api::{ApiError, Caller, Change, ReadOptions};
-use quorate_cluster::groups::{CallError, GroupHandler};
-use quorate_cluster::level;
-use quorate_cluster::meta::SPAN_GROUPS;
-use quorate_cluster::table::Blob;
-use quorate_ingest::spans::{DecodedSpans, SpanLimits};
+use quorate_cluster::groups::{CallError, GroupHandler, Replica};
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
-use quorate_proto::v1::{SetSpanMetricsSettingsRequest, SpanMetricsSettings};
 use quorate_raft_log::GroupId;
-use quorate_records::decode_spans;
-use quorate_records_api::{
-    Deletion, Listed, MAX_TRACES, Reply, Restored, SearchPosition, Selection, SpanPosition, Trace, TraceApi,
-};
-use quorate_runtime::{LARGE_BODY_BYTES, off_worker};
-use quorate_search::{MetricsPlan, MetricsQuery, MetricsResult, PartialMetrics, Search, SearchResult};
-use quorate_span::{Field, Kind, Scope, Span, Text, TraceId, Value, Window};
+use quorate_records::{Checkpoint, Command};
 
-use crate::execute::{filter_of, metrics_error, plan};
-use crate::message::{ReadQuery, Request, Response, mismatch};
-use crate::metrics::TraceMetrics;
-use crate::node::{Node, NodeServices, blocking};
-use crate::read::{Reads, merge_lists, order_values};
+use crate::maintenance;
+use crate::message::{GroupChange, Request};
+use crate::metrics::GroupMetrics;
+use crate::node::{Node, NodeServices};
+use crate::placement::Placement;
+use crate::read::Reads;
 use crate::restore::Restorer;
+use crate::spec::GroupSignal;
 use crate::write::Writer;
-use crate::{maintenance, span_metrics};
 
-/// The traces that are read together take at most this much memory.
-const SMALL_TRACES_BYTES: usize = 16 << 20;
-
-/// The traces of the cluster, as one node serves them.
-pub struct Traces {
+/// The records of one signal in the cluster, as one node serves them.
+pub struct RecordGroups<S> {
     node: Arc<Node>,
     writer: Writer,
     restorer: Restorer,
     reads: Reads,
+    signal: PhantomData<fn() -> S>,
 }
 
-/// The contents of the groups' responses, if all responses are of one variant.
-macro_rules! replies {
-    ($responses:expr, $variant:path) => {{
-        let content = |response| match response {
-            $variant(content) => Ok(content),
-            _ => Err(mismatch()),
-        };
-        $responses
-            .into_iter()
-            .map(content)
-            .collect::<Result<Vec<_>, _>>()?
-    }};
-}
-
-impl Traces {
-    /// Registers its metrics. The node has to run [`Traces::maintain`] and [`Traces::compute_metrics`].
-    pub fn new(services: NodeServices, metrics: &Metrics) -> Traces {
+impl<S: GroupSignal> RecordGroups<S> {
+    /// Registers its metrics. The node has to run [`RecordGroups::maintain`], and to pass it the requests of other nodes.
+    pub fn new(services: NodeServices, metrics: &Metrics) -> RecordGroups<S> {
         let node = Arc::new(Node {
+            spec: S::SPEC,
             services,
-            metrics: TraceMetrics::new(metrics),
+            metrics: GroupMetrics::new(S::SPEC, metrics),
         });
-        Traces {
+        RecordGroups {
             writer: Writer::new(node.clone()),
             restorer: Restorer::default(),
             reads: Reads::new(node.clone(), metrics),
             node,
+            signal: PhantomData,
         }
     }
 
-    /// Flushes, compacts and expires spans. It never returns.
+    /// The parts of its node.
+    pub fn services(&self) -> &NodeServices {
+        &self.node.services
+    }
+
+    /// Flushes, compacts and expires records. It never returns.
     pub fn maintain(&self) -> BoxFuture<'static, ()> {
         maintenance::run(self.node.clone()).boxed()
     }
 
-    /// Computes metrics from the spans of the groups that this node leads. It never returns.
-    pub fn compute_metrics(&self) -> BoxFuture<'static, ()> {
-        span_metrics::run(self.node.clone()).boxed()
+    /// Waits until the cluster has stored records of the signal.
+    pub async fn placement(&self) -> Placement {
+        self.node.placement().await
     }
 
-    /// Sends a query for a page, unless a node may not know it.
-    async fn read_page(
+    /// Stores records that take `memory_bytes`, and returns when all are committed. The first write creates the groups.
+    pub async fn store(
         &self,
         caller: &Caller,
-        query: ReadQuery,
-        read: ReadOptions,
-    ) -> Result<Vec<Response>, ApiError> {
-        let documents = &self.node.services.documents;
-        documents.require_level(level::TRACE_PAGES, "exporting traces")?;
-        self.reads.read_groups(caller, query, read).await
+        records: &[S::Record],
+        memory_bytes: usize,
+    ) -> Result<(), ApiError> {
+        self.writer.store::<S>(caller, records, memory_bytes).await
+    }
+
+    /// Stores those of the records from a backup that the tenant lacks, and returns their number.
+    pub async fn restore(
+        &self,
+        caller: &Caller,
+        records: &[S::Record],
+        is_dry_run: bool,
+    ) -> Result<u64, ApiError> {
+        self.restorer
+            .restore::<S>(&self.writer, caller, records, is_dry_run)
+            .await
+    }
+
+    /// The responses of one replica of each group to which `route` gives a query. There is none before the first write.
+    pub async fn read(
+        &self,
+        caller: &Caller,
+        options: ReadOptions,
+        route: impl FnOnce(Placement) -> Vec<(GroupId, S::Query)>,
+    ) -> Result<Vec<S::Response>, ApiError> {
+        self.reads.read_groups::<S>(caller, options, route).await
+    }
+
+    /// Records a change in the audit log, and deletes records in all groups.
+    pub async fn delete(
+        &self,
+        caller: &Caller,
+        deletion: S::Deletion,
+        change: Change,
+    ) -> Result<(), ApiError> {
+        self.node.services.audit.record(change).await?;
+        let Some(placement) = self.reads.placement(true, caller.deadline).await? else {
+            return Ok(());
+        };
+        // A leader of an earlier release could give a new kind of deletion another meaning.
+        S::condition(&deletion, self.node.services.view.known()?.level)?;
+        let delete = |group| {
+            let (tenant, deletion) = (caller.tenant.to_string(), deletion.clone());
+            self.writer
+                .change::<S>(group, GroupChange::Delete { tenant, deletion }, caller.deadline)
+        };
+        try_join_all(placement.groups().map(delete)).await.map(drop)
+    }
+
+    /// Commits a checkpoint at a replica that leads.
+    pub async fn checkpoint(&self, replica: &Replica, checkpoint: Checkpoint) -> Result<(), ApiError> {
+        self.node
+            .propose(replica, &Command::Checkpoint(checkpoint))
+            .await
+            .map(drop)
     }
 
     async fn serve(&self, group: GroupId, request: &[u8]) -> Result<Bytes, CallError> {
         let internal = |error| {
-            ApiError::new(
-                ErrorCode::Internal,
-                format!("a message about spans is malformed: {error}"),
-            )
+            let what = format!("a message about {} is malformed: {error}", self.node.records());
+            ApiError::new(ErrorCode::Internal, what)
         };
+        let leading = || self.node.services.leaders.require_leader(group);
         let response = match postcard::from_bytes(request).map_err(internal)? {
             Request::Change(change) => {
-                let replica = self.node.services.leaders.require_leader(group)?;
-                self.writer.commit(&replica, change).await?;
-                Response::Changed
+                postcard::to_allocvec(&self.writer.commit::<S>(&leading()?, change).await?)
             }
-            Request::Restore(restore) => {
-                let replica = self.node.services.leaders.require_leader(group)?;
-                self.restorer.commit(&self.writer, replica, restore).await?
-            }
-            Request::Read(read) => self.reads.here(group, read).await?,
+            Request::Restore(restore) => postcard::to_allocvec(
+                &self
+                    .restorer
+                    .commit::<S>(&self.writer, leading()?, restore)
+                    .await?,
+            ),
+            Request::Read(read) => postcard::to_allocvec(&self.reads.here::<S>(group, read).await?),
         };
-        Ok(postcard::to_allocvec(&response).map_err(internal)?.into())
+        Ok(response.map_err(internal)?.into())
     }
 }
 
-fn decode_trace(spans: &[u8], omitted: u64) -> Result<Trace, ApiError> {
-    let spans = off_worker(spans.len() >= LARGE_BODY_BYTES, || decode_spans(spans));
-    let spans = spans.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
-    Ok(Trace { spans, omitted })
-}
-
-impl GroupHandler for Traces {
+impl<S: GroupSignal> GroupHandler for RecordGroups<S> {
     fn groups(&self) -> RangeInclusive<GroupId> {
-        SPAN_GROUPS
+        S::SPEC.groups.clone()
     }
 
     fn handle(&self, group: GroupId, request: Bytes) -> BoxFuture<'_, Result<Bytes, CallError>> {
         async move { self.serve(group, &request).await }.boxed()
-    }
-}
-
-impl TraceApi for Traces {
-    fn limits(&self, tenant: &str) -> SpanLimits {
-        // Without a view, the write is refused anyway.
-        self.node
-            .services
-            .view
-            .get()
-            .map_or(SpanLimits::DEFAULT, |view| SpanLimits {
-                attribute_bytes: view.limit(&MAX_SPAN_ATTRIBUTE_BYTES, tenant) as usize,
-                attributes: view.limit(&MAX_SPAN_ATTRIBUTES, tenant) as usize,
-            })
-    }
-
-    fn store<'a>(
-        &'a self,
-        protocol: &'static str,
-        caller: &'a Caller,
-        request: &'a DecodedSpans,
-    ) -> Reply<'a, ()> {
-        Box::pin(async move {
-            self.writer.store(caller, request).await?;
-            // A request that failed comes again, and is counted then.
-            let (metrics, labels) = (&self.node.metrics, [("protocol", protocol)]);
-            metrics
-                .accepted
-                .get_or_create(&labels)
-                .inc_by(request.spans.len() as u64);
-            metrics.rejected.get_or_create(&labels).inc_by(request.rejected);
-            metrics.truncated.get_or_create(&labels).inc_by(request.truncated);
-            Ok(())
-        })
-    }
-
-    fn restore<'a>(
-        &'a self,
-        caller: &'a Caller,
-        request: &'a DecodedSpans,
-        is_dry_run: bool,
-    ) -> Reply<'a, Restored> {
-        Box::pin(
-            self.restorer
-                .restore(&self.writer, caller, &request.spans, is_dry_run),
-        )
-    }
-
-    fn span_metrics_settings<'a>(&'a self, caller: &'a Caller) -> Reply<'a, SpanMetricsSettings> {
-        span_metrics::settings::get(&self.node.services.documents, caller).boxed()
-    }
-
-    fn set_span_metrics_settings<'a>(
-        &'a self,
-        caller: &'a Caller,
-        request: SetSpanMetricsSettingsRequest,
-        record: Change,
-    ) -> Reply<'a, SpanMetricsSettings> {
-        span_metrics::settings::set(&self.node.services.documents, caller, request, record).boxed()
-    }
-
-    fn trace<'a>(&'a self, caller: &'a Caller, id: TraceId, read: ReadOptions) -> Reply<'a, Trace> {
-        Box::pin(async move {
-            match self
-                .reads
-                .read_groups(caller, ReadQuery::Trace(id), read)
-                .await?
-                .pop()
-            {
-                None => Ok(Trace::default()),
-                Some(Response::Trace {
-                    spans: Blob(spans),
-                    omitted,
-                }) => decode_trace(&spans, omitted),
-                Some(_) => Err(mismatch()),
-            }
-        })
-    }
-
-    fn trace_page<'a>(
-        &'a self,
-        caller: &'a Caller,
-        id: TraceId,
-        after: Option<SpanPosition>,
-        read: ReadOptions,
-    ) -> Reply<'a, (Vec<Span>, bool)> {
-        Box::pin(async move {
-            match self
-                .read_page(caller, ReadQuery::TracePage(id, after), read)
-                .await?
-                .pop()
-            {
-                None => Ok((Vec::new(), false)),
-                Some(Response::TracePage(Blob(spans), has_more)) => {
-                    Ok((decode_trace(&spans, 0)?.spans, has_more))
-                }
-                Some(_) => Err(mismatch()),
-            }
-        })
-    }
-
-    fn search_page<'a>(
-        &'a self,
-        caller: &'a Caller,
-        search: Search,
-        after: Option<SearchPosition>,
-        read: ReadOptions,
-    ) -> Reply<'a, SearchResult> {
-        Box::pin(async move {
-            let limit = search.limit;
-            plan(&search.query)?;
-            let responses = self
-                .read_page(caller, ReadQuery::SearchPage(search, after), read)
-                .await?;
-            Ok(quorate_search::merge(
-                replies!(responses, Response::Search),
-                limit,
-            ))
-        })
-    }
-
-    fn small_traces<'a>(
-        &'a self,
-        caller: &'a Caller,
-        ids: &'a [TraceId],
-        read: ReadOptions,
-    ) -> Reply<'a, Vec<Option<Trace>>> {
-        Box::pin(async move {
-            let query = ReadQuery::SmallTraces(ids.to_vec(), SMALL_TRACES_BYTES);
-            let responses = self.reads.read_groups(caller, query, read).await?;
-            let replies: Vec<_> = replies!(responses, Response::SmallTraces);
-            let mut found: HashMap<TraceId, Blob> = replies.into_iter().flatten().collect();
-            let decode = |id| {
-                found
-                    .remove(id)
-                    .map(|Blob(spans)| decode_trace(&spans, 0))
-                    .transpose()
-            };
-            ids.iter().map(decode).collect()
-        })
-    }
-
-    fn search<'a>(
-        &'a self,
-        caller: &'a Caller,
-        search: Search,
-        read: ReadOptions,
-    ) -> Reply<'a, SearchResult> {
-        Box::pin(async move {
-            let limit = search.limit;
-            if limit > MAX_TRACES {
-                let what = format!("a search returns at most {MAX_TRACES} traces, and the limit is {limit}");
-                return Err(ApiError::new(ErrorCode::BadData, what));
-            }
-            // A mistake is reported also while there are no groups to ask.
-            plan(&search.query)?;
-            let responses = self
-                .reads
-                .read_groups(caller, ReadQuery::Search(search), read)
-                .await?;
-            Ok(quorate_search::merge(
-                replies!(responses, Response::Search),
-                limit,
-            ))
-        })
-    }
-
-    fn metrics<'a>(
-        &'a self,
-        caller: &'a Caller,
-        query: MetricsQuery,
-        read: ReadOptions,
-    ) -> Reply<'a, MetricsResult> {
-        Box::pin(async move {
-            let plan = MetricsPlan::new(&query).map_err(metrics_error)?;
-            let services = &self.node.services;
-            services
-                .documents
-                .require_level(level::TRACEQL_METRICS, "a TraceQL metrics query")?;
-            let responses = self
-                .reads
-                .read_groups(caller, ReadQuery::Metrics(query), read)
-                .await?;
-            let partials: Vec<PartialMetrics> = replies!(responses, Response::Metrics);
-            let lease = services
-                .query_memory
-                .lease_for_part(&caller.tenant, caller.deadline);
-            let _ends_wait_when_dropped = lease.cancel_on_drop();
-            blocking(move || {
-                lease.grow_to(quorate_search::finishing_bytes(&plan, &partials) as u64)?;
-                quorate_search::finish(&plan, partials).map_err(metrics_error)
-            })
-            .await?
-        })
-    }
-
-    fn keys<'a>(
-        &'a self,
-        caller: &'a Caller,
-        spans: Selection,
-        read: ReadOptions,
-    ) -> Reply<'a, Listed<(Scope, Text)>> {
-        Box::pin(async move {
-            filter_of(&spans)?;
-            let responses = self
-                .reads
-                .read_groups(caller, ReadQuery::Keys(spans), read)
-                .await?;
-            Ok(merge_lists(replies!(responses, Response::Keys), Ord::cmp))
-        })
-    }
-
-    fn values<'a>(
-        &'a self,
-        caller: &'a Caller,
-        fields: Vec<Field>,
-        spans: Selection,
-        read: ReadOptions,
-    ) -> Reply<'a, Listed<Value>> {
-        Box::pin(async move {
-            filter_of(&spans)?;
-            let responses = self
-                .reads
-                .read_groups(caller, ReadQuery::Values(fields, spans), read)
-                .await?;
-            Ok(merge_lists(replies!(responses, Response::Values), order_values))
-        })
-    }
-
-    fn operations<'a>(
-        &'a self,
-        caller: &'a Caller,
-        service: String,
-        window: Window,
-        read: ReadOptions,
-    ) -> Reply<'a, Listed<(Text, Kind)>> {
-        Box::pin(async move {
-            let responses = self
-                .reads
-                .read_groups(caller, ReadQuery::Operations(service, window), read)
-                .await?;
-            Ok(merge_lists(replies!(responses, Response::Operations), Ord::cmp))
-        })
-    }
-
-    fn delete<'a>(&'a self, caller: &'a Caller, deletion: Deletion, change: Change) -> Reply<'a, ()> {
-        Box::pin(async move {
-            self.node.services.audit.record(change).await?;
-            match self.reads.placement(true, caller.deadline).await? {
-                Some(placement) => self.writer.delete(caller, placement, &deletion).await,
-                None => Ok(()),
-            }
-        })
     }
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_raft_log::{AsyncRuntime, Group};
-use quorate_records::{Checkpoint, Extension};
+use quorate_records::{Checkpoint, Extension, Store};
 
 use super::orders::RecordOrder;
-use super::replica::{Store, arrivals, verify};
+use super::replica::{arrivals, verify};
 use crate::content::Order;
 use crate::network::Address;
 use crate::random::Random;
@@ -34,8 +34,10 @@ pub async fn step(world: Arc<World>, node: Address, group: Group<R>, store: Arc<
         }
         step.pending = Some((store.arrivals(step.index, STEP_SPANS), world.clock_ms(node)));
         step.extension = (step.index > EXTENDED_AFTER).then(|| Extension {
-            calls_after_index: step.extension.map_or(0, |previous| previous.calls_through_index),
-            calls_through_index: step.index,
+            delayed_after_index: step
+                .extension
+                .map_or(0, |previous| previous.delayed_through_index),
+            delayed_through_index: step.index,
             revision: random.below(1_000),
         });
         R::sleep(Duration::from_millis(random.below(100))).await;

@@ -15,7 +15,7 @@ const REMEMBERED_MS: u64 = 3_600_000;
 pub const REMEMBERED_PARTS: usize = 200;
 
 /// Spans by tenant and number, each with the first entry that has brought it.
-pub type Spans = BTreeMap<(String, u64), (u64, Span)>;
+pub type Arrived = BTreeMap<(String, u64), (u64, Span)>;
 
 /// One stored copy of a span.
 struct Row {
@@ -151,7 +151,7 @@ impl RecordModel {
         &self,
         index: u64,
         (after, through): (u64, u64),
-        got: &Spans,
+        got: &Arrived,
     ) -> Result<(), Violation> {
         let mut expected = BTreeMap::new();
         for row in self

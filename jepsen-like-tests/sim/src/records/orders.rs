@@ -4,10 +4,11 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::Bytes;
-use quorate_records::{Checkpoint, Command, encode_entry, encode_part};
+use quorate_record_machine::STORED;
+use quorate_records::{Checkpoint, Command, Store, encode_entry};
 use quorate_span::{Attribute, Field, Filter, Scope, Span, SpanId, TraceId, Window};
+use quorate_span_store::{SPANS, encode_part, stored_filter};
 
-use super::replica::Store;
 use crate::random::Random;
 
 /// Nothing of the last one is deleted, so the group never forgets its recent parts.
@@ -133,19 +134,19 @@ impl RecordOrder {
             },
             Self::Delete(choice) => Command::Delete {
                 tenant: choice.tenant.to_owned(),
-                filter: choice.filter(),
+                filter: stored_filter(&choice.filter()),
                 window: choice.window(),
             },
             Self::Checkpoint(checkpoint) => Command::Checkpoint(*checkpoint),
             Self::SetBack => Command::SetBack,
         };
-        encode_entry(now_ms, &command)
+        encode_entry(&SPANS, now_ms, &command)
     }
 
-    /// The reply to it: a zero for each part, which says that it is stored.
+    /// The reply that it must get.
     pub fn reply(&self) -> Vec<u8> {
         match self {
-            Self::Write(parts) => vec![0; parts.len()],
+            Self::Write(parts) => vec![STORED; parts.len()],
             _ => Vec::new(),
         }
     }

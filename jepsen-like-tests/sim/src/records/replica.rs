@@ -7,17 +7,17 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use super::tmp::Machine;
 use bytes::Bytes;
 use quorate_raft_log::{
     AsyncRuntime, Durable, LogPosition, Payload, SnapshotOut, SnapshotWriter, StagedSnapshot, StateMachine,
 };
-pub use quorate_records::Store;
-use quorate_records::{Options, StoreError, Wanted};
+use quorate_record_machine::Machine;
+use quorate_records::{Options, Store, StoreError};
+use quorate_span_store::{Reader, SPANS, Spans, Wanted};
 use quorate_storage::ApplyOutcome;
 
 use super::files::Work;
-use super::model::{REMEMBERED_PARTS, RecordModel, Spans};
+use super::model::{Arrived, REMEMBERED_PARTS, RecordModel};
 use super::orders::Choice;
 use crate::network::Address;
 use crate::observer::Violation;
@@ -29,13 +29,13 @@ use crate::world::machine::CHECKSUM_EVERY;
 /// Opens a store whose row groups and blocks are so small that a run has many.
 pub fn open(dir: &Path) -> Result<Arc<Store>, StoreError> {
     let options = Options {
-        row_group_spans: 16,
+        row_group_records: 16,
         min_compacted_blocks: 2,
         max_block_bytes: 32 << 10,
         max_fingerprints: REMEMBERED_PARTS,
         ..Options::default()
     };
-    Store::open(dir, options)
+    Store::open(&SPANS, dir, options)
 }
 
 /// The index that a store has applied. The first entry is a membership, so it is as good as none.
@@ -69,9 +69,9 @@ fn unreadable(error: StoreError) -> Violation {
 }
 
 /// The spans of the entries after `after` through `through`.
-pub fn arrivals(store: &Store, (after, through): (u64, u64)) -> Result<Spans, Violation> {
-    let (mut all, no_lookback_ms) = (Spans::new(), i64::MIN);
-    let visited = store.visit_arrivals(
+pub fn arrivals(store: &Store, (after, through): (u64, u64)) -> Result<Arrived, Violation> {
+    let (mut all, no_lookback_ms) = (Arrived::new(), i64::MIN);
+    let visited = Spans::of(store).visit_arrivals(
         after,
         through,
         no_lookback_ms,
@@ -93,7 +93,7 @@ pub fn check_all(world: &World, node: Address, store: &Store, what: &str) {
         model.check_spans(index, (0, index), &arrivals(store, (0, index))?)?;
         let checksum = store.checksum().map_err(unreadable)?;
         sum = checksum.sum as u64;
-        model.check_copies(index, checksum.spans)
+        model.check_copies(index, checksum.records)
     });
     world.observer().checksum(node, applied(store), sum);
 }
@@ -101,7 +101,10 @@ pub fn check_all(world: &World, node: Address, store: &Store, what: &str) {
 /// Searches a store, compares the result with the model, and returns the store's index.
 pub fn search(world: &World, node: Address, store: &Store, choice: &Choice) -> Option<u64> {
     verify(world, node, store, "a search", |model, index| {
-        let (reader, filter) = (store.reader(choice.tenant, Arc::new(|| false)), choice.filter());
+        let (reader, filter) = (
+            Reader::new(store.reader(choice.tenant, Arc::new(|| false))),
+            choice.filter(),
+        );
         let found = reader
             .candidates(&filter, choice.window())
             .map(|found| found.map(|(_, id)| id));
@@ -185,10 +188,10 @@ impl StateMachine for Watched {
     fn apply(&self, at: LogPosition, payload: Payload<'_>, want_reply: bool) -> io::Result<Bytes> {
         let (world, node, store) = (self.world()?, self.node, &*self.store);
         world.applied(node, at, &payload, &ApplyOutcome::default())?;
-        let before = store.stats().spans;
+        let before = store.stats().records;
         let reply = self.machine.apply(at, payload, want_reply)?;
         verify(&world, node, store, "an entry", |model, index| {
-            model.check_stored(index, store.stats().spans - before)?;
+            model.check_stored(index, store.stats().records - before)?;
             model.check_checkpoint(index, store.checkpoint())
         });
         if at.index.is_multiple_of(CHECKSUM_EVERY) {

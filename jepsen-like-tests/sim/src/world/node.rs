@@ -10,6 +10,7 @@ use quorate_raft_log::{
     AsyncRuntime, DeviceOp, Group, Hooks, LogDevice, LogKey, LogOptions, LogPosition, ProposeError, RaftLog,
     ReplicaId, StateMachine, WriterMode,
 };
+use quorate_records::Store;
 use quorate_replica::{ShardMachine, flush, swap};
 use quorate_series::{Matcher, SampleColumns};
 use quorate_storage::{
@@ -27,7 +28,7 @@ use crate::plan::Point;
 use crate::random::Random;
 use crate::records::files::Work;
 use crate::records::orders::Choice;
-use crate::records::replica::{self as records, Store};
+use crate::records::replica as records;
 use crate::runtime::{Life, NodeRuntime as R, abort};
 use crate::series::{Selector, TENANTS};
 use crate::value::Value;

@@ -1,0 +1,265 @@
+//! Rates, errors, durations and the service graph as ordinary metrics.
+//!
+//! The leader of a group counts the spans of its log in steps. It commits a step with a timestamp, writes the counts as
+//! deltas at that time, and commits that it is done. A successor repeats an unfinished step with the same deltas, which
+//! count once (TRC-5).
+
+mod active;
+mod count;
+mod series;
+pub(crate) mod settings;
+mod step;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use quorate_api::limits::MAX_SPAN_OPERATIONS;
+use quorate_api::{ApiError, Caller};
+use quorate_cluster::groups::Replica;
+use quorate_cluster::{MAX_CLOCK_LAG_MS, level};
+use quorate_fault::{crash_point, mutant};
+use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
+use quorate_record_groups::{blocking, store_of};
+use quorate_records::{Checkpoint, Store};
+use quorate_runtime::{at_low_priority, off_worker, tick_time, until_multiple};
+use tokio::sync::Mutex;
+
+use self::active::Active;
+use self::count::{Counted, Counts, Subject};
+use self::series::Deltas;
+use self::settings::Settings;
+use self::step::{Goal, Step};
+use crate::node::Node;
+use crate::signal::SPAN_GROUPS;
+
+/// In each period of this length, every group has two milliseconds of its own: one for counts, and one for zeros. So no
+/// label has to distinguish the groups, and their deltas never conflict.
+const PERIOD_MS: i64 = 200;
+const SUBJECTS_PER_WRITE: usize = 100;
+/// Sorting this many takes long enough to delay the writes of samples on the same thread.
+const MANY_SUBJECTS: usize = 1_000;
+
+/// Never returns. It has no timer until the cluster stores spans.
+pub(crate) async fn run(node: Arc<Node>) {
+    let (placement, counting) = (node.groups.placement().await, Mutex::new(()));
+    let spacing = node.groups.services().config.traces.metrics_interval / placement.count;
+    let groups = placement.groups().zip(0u32..);
+    join_all(groups.map(|(group, number)| run_group(&node, group, spacing * number, &counting))).await;
+}
+
+/// Each group has its own `offset` in the interval, which spreads their work.
+async fn run_group(node: &Node, group: GroupId, offset: Duration, counting: &Mutex<()>) {
+    let (interval, mut tenants) = (
+        node.groups.services().config.traces.metrics_interval,
+        BTreeMap::new(),
+    );
+    loop {
+        let since = tick_time(tokio::time::Instant::now()).saturating_sub(offset);
+        tokio::time::sleep(until_multiple(since, interval)).await;
+        let led = node.groups.services().leaders.led_here(group);
+        let Some((store, replica)) = led.and_then(|replica| Some((store_of(&replica)?, replica))) else {
+            tenants.clear();
+            continue;
+        };
+        let mut pass = Pass {
+            node,
+            replica: &replica,
+            store: &store,
+            counting,
+            tenants: &mut tenants,
+        };
+        if let Err(error) = pass.run().await {
+            node.metrics.span_metric_failures.inc();
+            tracing::warn!(group, %error, "metrics from spans are late; the next pass computes them");
+        }
+    }
+}
+
+struct Pass<'a> {
+    node: &'a Node,
+    replica: &'a Replica,
+    store: &'a Arc<Store>,
+    /// Held while the spans of a step are in memory, so that a node has those of one group at a time.
+    counting: &'a Mutex<()>,
+    tenants: &'a mut BTreeMap<String, Active>,
+}
+
+impl Pass<'_> {
+    async fn run(&mut self) -> Result<(), ApiError> {
+        let services = self.node.groups.services();
+        self.replica
+            .catch_up(services.config.write.request_timeout)
+            .await?;
+        let began_ms = services.gate.stamp()?;
+        let goal = Goal {
+            index: self.store.last_arrival(),
+            log_ms: services.view.removal_clock(began_ms).arrival_ms(),
+        };
+        while let Some(step) = self.begin(goal).await? {
+            self.finish(step).await?;
+        }
+        let view = services.view.known()?;
+        self.tenants
+            .retain(|tenant, active| !active.is_empty() && view.limit(&MAX_SPAN_OPERATIONS, tenant) > 0);
+        let idle = self
+            .tenants
+            .iter_mut()
+            .map(|(tenant, active)| (tenant.clone(), active.settings.clone(), active.idle(began_ms)));
+        for (tenant, settings, subjects) in idle.collect::<Vec<_>>() {
+            self.write_zeros(&tenant, &settings, &subjects, began_ms).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the step that is pending, or else commits the next one. `None` if the goal is reached.
+    async fn begin(&self, goal: Goal) -> Result<Option<Step>, ApiError> {
+        let (checkpoint, view) = (self.store.checkpoint(), self.node.groups.services().view.known()?);
+        let now_ms = self.node.groups.services().gate.stamp()?;
+        // After the clock was set back, counts at the time of the checkpoint would be refused.
+        let is_set_back = checkpoint.time_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS;
+        let time_ms = self.own_time(if is_set_back {
+            now_ms
+        } else {
+            now_ms.max(checkpoint.time_ms + PERIOD_MS)
+        });
+        match Step::pending(checkpoint) {
+            Some(step) if mutant!("span_metrics_repeated_at_new_time") => {
+                return Ok(Some(Step { time_ms, ..step }));
+            }
+            Some(step) => return Ok(Some(step)),
+            None => {}
+        }
+        // This node may learn of the level later than the previous leader did.
+        let is_extended = view.level >= level::SPAN_METRIC_SETTINGS || checkpoint.extension.is_some();
+        let revision = is_extended.then(|| view.documents.revision());
+        let step = Step::next(self.store, checkpoint, goal, time_ms, revision);
+        if let Some(step) = step {
+            self.commit(step.begun(checkpoint)).await?;
+        }
+        Ok(step)
+    }
+
+    /// Counts the spans of a step, writes the counts, and commits that it is done.
+    async fn finish(&mut self, step: Step) -> Result<(), ApiError> {
+        let services = self.node.groups.services();
+        let (view, now_ms) = (services.view.known()?, services.gate.stamp()?);
+        let mut documents = view.documents.clone();
+        if step
+            .extension
+            .is_some_and(|extension| extension.revision > documents.revision())
+        {
+            documents = services.documents.latest().await?;
+        }
+        let counted = {
+            let (_counting, store, view) = (self.counting.lock().await, self.store.clone(), view.clone());
+            let is_counted = move |tenant: &str| view.limit(&MAX_SPAN_OPERATIONS, tenant) > 0;
+            blocking(move || at_low_priority(|| step.count(&store, &documents, &is_counted))).await??
+        };
+        let old_spans = counted.values().map(|counted| counted.old_spans).sum();
+        for (tenant, Counted { settings, counts, .. }) in counted {
+            let limit = view.limit(&MAX_SPAN_OPERATIONS, &tenant) as usize;
+            let active = self.tenants.entry(tenant.clone()).or_default();
+            active.follow(&settings);
+            let admitted = off_worker(counts.len() > MANY_SUBJECTS, || {
+                active.admit(counts, limit, now_ms)
+            });
+            // `increase` sees the first spans of a series only if it begins with 0.
+            let interval = services.config.traces.metrics_interval;
+            let before_ms = step.time_ms - i64::try_from(interval.as_millis()).unwrap_or(0);
+            self.write_zeros(&tenant, &settings, &admitted.new, before_ms)
+                .await?;
+            self.write(
+                &tenant,
+                &settings,
+                &Vec::from_iter(&admitted.counts),
+                step.time_ms,
+            )
+            .await?;
+        }
+        crash_point!("span_metrics_before_mark");
+        self.commit(step.done()).await?;
+        self.node.metrics.old_spans.inc_by(old_spans);
+        Ok(())
+    }
+
+    /// The group's millisecond for counts, in the period of `time_ms`.
+    fn own_time(&self, time_ms: i64) -> i64 {
+        time_ms - time_ms % PERIOD_MS + 2 * i64::from(self.replica.id() - SPAN_GROUPS.groups.start()) + 1
+    }
+
+    /// The store ignores a checkpoint that doesn't advance, such as that of a leader that was replaced meanwhile.
+    async fn commit(&self, checkpoint: Checkpoint) -> Result<(), ApiError> {
+        self.node.groups.checkpoint(self.replica, checkpoint).await?;
+        if self.store.checkpoint() == checkpoint {
+            Ok(())
+        } else {
+            Err(ApiError::new(
+                ErrorCode::NotLeader,
+                "another leader has counted these spans",
+            ))
+        }
+    }
+
+    async fn write_zeros(
+        &self,
+        tenant: &str,
+        settings: &Settings,
+        subjects: &[Subject],
+        time_ms: i64,
+    ) -> Result<(), ApiError> {
+        let zero = Counts::default();
+        let zeros: Vec<_> = subjects.iter().map(|subject| (subject, &zero)).collect();
+        self.write(tenant, settings, &zeros, self.own_time(time_ms) - 1)
+            .await
+    }
+
+    /// What a tenant's own limits refuse is lost, because waiting for it would hold up all other tenants.
+    async fn write(
+        &self,
+        tenant: &str,
+        settings: &Settings,
+        counts: &[(&Subject, &Counts)],
+        time_ms: i64,
+    ) -> Result<(), ApiError> {
+        let write = &self.node.write;
+        for counts in counts.chunks(SUBJECTS_PER_WRITE) {
+            let (mut batch, limits) = (write.batch()?, write.decode_limits(tenant));
+            let mut deltas = Deltas {
+                batch: &mut batch,
+                limits: &limits,
+                settings,
+                time_ms,
+            };
+            let pushed = counts
+                .iter()
+                .try_for_each(|(subject, counts)| deltas.push(subject, counts));
+            let too_large = pushed.and_then(|()| deltas.describe()).err();
+            // A step may be repeated long after its time.
+            batch.set_backfill(true);
+            let timeout = self.node.groups.services().config.write.request_timeout;
+            let caller = Caller {
+                tenant: tenant.into(),
+                deadline: Instant::now() + timeout,
+            };
+            let outcome = write.store("span_metrics", &caller, &batch).await;
+            let lost = match outcome.failure {
+                Some(error) if error.code != ErrorCode::RateLimited => return Err(error),
+                Some(error) => Some(error.message),
+                None => outcome
+                    .report
+                    .refusals()
+                    .or(too_large.map(|error| error.to_string())),
+            };
+            if let Some(why) = lost {
+                self.node.metrics.span_metric_failures.inc();
+                tracing::warn!(tenant, "some metrics from spans are not stored: {why}");
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,212 @@
+//! Reads spans by when they arrived, for the metrics that are made of them.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use hashbrown::HashMap;
+use quorate_fault::mutant;
+use quorate_records::select::keep;
+use quorate_records::{Arrival, Extent, Result, Scanner, Source, StoreError, Table};
+use quorate_span::{Span, Text};
+
+use crate::fields::property;
+use crate::items;
+use crate::rows::SpanDecoder;
+use crate::store::Spans;
+
+/// Takes a tenant, and spans of one of its traces, each with its arrival.
+pub type VisitTrace<'a> = dyn FnMut(&str, &[(Arrival, Span)]) + 'a;
+
+/// What is read of a tenant's spans.
+#[derive(Debug, Clone, Copy)]
+pub enum Wanted<'a> {
+    /// They are skipped.
+    Nothing,
+    /// They and their resources have just the attributes with these keys, and no scope, events, links, trace state or status
+    /// message. So they are small, whatever they carry.
+    Attributes(&'a [&'a str]),
+    /// They are whole.
+    Everything,
+}
+
+struct Trace {
+    /// When its first entry in the range arrived.
+    first_ms: i64,
+    spans: Vec<(Arrival, Span)>,
+    earlier: Vec<(Arrival, Span)>,
+}
+
+impl Trace {
+    /// Keeps the latest of the earlier spans. Copies keep their order.
+    fn trim_earlier(&mut self, max_spans: usize) {
+        if self.earlier.len() > max_spans {
+            self.earlier.sort_by_key(|(arrival, span)| {
+                (Reverse(arrival.index), span.span_id, span.kind, span.start_ns)
+            });
+            self.earlier.truncate(max_spans);
+        }
+    }
+}
+
+type Traces = HashMap<u128, Trace>;
+
+impl Spans<'_> {
+    /// Visits each trace with a span in the entries after `after_index` through `through_index`, by tenant and id.
+    ///
+    /// It gives those spans, and the trace's spans of earlier entries that arrived at most `lookback_ms` before its first
+    /// entry in the range, up to [`Spans::max_lookback_spans`] of the latest. They
+    /// are in the order of their ids. A span that came twice appears once, with its first entry. Spans of different
+    /// kinds are distinct, because Zipkin's clients and servers share an id. Restored spans are left out.
+    ///
+    /// The whole range is in memory. `wanted_of` is asked for each tenant.
+    pub fn visit_arrivals<'a>(
+        &self,
+        after_index: u64,
+        through_index: u64,
+        lookback_ms: i64,
+        wanted_of: &dyn Fn(&str) -> Wanted<'a>,
+        visit: &mut VisitTrace<'_>,
+    ) -> Result<(), StoreError> {
+        let (scanner, max_earlier) = (self.store.scanner(), self.max_lookback_spans);
+        let mut tenants: BTreeMap<Text, Traces> = BTreeMap::new();
+        let is_in_range =
+            |extent: &Extent| extent.index.max > after_index && extent.index.min <= through_index;
+        scanner.each_source(is_in_range, |source| {
+            let only = wanted_of(source.tenant());
+            if matches!(only, Wanted::Nothing) {
+                return Ok(());
+            }
+            let traces = tenants.entry(source.tenant().clone()).or_default();
+            add_new(&scanner, &source, only, traces, |arrival| {
+                arrival.index > after_index && arrival.index <= through_index
+            })
+        })?;
+        let Some(first_ms) = tenants
+            .values()
+            .flat_map(Traces::values)
+            .map(|trace| trace.first_ms)
+            .min()
+        else {
+            return Ok(());
+        };
+        let from_ms = first_ms.saturating_sub(lookback_ms);
+        let is_earlier =
+            |extent: &Extent| extent.index.min <= after_index && extent.arrival_ms.max >= from_ms;
+        scanner.each_source(is_earlier, |source| {
+            let Some(traces) = tenants.get_mut(source.tenant()) else {
+                return Ok(());
+            };
+            let only = wanted_of(source.tenant());
+            add_earlier(&scanner, &source, only, traces, max_earlier, |trace, arrival| {
+                arrival.index <= after_index && arrival.time_ms >= trace.first_ms.saturating_sub(lookback_ms)
+            })
+        })?;
+        for (tenant, traces) in tenants {
+            let mut traces: Vec<(u128, Trace)> = traces.into_iter().collect();
+            traces.sort_unstable_by_key(|(id, _)| *id);
+            for (_, mut trace) in traces {
+                trace.trim_earlier(max_earlier);
+                trace.spans.append(&mut trace.earlier);
+                trace.spans.sort_by_cached_key(|(arrival, span)| {
+                    (span.span_id, span.kind, arrival.index, span.start_ns)
+                });
+                trace.spans.dedup_by_key(|(_, span)| (span.span_id, span.kind));
+                visit(&tenant, &trace.spans);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Hides rows, and returns a decoder if any is left.
+pub(crate) fn decoder<'a>(
+    scanner: &Scanner,
+    source: &Source,
+    table: &'a Table,
+    only: Wanted<'a>,
+    selection: &mut [bool],
+) -> Result<Option<SpanDecoder<'a>>> {
+    let only = match only {
+        Wanted::Nothing => return Ok(None),
+        Wanted::Attributes(keys) => Some(keys),
+        Wanted::Everything => None,
+    };
+    scanner.mask(source).keep_visible(table, selection)?;
+    if !mutant!("restored_spans_counted") {
+        let details = table.property(property::DETAILS)?;
+        let is_restored = |item| items::details(item).is_some_and(|details| details.is_restored);
+        let restored: Vec<bool> = details.items().map(is_restored).collect();
+        keep(selection, &details.codes, |code| !restored[*code as usize]);
+    }
+    selection
+        .contains(&true)
+        .then(|| SpanDecoder::new(table, only, selection))
+        .transpose()
+}
+
+fn add_new(
+    scanner: &Scanner,
+    source: &Source,
+    only: Wanted<'_>,
+    traces: &mut Traces,
+    wanted: impl Fn(&Arrival) -> bool,
+) -> Result<()> {
+    let table = scanner.table(source)?;
+    let (arrivals, mut selection) = (table.arrivals()?, vec![true; table.rows]);
+    keep(&mut selection, arrivals, wanted);
+    let Some(mut decoder) = decoder(scanner, source, &table, only, &mut selection)? else {
+        return Ok(());
+    };
+    for run in table
+        .runs()?
+        .iter()
+        .filter(|run| selection[run.rows.clone()].contains(&true))
+    {
+        let trace = traces.entry(run.key).or_insert_with(|| Trace {
+            first_ms: i64::MAX,
+            spans: Vec::with_capacity(run.rows.len()),
+            earlier: Vec::new(),
+        });
+        for row in run.rows.clone().filter(|row| selection[*row]) {
+            trace.first_ms = trace.first_ms.min(arrivals[row].time_ms);
+            trace.spans.push((arrivals[row], decoder.span(row)?));
+        }
+    }
+    Ok(())
+}
+
+fn add_earlier(
+    scanner: &Scanner,
+    source: &Source,
+    only: Wanted<'_>,
+    traces: &mut Traces,
+    max_spans: usize,
+    wanted: impl Fn(&Trace, &Arrival) -> bool,
+) -> Result<()> {
+    let table = scanner.table(source)?;
+    let mut selection = vec![false; table.rows];
+    for run in table.runs()? {
+        if let Some(trace) = traces.get(&run.key) {
+            let arrivals = table.arrivals()?;
+            run.rows
+                .clone()
+                .for_each(|row| selection[row] = wanted(trace, &arrivals[row]));
+        }
+    }
+    let Some(mut decoder) = decoder(scanner, source, &table, only, &mut selection)? else {
+        return Ok(());
+    };
+    let arrivals = table.arrivals()?;
+    for run in table.runs()? {
+        let Some(trace) = traces.get_mut(&run.key) else {
+            continue;
+        };
+        for row in run.rows.clone().filter(|row| selection[*row]) {
+            trace.earlier.push((arrivals[row], decoder.span(row)?));
+        }
+        if trace.earlier.len() / 2 > max_spans {
+            trace.trim_earlier(max_spans);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,270 @@
+//! Reads and finds the traces of one tenant.
+
+use std::collections::{BTreeMap, BinaryHeap};
+use std::ops::Deref;
+use std::sync::Arc;
+
+use hashbrown::{HashMap, HashSet};
+use quorate_records::select::selected;
+use quorate_records::{NewestFirst, Result, Source, StoreError};
+use quorate_span::{Filter, Kind, Span, SpanId, Status, Stream, TraceId, Window};
+
+use crate::fields::{SPAN_IDS, property, stored_filter};
+use crate::rows::SpanDecoder;
+
+/// Beyond its limits, [`Reader::trace`] returns at most this many failed spans.
+pub const MAX_FURTHER_FAILED_SPANS: usize = 1_000;
+/// These may take this much memory.
+const MAX_FURTHER_FAILED_BYTES: usize = 16 << 20;
+
+/// The spans of one tenant, as they were when the reader was made.
+pub struct Reader(pub(crate) quorate_records::Reader);
+
+impl Deref for Reader {
+    type Target = quorate_records::Reader;
+
+    fn deref(&self) -> &quorate_records::Reader {
+        &self.0
+    }
+}
+
+/// The start, id and kind of a span. Spans that agree in these are copies.
+type SpanKey = (u64, u64, Option<u8>);
+
+/// The longest beginning of a trace that fits the limits, in whatever order its spans are offered.
+struct FirstSpans {
+    max_spans: usize,
+    max_bytes: usize,
+    /// Each with the number of its copies.
+    spans: BTreeMap<SpanKey, (Span, u64)>,
+    /// How many of them share each stream, whose memory counts once.
+    streams: HashMap<*const Stream, usize>,
+    bytes: usize,
+    /// The first span that is known not to fit.
+    end: Option<SpanKey>,
+    /// The spans up to this one were on earlier pages.
+    after: Option<SpanKey>,
+}
+
+impl FirstSpans {
+    fn new(max_spans: usize, max_bytes: usize) -> FirstSpans {
+        FirstSpans {
+            max_spans,
+            max_bytes,
+            spans: BTreeMap::new(),
+            streams: HashMap::new(),
+            bytes: 0,
+            end: None,
+            after: None,
+        }
+    }
+
+    fn offer(&mut self, key: SpanKey, duration_ns: u64, decode: impl FnOnce() -> Result<Span>) -> Result<()> {
+        let mut copies = 1;
+        if let Some((known, earlier)) = self.spans.get_mut(&key) {
+            *earlier += 1;
+            if duration_ns <= known.duration_ns {
+                return Ok(());
+            }
+            copies = *earlier;
+            self.remove(key);
+        }
+        if self.after < Some(key) && self.end.is_none_or(|end| key < end) {
+            let span = decode()?;
+            let uses = self.streams.entry(Arc::as_ptr(&span.stream)).or_default();
+            self.bytes += span.memory_bytes() + if *uses == 0 { span.stream.memory_bytes() } else { 0 };
+            *uses += 1;
+            self.spans.insert(key, (span, copies));
+        }
+        while (self.spans.len() > self.max_spans || self.bytes > self.max_bytes && self.spans.len() > 1)
+            && let Some(&key) = self.spans.keys().next_back()
+        {
+            self.remove(key);
+            self.end = Some(key);
+        }
+        Ok(())
+    }
+
+    fn remove(&mut self, key: SpanKey) {
+        let Some((span, _)) = self.spans.remove(&key) else {
+            return;
+        };
+        self.bytes -= span.memory_bytes();
+        let stream = Arc::as_ptr(&span.stream);
+        match self.streams.get_mut(&stream) {
+            Some(uses) if *uses > 1 => *uses -= 1,
+            _ => {
+                self.streams.remove(&stream);
+                self.bytes -= span.stream.memory_bytes();
+            }
+        }
+    }
+}
+
+impl Reader {
+    /// `reader` is that of a store of [`SPANS`](crate::SPANS).
+    pub fn new(reader: quorate_records::Reader) -> Reader {
+        Reader(reader)
+    }
+
+    /// The spans of a trace by start and id, and how many were omitted. Of spans with the same id, kind and start, only
+    /// the final copy is returned. That is the longest one, and of several such the one that arrived first.
+    ///
+    /// Beyond `max_spans`, or `max_bytes` of memory with their streams, these are the first spans and up to
+    /// [`MAX_FURTHER_FAILED_SPANS`] failed ones. The very first span is returned whatever its size. Each copy of an
+    /// omitted span counts, because telling them apart would take unbounded memory.
+    pub fn trace(
+        &self,
+        id: TraceId,
+        max_spans: usize,
+        max_bytes: usize,
+    ) -> Result<(Vec<Span>, u64), StoreError> {
+        self.trace_with(id, max_spans, max_bytes, None)
+    }
+
+    /// Like [`Reader::trace`]. With `only`, it reads as little as [`Spans::visit_arrivals`](crate::Spans::visit_arrivals) does.
+    pub fn trace_with(
+        &self,
+        id: TraceId,
+        max_spans: usize,
+        max_bytes: usize,
+        only: Option<&[&str]>,
+    ) -> Result<(Vec<Span>, u64), StoreError> {
+        let mut first = FirstSpans::new(max_spans, max_bytes);
+        let mut failed = FirstSpans::new(
+            max_spans.saturating_add(MAX_FURTHER_FAILED_SPANS),
+            max_bytes.saturating_add(MAX_FURTHER_FAILED_BYTES),
+        );
+        let mut stored = 0;
+        self.scanner.each_source_of_run(&self.tenant, id.0, |source| {
+            stored += self.offer_spans(&source, id, only, &mut first, &mut failed)?;
+            StoreError::unless(&|| self.must_stop(first.bytes + failed.bytes))
+        })?;
+        let further = first
+            .end
+            .map(|end| failed.spans.split_off(&end))
+            .unwrap_or_default();
+        let further = further.into_values().take(MAX_FURTHER_FAILED_SPANS);
+        let (spans, copies): (Vec<Span>, Vec<u64>) = first.spans.into_values().chain(further).unzip();
+        Ok((spans, stored - copies.iter().sum::<u64>()))
+    }
+
+    /// Like [`Reader::trace`] without further failed spans, for the spans that follow the one with this start, id and kind.
+    /// It also returns whether more follow.
+    pub fn trace_page(
+        &self,
+        id: TraceId,
+        after: Option<(u64, SpanId, Kind)>,
+        max_spans: usize,
+        max_bytes: usize,
+    ) -> Result<(Vec<Span>, bool), StoreError> {
+        let (mut page, mut failed) = (FirstSpans::new(max_spans, max_bytes), FirstSpans::new(0, 0));
+        page.after = after.map(|(start_ns, id, kind)| (start_ns, id.0, Some(kind as u8)));
+        self.scanner.each_source_of_run(&self.tenant, id.0, |source| {
+            self.offer_spans(&source, id, None, &mut page, &mut failed)?;
+            StoreError::unless(&|| self.must_stop(page.bytes))
+        })?;
+        let spans = page.spans.into_values().map(|(span, _)| span);
+        Ok((spans.collect(), page.end.is_some()))
+    }
+
+    /// Returns how many spans of the trace it has offered.
+    fn offer_spans(
+        &self,
+        source: &Source,
+        id: TraceId,
+        only: Option<&[&str]>,
+        first: &mut FirstSpans,
+        failed: &mut FirstSpans,
+    ) -> Result<u64> {
+        let table = self.scanner.table(source)?;
+        let mut selection = vec![false; table.rows];
+        for run in table.runs()?.iter().filter(|run| run.key == id.0) {
+            selection[run.rows.clone()].fill(true);
+        }
+        self.scanner.mask(source).keep_visible(&table, &mut selection)?;
+        if !selection.contains(&true) {
+            return Ok(0);
+        }
+        let (starts, durations, ids) = (table.starts()?, table.durations()?, table.ids(SPAN_IDS)?);
+        let (kinds, statuses) = (table.property(property::KIND)?, table.property(property::STATUS)?);
+        // Of most row groups of a huge trace, no span is needed.
+        let mut decoder = None;
+        let mut decode = |row| match &mut decoder {
+            Some(decoder) => SpanDecoder::span(decoder, row),
+            None => decoder
+                .insert(SpanDecoder::new(&table, only, &selection)?)
+                .span(row),
+        };
+        for row in selected(&selection) {
+            let key = (starts[row], ids[row], kinds.of_row(row).first().copied());
+            first.offer(key, durations[row], || decode(row))?;
+            if statuses.of_row(row).first() == Some(&(Status::Error as u8)) {
+                failed.offer(key, durations[row], || decode(row))?;
+            }
+        }
+        Ok(selected(&selection).count() as u64)
+    }
+
+    /// Each trace that has a matching span in the window, once, with the start of the latest such span. They come by
+    /// descending start and id, and row groups are read only as far as the caller goes. Nothing follows an error.
+    pub fn candidates<'a>(
+        &'a self,
+        filter: &'a Filter,
+        window: Window,
+    ) -> impl Iterator<Item = Result<(u64, TraceId), StoreError>> + 'a {
+        let mut candidates = Some(Candidates {
+            walk: self.newest_first(stored_filter(filter), window),
+            found: BinaryHeap::new(),
+            returned: HashSet::new(),
+        });
+        std::iter::from_fn(move || {
+            let next = candidates.as_mut()?.next(&|bytes| self.must_stop(bytes));
+            if next.is_err() {
+                candidates = None;
+            }
+            next.transpose()
+        })
+    }
+}
+
+struct Candidates<'a> {
+    walk: NewestFirst<'a>,
+    found: BinaryHeap<(u64, TraceId)>,
+    returned: HashSet<TraceId>,
+}
+
+impl Candidates<'_> {
+    fn next(&mut self, stop: &dyn Fn(usize) -> bool) -> Result<Option<(u64, TraceId)>> {
+        loop {
+            let unread_ns = self.walk.latest_ns();
+            if let Some(&(start_ns, id)) = self.found.peek()
+                && unread_ns.is_none_or(|unread_ns| unread_ns < start_ns)
+            {
+                self.found.pop();
+                if self.returned.insert(id) {
+                    return Ok(Some((start_ns, id)));
+                }
+                continue;
+            }
+            if unread_ns.is_none() {
+                return Ok(None);
+            }
+            let bytes = (self.found.len() + self.returned.len()) * size_of::<(u64, TraceId)>();
+            StoreError::unless(&|| stop(bytes))?;
+            if let Some((table, selection)) = self.walk.step()? {
+                let starts = table.starts()?;
+                for run in table.runs()? {
+                    let latest_ns = run
+                        .rows
+                        .clone()
+                        .filter(|row| selection[*row])
+                        .map(|row| starts[row])
+                        .max();
+                    self.found
+                        .extend(latest_ns.map(|start_ns| (start_ns, TraceId(run.key))));
+                }
+            }
+        }
+    }
+}

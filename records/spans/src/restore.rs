@@ -1,0 +1,95 @@
+//! The two ends of restoring a tenant's spans: reading them from a store, and finding those that another store lacks.
+
+use bytes::Bytes;
+use hashbrown::HashMap;
+use quorate_records::select::selected;
+use quorate_records::{Omitted, StoreError, encode_part};
+use quorate_span::Span;
+
+use crate::fields::{SPAN_IDS, property};
+use crate::rows::{SpanDecoder, table_of};
+use crate::store::Spans;
+
+impl Spans<'_> {
+    /// Like [`Store::visit_tenant`](quorate_records::Store::visit_tenant). If `visit` returns false, it fails with
+    /// [`StoreError::Stopped`].
+    pub fn visit_tenant(
+        &self,
+        tenant: &str,
+        from_ms: i64,
+        visit: &mut dyn FnMut(Span) -> bool,
+    ) -> Result<Omitted, StoreError> {
+        self.store.visit_tenant(tenant, from_ms, &mut |table, selection| {
+            let mut decoder = SpanDecoder::new(table, None, selection)?;
+            for row in selected(selection) {
+                if !visit(decoder.span(row)?) {
+                    return Err(StoreError::Stopped);
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Like [`encode_part`](crate::encode_part), for spans that [`Spans::visit_arrivals`] leaves out. From format level 7 on.
+    pub fn restored_part(&self, tenant: &str, spans: &[&Span]) -> Bytes {
+        encode_part(tenant, table_of(spans, true), self.store.restore_salt(tenant))
+    }
+
+    /// Those of the spans that the tenant doesn't have, each once and in their order. Spans of one trace are the same if
+    /// they have the same id, kind and start, as for [`Reader::trace`](crate::Reader::trace). A copy is missing if it is longer
+    /// than all others.
+    pub fn missing<'a>(&self, tenant: &str, spans: &'a [Span]) -> Result<Vec<&'a Span>, StoreError> {
+        let scanner = self.store.scanner();
+        let mut places = HashMap::with_capacity(spans.len());
+        for (place, span) in spans.iter().enumerate() {
+            let key = (
+                span.trace_id.0,
+                span.span_id.0,
+                span.start_ns,
+                Some(span.kind as u8),
+            );
+            let longest = places.entry(key).or_insert(place);
+            if span.duration_ns > spans[*longest].duration_ns {
+                *longest = place;
+            }
+        }
+        // Row groups are sorted by trace, so this order finds most of them in the cache.
+        let mut traces: Vec<_> = spans.iter().map(|span| span.trace_id).collect();
+        traces.sort_unstable_by_key(|id| id.0);
+        traces.dedup();
+        for id in traces {
+            scanner.each_source_of_run(tenant, id.0, |source| {
+                let table = scanner.table(&source)?;
+                let mut selection = vec![false; table.rows];
+                for run in table.runs()?.iter().filter(|run| run.key == id.0) {
+                    selection[run.rows.clone()].fill(true);
+                }
+                scanner.mask(&source).keep_visible(&table, &mut selection)?;
+                let (starts, span_ids, kinds) = (
+                    table.starts()?,
+                    table.ids(SPAN_IDS)?,
+                    table.property(property::KIND)?,
+                );
+                let durations = table.durations()?;
+                for row in selected(&selection) {
+                    let key = (
+                        id.0,
+                        span_ids[row],
+                        starts[row],
+                        kinds.of_row(row).first().copied(),
+                    );
+                    if places
+                        .get(&key)
+                        .is_some_and(|place| spans[*place].duration_ns <= durations[row])
+                    {
+                        places.remove(&key);
+                    }
+                }
+                Ok(())
+            })?;
+        }
+        let mut places: Vec<usize> = places.into_values().collect();
+        places.sort_unstable();
+        Ok(places.into_iter().map(|place| &spans[place]).collect())
+    }
+}
