@@ -197,7 +197,11 @@ impl Disk {
             }
         }
         let DiskState { records, random, .. } = &mut *state;
-        records.crash((&old.join(RECORDS), &new.join(RECORDS)), survival, random)?;
+        records.crash(
+            (&old.join(RECORDS), &new.join(RECORDS)),
+            survival == Survival::Synced,
+            random,
+        )?;
         let lost = match survival {
             Survival::Written => 0,
             Survival::Synced => state.lose_unsynced(&new.join("db"))?,

@@ -38,6 +38,7 @@ pub mod series;
 pub mod shrink;
 pub mod trace;
 pub mod value;
+mod violation;
 mod votes;
 pub mod world;
 

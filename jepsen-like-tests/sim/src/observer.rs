@@ -14,16 +14,8 @@ use crate::records::model::RecordModel;
 use crate::replication::Replication;
 use crate::series::{SUMS, Series};
 use crate::value::Value;
+pub use crate::violation::Violation;
 use crate::votes::vote_message;
-
-/// A rule that was broken.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Violation {
-    /// Name of the checker.
-    pub checker: &'static str,
-    /// What was seen.
-    pub detail: String,
-}
 
 /// What an entry carries, as the observer distinguishes entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

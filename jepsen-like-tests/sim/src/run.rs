@@ -16,10 +16,10 @@ use crate::network::Conditions;
 use crate::observer::Violation;
 use crate::plan::{Client, Duty, Plan};
 use crate::quiescence;
-use crate::records::replica::check_all;
 use crate::runtime::{Death, Life, NodeRuntime as R};
 use crate::series::Catalogue;
 use crate::world::node::{self, Held, WriteResponse};
+use crate::world::records::check_all;
 use crate::world::{Counts, World};
 
 /// How long the healed cluster may take to agree again.

@@ -7,7 +7,6 @@ use std::{fs, io};
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::disk::Survival;
 use crate::random::Random;
 
 /// What a store is doing with its files.
@@ -72,7 +71,7 @@ impl Files {
     pub fn crash(
         &mut self,
         (old, new): (&Path, &Path),
-        survival: Survival,
+        is_power_cut: bool,
         random: &mut Random,
     ) -> io::Result<()> {
         let mut left = match self.frozen.take() {
@@ -80,7 +79,7 @@ impl Files {
             None if old.is_dir() => list_all(old, Path::new(""))?,
             None => return Ok(()),
         };
-        if survival == Survival::Synced {
+        if is_power_cut {
             left = self.cut_power(&left, random);
             self.contents
                 .extend(left.values().flatten().map(|content| xxh3_64(content)));
@@ -143,7 +142,7 @@ mod tests {
     use super::*;
 
     /// All that crashes leave of a file that was written with these syncs. `None` if it is gone.
-    fn outcomes(syncs: &[&str], survival: Survival) -> Vec<Option<String>> {
+    fn outcomes(syncs: &[&str], is_power_cut: bool) -> Vec<Option<String>> {
         let crash = |seed| {
             let (dir, mut files) = (tempfile::tempdir().unwrap(), Files::default());
             let (old, new) = (dir.path().join("old"), dir.path().join("new"));
@@ -153,7 +152,7 @@ mod tests {
                 .iter()
                 .for_each(|path| files.sync(&old, Path::new(path)).unwrap());
             files
-                .crash((&old, &new), survival, &mut Random::new(seed))
+                .crash((&old, &new), is_power_cut, &mut Random::new(seed))
                 .unwrap();
             fs::read_to_string(new.join("file")).ok()
         };
@@ -163,9 +162,9 @@ mod tests {
     #[test]
     fn a_file_survives_a_power_cut_only_if_it_and_its_directory_were_synced() {
         let (whole, empty) = (|| Some("x".to_owned()), Some(String::new()));
-        assert_eq!(outcomes(&[], Survival::Written), [whole()]);
-        assert_eq!(outcomes(&["file", ""], Survival::Synced), [whole()]);
-        assert_eq!(outcomes(&["file"], Survival::Synced), [None, whole()]);
-        assert_eq!(outcomes(&[""], Survival::Synced), [empty, whole()]);
+        assert_eq!(outcomes(&[], false), [whole()]);
+        assert_eq!(outcomes(&["file", ""], true), [whole()]);
+        assert_eq!(outcomes(&["file"], true), [None, whole()]);
+        assert_eq!(outcomes(&[""], true), [empty, whole()]);
     }
 }

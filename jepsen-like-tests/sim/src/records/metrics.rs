@@ -7,13 +7,13 @@ use quorate_raft_log::{AsyncRuntime, Group};
 use quorate_records::{Checkpoint, Extension, Store};
 
 use super::orders::RecordOrder;
-use super::replica::{arrivals, verify};
 use crate::content::Order;
 use crate::network::Address;
 use crate::random::Random;
 use crate::runtime::NodeRuntime as R;
 use crate::world::World;
 use crate::world::node::{self, WriteResponse};
+use crate::world::records::{arrivals, verify};
 
 const LIMIT: Duration = Duration::from_secs(1);
 const STEP_SPANS: usize = 60;

@@ -5,7 +5,6 @@ pub mod files;
 pub mod metrics;
 pub mod model;
 pub mod orders;
-pub mod replica;
 
 use std::fmt;
 

@@ -7,7 +7,7 @@ use quorate_span::{Span, TraceId};
 
 use super::RecordCounts;
 use super::orders::{Choice, Part, RecordOrder, span, trace_of};
-use crate::observer::Violation;
+use crate::violation::Violation;
 
 /// A part that comes again within this time of the log is stored once.
 const REMEMBERED_MS: u64 = 3_600_000;

@@ -9,7 +9,6 @@ use quorate_storage::{ApplyOutcome, Shard};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::World;
-use super::node::check_recovered;
 use crate::disk::Disk;
 use crate::network::Address;
 use crate::observer::Kind;
@@ -95,7 +94,7 @@ impl Observer for Watched {
         }
         if let Some(world) = self.world.upgrade() {
             world.snapshot_installed(self.node, position);
-            check_recovered(&world, self.node, &self.shard, "an installed snapshot");
+            world.check_installed(self.node, &self.shard);
         }
         Ok(())
     }

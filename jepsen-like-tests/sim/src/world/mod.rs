@@ -2,6 +2,7 @@
 
 pub mod machine;
 pub mod node;
+pub mod records;
 mod syncs;
 
 use std::any::Any;
@@ -15,6 +16,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 use quorate_cluster::meta::ReplicaInfo;
 use quorate_raft_log::{AsyncRuntime, LogPosition, ReplicaId, Role};
+use quorate_storage::Shard;
 use tokio::sync::Notify;
 
 use crate::disk::{Db, Disk, Survival};
@@ -461,6 +463,11 @@ impl World {
             });
         }
         Box::new((process, attached, db))
+    }
+
+    /// Checks a shard that has installed a snapshot.
+    pub fn check_installed(&self, node: Address, shard: &Shard) {
+        node::check_recovered(self, node, shard, "an installed snapshot");
     }
 
     /// A node replaced its state by a snapshot's.

@@ -17,8 +17,8 @@ use quorate_storage::{
     Compaction, LogPosition as StoragePosition, PendingFlush, SelectLimits, Shard, StorageError,
 };
 
-use super::World;
 use super::machine::Watched;
+use super::{World, records};
 use crate::content::{Content, Order};
 use crate::disk::{Disk, FaultyDevice, Watcher};
 use crate::extras::Extras;
@@ -28,7 +28,6 @@ use crate::plan::Point;
 use crate::random::Random;
 use crate::records::files::Work;
 use crate::records::orders::Choice;
-use crate::records::replica as records;
 use crate::runtime::{Life, NodeRuntime as R, abort};
 use crate::series::{Selector, TENANTS};
 use crate::value::Value;

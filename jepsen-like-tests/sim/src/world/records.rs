@@ -16,15 +16,15 @@ use quorate_records::{Options, Store, StoreError};
 use quorate_span_store::{Reader, SPANS, Spans, Wanted};
 use quorate_storage::ApplyOutcome;
 
-use super::files::Work;
-use super::model::{Arrived, REMEMBERED_PARTS, RecordModel};
-use super::orders::Choice;
+use super::World;
+use super::machine::CHECKSUM_EVERY;
 use crate::network::Address;
 use crate::observer::Violation;
 use crate::random::Random;
+use crate::records::files::Work;
+use crate::records::model::{Arrived, REMEMBERED_PARTS, RecordModel};
+use crate::records::orders::Choice;
 use crate::runtime::{NodeRuntime as R, abort};
-use crate::world::World;
-use crate::world::machine::CHECKSUM_EVERY;
 
 /// Opens a store whose row groups and blocks are so small that a run has many.
 pub fn open(dir: &Path) -> Result<Arc<Store>, StoreError> {
