@@ -7,8 +7,8 @@ use quorate_sim::seeds::{Summary, run_seeds};
 
 const QUICK_SEEDS: u64 = 6;
 
-fn check_seeds(seeds: Range<u64>) -> Summary {
-    let summary = run_seeds(Plan::of_records, seeds, None, 1).unwrap();
+fn check_seeds(seeds: Range<u64>, threads: usize) -> Summary {
+    let summary = run_seeds(Plan::of_records, seeds, None, threads).unwrap();
     if let Some((seed, violation)) = &summary.failed {
         panic!(
             "seed {seed} broke {}: {}\nagain, and smaller: make sim ARGS=\"--records --seed {seed}\"",
@@ -37,13 +37,13 @@ fn check_seeds(seeds: Range<u64>) -> Summary {
 
 #[test]
 fn the_first_seeds_of_records_break_no_rule() {
-    check_seeds(0..QUICK_SEEDS);
+    check_seeds(0..QUICK_SEEDS, 1);
 }
 
 #[test]
 #[ignore = "long: make test-long"]
 fn records_survive_crashes_in_every_kind_of_work() {
-    let summary = check_seeds(QUICK_SEEDS..300);
+    let summary = check_seeds(QUICK_SEEDS..300, 2);
     assert!(
         summary.records.resumed > 0 && !summary.records.crashes.contains(&0),
         "{summary}"
