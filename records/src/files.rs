@@ -14,6 +14,7 @@ use quorate_lanes::PacedFile;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::{Result, StoreError};
+use crate::signal::Signal;
 
 const MANIFEST: &str = "MANIFEST";
 /// While this file exists, all others are void.
@@ -48,6 +49,7 @@ pub(crate) fn sync_directory(path: &Path) -> Result<()> {
     } else {
         path
     };
+    quorate_fault::before_sync(path);
     File::open(path)
         .and_then(|directory| directory.sync_all())
         .map_err(StoreError::io(path))
@@ -145,6 +147,7 @@ struct Uses {
 }
 
 pub(crate) struct Directory {
+    pub(crate) signal: &'static Signal,
     pub(crate) path: PathBuf,
     uses: Mutex<Uses>,
     temporaries: AtomicU64,
@@ -153,7 +156,7 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    pub(crate) fn open(path: &Path) -> Result<Arc<Directory>> {
+    pub(crate) fn open(signal: &'static Signal, path: &Path) -> Result<Arc<Directory>> {
         if is_erased(path) {
             erase(path)?;
         }
@@ -161,6 +164,7 @@ impl Directory {
         // A killed process may have renamed a manifest without syncing that. It must be durable before orphans go.
         sync_directory(path)?;
         Ok(Arc::new(Directory {
+            signal,
             path: path.to_owned(),
             uses: Mutex::default(),
             temporaries: AtomicU64::new(0),
@@ -203,6 +207,9 @@ impl Directory {
         file.write(bytes)?;
         file.sync()?;
         file.rename(&self.manifest_path())?;
+        if mutant!("span_log_purged_before_manifest") {
+            return Ok(());
+        }
         sync_directory(&self.path)?;
         self.uses.lock().named = named;
         Ok(())
@@ -235,7 +242,9 @@ impl Directory {
 
     /// Syncs a file and gives it its name.
     pub(crate) fn finish(self: &Arc<Self>, mut file: NewFile) -> Result<Arc<Pinned>> {
-        file.sync()?;
+        if !mutant!("span_block_not_synced") {
+            file.sync()?;
+        }
         let pinned = self.pin(file.id());
         file.rename(&pinned.path)?;
         Ok(pinned)
@@ -276,8 +285,9 @@ impl NewFile {
     }
 
     pub(crate) fn sync(&mut self) -> Result<()> {
-        let synced = self.out.flush().and_then(|()| self.out.get_ref().sync_all());
-        synced.map_err(StoreError::io(&self.path))
+        self.out.flush().map_err(StoreError::io(&self.path))?;
+        quorate_fault::before_sync(&self.path);
+        self.out.get_ref().sync_all().map_err(StoreError::io(&self.path))
     }
 
     pub(crate) fn rename(mut self, to: &Path) -> Result<()> {
@@ -304,6 +314,10 @@ pub(crate) struct Pinned {
 }
 
 impl Pinned {
+    pub(crate) fn signal(&self) -> &'static Signal {
+        self.directory.signal
+    }
+
     /// The directory notes all damage that is met in the file.
     pub(crate) fn open(&self) -> Result<OpenFile> {
         match OpenFile::open(&self.path, self.id) {

@@ -14,7 +14,8 @@ use crate::error::{Result, StoreError};
 use crate::files::{FileId, Pinned};
 use crate::fingerprints::{Segment, Validity};
 use crate::masks::{Deletion, Masks};
-use crate::page::{content, header, list, seal, whole};
+use crate::page::{list, seal, whole};
+use crate::signal::Signal;
 
 const MANIFEST: &[u8; 4] = b"QRMF";
 
@@ -39,7 +40,7 @@ impl Progress {
 #[derive(Clone)]
 pub(crate) struct Listed {
     pub(crate) block: Arc<Block>,
-    /// It has no span that the deletion of an earlier entry hides.
+    /// It has no record that the deletion of an earlier entry hides.
     pub(crate) purged_before: u64,
 }
 
@@ -50,7 +51,7 @@ impl Listed {
             .is_some_and(|holding| deletion.may_hide(&deletion.tenant, &holding.extent, self.purged_before))
     }
 
-    /// Whether all of its spans have expired.
+    /// Whether all of its records have expired.
     pub(crate) fn is_expired(&self, masks: &Masks) -> bool {
         let mut tenants = self.block.summary.tenants.iter();
         tenants.all(|(tenant, holding)| masks.expires_all(tenant, &holding.extent))
@@ -93,13 +94,14 @@ impl Manifest {
                 .iter()
                 .map(|listed| listed.block.summary.tenants.get(&**tenant));
             let oldest = holdings.flatten().next();
+            let oldest = oldest.filter(|_| !quorate_fault::mutant!("span_watermark_dropped_early"));
             *first_index > next_index || oldest.is_some_and(|holding| holding.extent.index.min < *first_index)
         });
         Arc::new(masks)
     }
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let (mut bytes, progress) = (header(MANIFEST), &self.progress);
+    pub(crate) fn encode(&self, signal: &Signal) -> Vec<u8> {
+        let (mut bytes, progress) = (signal.header(MANIFEST), &self.progress);
         let out = &mut bytes;
         put_option(out, progress.position, |out, position| {
             put_u64(out, position.term);
@@ -107,7 +109,11 @@ impl Manifest {
         });
         put_option(out, progress.membership.as_deref(), put_bytes);
         put_i64(out, progress.now_ms);
-        put_checkpoint(out, &progress.checkpoint);
+        let mut checkpoint = progress.checkpoint;
+        checkpoint
+            .extension
+            .take_if(|_| quorate_fault::mutant!("span_checkpoint_extension_lost"));
+        put_checkpoint(out, &checkpoint);
         put_masks(out, &self.masks);
         put_range(out, &self.validity.numbers);
         put_u64(out, self.validity.cleared_before.len() as u64);
@@ -139,8 +145,8 @@ pub(crate) struct Decoded {
 }
 
 impl Decoded {
-    pub(crate) fn new(bytes: &[u8], place: impl Display) -> Result<Decoded> {
-        let decoded = whole(content(MANIFEST, bytes, &place)?, |reader| {
+    pub(crate) fn new(signal: &Signal, bytes: &[u8], place: impl Display) -> Result<Decoded> {
+        let decoded = whole(signal.content(MANIFEST, bytes, &place)?, |reader| {
             Some(Decoded {
                 progress: Progress {
                     position: option(reader, |reader| {
@@ -151,7 +157,7 @@ impl Decoded {
                     now_ms: reader.varint_i64()?,
                     checkpoint: entry::checkpoint(reader)?,
                 },
-                masks: masks(reader)?,
+                masks: masks(signal, reader)?,
                 validity: Validity {
                     numbers: range(reader)?,
                     cleared_before: list(reader, |reader| Some((reader.varint()?, reader.varint()?)))?,
@@ -222,18 +228,24 @@ fn put_masks(out: &mut Vec<u8>, masks: &Masks) {
     put_u64(out, deletions.len() as u64);
     for deletion in deletions {
         put_u64(out, deletion.index);
-        put_deletion(out, &deletion.tenant, &deletion.filter, deletion.window);
+        let filter = match &deletion.filter {
+            crate::field::Filter::Not(inner) if quorate_fault::mutant!("span_deletion_negation_lost") => {
+                inner
+            }
+            filter => filter,
+        };
+        put_deletion(out, &deletion.tenant, filter, deletion.window);
     }
 }
 
-fn masks(reader: &mut Reader<'_>) -> Option<Masks> {
+fn masks(signal: &Signal, reader: &mut Reader<'_>) -> Option<Masks> {
     Some(Masks {
         first_index: reader.varint()?,
         first_index_of: list(reader, |reader| {
             Some((reader.text()?.to_owned(), reader.varint()?))
         })?,
         deletions: list(reader, |reader| {
-            let (index, (tenant, filter, window)) = (reader.varint()?, entry::deletion(reader)?);
+            let (index, (tenant, filter, window)) = (reader.varint()?, entry::deletion(signal, reader)?);
             let tenant = tenant.to_owned();
             Some(Arc::new(Deletion {
                 index,

@@ -1,89 +1,54 @@
-//! The node's own metrics about spans.
+//! The node's own metrics about the groups of a signal.
 
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use quorate_metrics::Metrics;
 
-type ByProtocol = Family<[(&'static str, &'static str); 1], Counter>;
+use crate::spec::SignalSpec;
 
 #[derive(Default)]
-pub(crate) struct TraceMetrics {
-    pub(crate) accepted: ByProtocol,
-    pub(crate) rejected: ByProtocol,
-    pub(crate) truncated: ByProtocol,
+pub(crate) struct GroupMetrics {
     pub(crate) stored: Gauge,
     pub(crate) disk_bytes: Gauge,
     pub(crate) disk_limit_cuts: Counter,
     pub(crate) compaction_failures: Counter,
     pub(crate) read_failures: Counter,
-    pub(crate) span_metric_failures: Counter,
-    pub(crate) old_spans: Counter,
 }
 
-impl TraceMetrics {
-    pub(crate) fn new(of_node: &Metrics) -> TraceMetrics {
-        let metrics = TraceMetrics::default();
-        let families = [
-            (
-                "quorate_accepted_spans",
-                "Spans that this node has acknowledged",
-                &metrics.accepted,
-            ),
-            (
-                "quorate_rejected_spans",
-                "Spans that this node has rejected as invalid",
-                &metrics.rejected,
-            ),
-            (
-                "quorate_truncated_spans",
-                "Accepted spans that exceeded a limit and were truncated",
-                &metrics.truncated,
-            ),
-        ];
+impl GroupMetrics {
+    pub(crate) fn new(spec: &SignalSpec, of_node: &Metrics) -> GroupMetrics {
+        let (record, records, disk_key) = (spec.record, spec.signal.records, spec.disk_key);
+        let metrics = GroupMetrics::default();
         let gauges = [
             (
-                "quorate_stored_spans",
-                "Spans in the replicas of this node",
+                format!("quorate_stored_{records}"),
+                format!("Number of {records} in the replicas of this node"),
                 &metrics.stored,
             ),
             (
-                "quorate_span_disk_bytes",
-                "Size of the flushed spans of this node",
+                format!("quorate_{record}_disk_bytes"),
+                format!("Size of the flushed {records} of this node"),
                 &metrics.disk_bytes,
             ),
         ];
         let counters = [
             (
-                "quorate_span_disk_limit_deletions",
-                "Times that this node deleted the oldest spans because of traces.max_disk_bytes",
+                format!("quorate_{record}_disk_limit_deletions"),
+                format!("Times that this node deleted the oldest {records} because of {disk_key}"),
                 &metrics.disk_limit_cuts,
             ),
             (
-                "quorate_span_compaction_failures",
-                "Compactions of spans that have failed",
+                format!("quorate_{record}_compaction_failures"),
+                format!("Compactions of {records} that have failed"),
                 &metrics.compaction_failures,
             ),
             (
-                "quorate_span_read_failures",
-                "Reads of spans that met a damaged or unreadable file on this node",
+                format!("quorate_{record}_read_failures"),
+                format!("Reads of {records} that met a damaged or unreadable file on this node"),
                 &metrics.read_failures,
-            ),
-            (
-                "quorate_span_metric_failures",
-                "Times that metrics from spans could not be computed or were not all stored",
-                &metrics.span_metric_failures,
-            ),
-            (
-                "quorate_span_metric_old_spans",
-                "Spans that this node has left out of the metrics from spans, because they arrived too long after their end",
-                &metrics.old_spans,
             ),
         ];
         of_node.register(|registry| {
-            for (name, help, family) in families {
-                registry.register(name, help, family.clone());
-            }
             for (name, help, gauge) in gauges {
                 registry.register(name, help, gauge.clone());
             }

@@ -23,6 +23,8 @@ pub struct KindSpec {
     pub ids: RangeInclusive<GroupId>,
     /// The lane of its groups: in the journal, on the connections to peers, and for the threads that apply entries.
     pub lane: Lane,
+    /// What messages call the content of a [record group](crate::meta::is_record_group), such as `spans`. Otherwise empty.
+    pub records: &'static str,
     /// Whether followers that the majority doesn't need may get entries late. That saves work in groups with many entries.
     pub has_spares: bool,
     /// Whether the kind decides when its replicas are flushed, in place of [`run_flushes`](super::run_flushes).
@@ -46,6 +48,7 @@ impl KindSpec {
             name,
             ids,
             lane: Lane::High,
+            records: "",
             has_spares: false,
             schedules_flushes: false,
             uses_disk_reserve: false,

@@ -1,0 +1,51 @@
+//! The reads of a span group. The variants are encoded by position, so they can only be appended to.
+
+use quorate_api::ApiError;
+use quorate_cluster::table::Blob;
+use quorate_proto::ErrorCode;
+use quorate_records_api::{Listed, SearchPosition, Selection, SpanPosition};
+use quorate_search::{MetricsQuery, PartialMetrics, Search, SearchResult};
+use quorate_span::{Field, Kind, Scope, Text, TraceId, Value, Window};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum ReadQuery {
+    Trace(TraceId),
+    Search(Search),
+    Keys(Selection),
+    Values(Vec<Field>, Selection),
+    Operations(String, Window),
+    /// Those of the first traces that are whole within the given bytes of memory.
+    SmallTraces(Vec<TraceId>, usize),
+    Metrics(MetricsQuery),
+    TracePage(TraceId, Option<SpanPosition>),
+    SearchPage(Search, Option<SearchPosition>),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Response {
+    /// No read gets it. It keeps the positions of the others.
+    Changed,
+    /// The spans are encoded as columns, in which they share their streams.
+    Trace {
+        spans: Blob,
+        omitted: u64,
+    },
+    Search(SearchResult),
+    Keys(Listed<(Scope, Text)>),
+    Values(Listed<Value>),
+    Operations(Listed<(Text, Kind)>),
+    /// The spans of each.
+    SmallTraces(Vec<(TraceId, Blob)>),
+    Metrics(PartialMetrics),
+    /// The spans, and whether more follow.
+    TracePage(Blob, bool),
+}
+
+/// The error for a response that belongs to another kind of request.
+pub(crate) fn mismatch() -> ApiError {
+    ApiError::new(
+        ErrorCode::Internal,
+        "a replica has answered another request than it was sent",
+    )
+}
