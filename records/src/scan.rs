@@ -22,8 +22,8 @@ use crate::table::Table;
 
 /// A read keeps this many files open, with their directories.
 const CACHED_BLOCKS: usize = 24;
-/// A read keeps this many row groups, with the columns that it has decoded.
-const CACHED_ROW_GROUPS: usize = 8;
+/// A read keeps this many parts and row groups, with the columns that it has decoded.
+const CACHED_TABLES: usize = 8;
 
 /// Codes and numbers are wider once they are decoded.
 const DECODED_PER_PLAIN_BYTE: usize = 3;
@@ -119,8 +119,8 @@ pub struct Scanner {
     pub(crate) signal: &'static Signal,
     pub(crate) view: View,
     blocks: Cache<usize, OpenBlock>,
-    /// By block, offset and size without compression.
-    row_groups: Cache<(usize, u64, usize), Table>,
+    /// By block, offset and size without compression. A part has no block, and its address for an offset.
+    tables: Cache<(Option<usize>, u64, usize), Table>,
 }
 
 impl Scanner {
@@ -129,7 +129,7 @@ impl Scanner {
             signal,
             view,
             blocks: Cache(RefCell::default()),
-            row_groups: Cache(RefCell::default()),
+            tables: Cache(RefCell::default()),
         }
     }
 
@@ -256,19 +256,23 @@ impl Scanner {
     /// The table of a source, with its hidden rows.
     pub fn table(&self, source: &Source) -> Result<Arc<Table>> {
         match source {
-            Source::Part(part) => part.table().map(Arc::new),
-            Source::RowGroup(number, row_group) => self.row_groups.get(
-                (*number, row_group.offset, row_group.plain_bytes),
-                CACHED_ROW_GROUPS,
+            Source::Part(part) => {
+                // The view keeps the part, so its address is its own.
+                let key = (None, Arc::as_ptr(part).addr() as u64, part.plain_bytes as usize);
+                self.tables.get(key, CACHED_TABLES, || part.table())
+            }
+            Source::RowGroup(number, row_group) => self.tables.get(
+                (Some(*number), row_group.offset, row_group.plain_bytes),
+                CACHED_TABLES,
                 || self.block(*number)?.table(row_group),
             ),
         }
     }
 
-    /// About the memory of the row groups that it keeps.
+    /// About the memory of the tables that it keeps.
     pub(crate) fn cached_bytes(&self) -> usize {
-        let row_groups = self.row_groups.0.borrow();
-        row_groups
+        let tables = self.tables.0.borrow();
+        tables
             .iter()
             .map(|((.., bytes), _)| bytes * DECODED_PER_PLAIN_BYTE)
             .sum()

@@ -17,7 +17,7 @@ use quorate_controllers::scrub::{self, Scrubber, ScrubberContext};
 use quorate_fakes::Fake;
 use quorate_metrics::Metrics;
 use quorate_proto::v1::StartBackupRequest;
-use quorate_raft_log::{GroupId, LogKey};
+use quorate_raft_log::{GroupId, LogKey, RaftLog};
 use quorate_read::{QueryMemory, ReplicaPolicy, Router};
 use quorate_record_groups::{GroupSignal as _, NodeServices, Placement, RecordGroups, store_of};
 use quorate_records::Store;
@@ -51,7 +51,7 @@ fn serve(node: &Node, gate: &Arc<Gate>) -> Served {
     let config = Config::default();
     let context = Context {
         clock: Arc::new(SystemClock),
-        metrics: Arc::new(Metrics::new(&config)),
+        metrics: Metrics::new(&config),
         config: Arc::new(config),
         tasks: Arc::new(Tasks),
         documents: DocumentStore::new(view.clone(), peers.clone(), meta.clone()),
@@ -82,6 +82,7 @@ fn serve(node: &Node, gate: &Arc<Gate>) -> Served {
     };
     let notes = Arc::new(RecordGroups::new(services, &context.metrics));
     tokio::spawn(notes.maintain());
+    tokio::spawn(context.ownership.clone().run(RaftLog::clone(&node.host.log)));
     tokio::spawn(scrub::run(Arc::new(Scrubber::new(ScrubberContext {
         view: view.clone(),
         peers: peers.clone(),
@@ -118,11 +119,11 @@ fn change() -> Change {
     }
 }
 
-/// Ten services take turns.
+/// Forty services take turns.
 fn note(time_ns: u64) -> Note {
     let resource = vec![Attribute::new(
         SERVICE_NAME,
-        &*format!("service-{}", time_ns % 10),
+        &*format!("service-{}", time_ns % 40),
     )];
     Note {
         stream: Arc::new(Stream {
@@ -213,7 +214,7 @@ async fn backed_up(url: &str) -> Vec<Note> {
 #[tokio::test(flavor = "multi_thread")]
 async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
     /// More entries than a flush leaves in the log, so that a move needs a snapshot.
-    const BLANKS: usize = 600;
+    const CHECKPOINTS: usize = 600;
     let testbed = Testbed::start(|db| NOTE_GROUPS.group_kind(db.path())).await;
     let gate = Arc::new(Gate::new(Arc::new(SystemClock)));
     gate.assume_clocks_agree();
@@ -235,11 +236,18 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
     let [leader, follower, outsider] = testbed.roles(GROUP).await;
     let leading = leader.host.replicas.get(GROUP).unwrap();
     let of_leader = &nodes[leader.id() as usize - 1].notes;
-    let blanks = (0..BLANKS).map(|_| of_leader.checkpoint(&leading, quorate_records::Checkpoint::default()));
-    futures_util::future::try_join_all(blanks).await.unwrap();
+    let checkpoints =
+        (0..CHECKPOINTS).map(|_| of_leader.checkpoint(&leading, quorate_records::Checkpoint::default()));
+    futures_util::future::try_join_all(checkpoints).await.unwrap();
     let flushed = notes::stored(&*store_at(leader).await, TENANT).unwrap();
+    let keys = Vec::from_iter(
+        flushed
+            .iter()
+            .map(|note| (Notes::placement_key(note), note.time_ns)),
+    );
     assert!(
-        flushed.len() > 20 && flushed.is_sorted_by_key(|note| (Notes::placement_key(note), note.time_ns))
+        keys.is_sorted() && keys[0].0 != keys[keys.len() - 1].0,
+        "{keys:?}"
     );
     until("a purge", || {
         leading.group().status().purged.is_some_and(|at| at.index > 10)
@@ -292,10 +300,10 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
         .delete(&caller(), "service-3".into(), change())
         .await
         .unwrap();
-    assert_eq!(scanned(&nodes[2], None).await.len(), 180);
+    assert_eq!(scanned(&nodes[2], None).await.len(), 195);
     let restored = backed_up(&url).await;
     assert_eq!(restored.len(), sent.len());
-    for added in [20, 0] {
+    for added in [5, 0] {
         assert_eq!(
             nodes[2].notes.restore(&caller(), &restored, false).await.unwrap(),
             added

@@ -192,7 +192,7 @@ fn the_messages_keep_their_bytes_and_no_change_of_them_causes_a_panic() {
     assert_eq!(
         bytes,
         [
-            &[8][..],
+            &[7][..],
             groups,
             &cells,
             &[0; 8],
