@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_raft_log::GroupConfig;
+use quorate_raft_log::{GroupConfig, Lane};
 use quorate_storage::Limits;
 
 use crate::disk::DiskBehaviour;
@@ -496,6 +496,7 @@ impl Plan {
     /// The settings of the group. Availability is checked with the timeouts that a node has by default.
     pub fn group_config(&self) -> GroupConfig {
         let config = GroupConfig {
+            lane: if self.has_records { Lane::Low } else { Lane::High },
             purge_hold_ms: self.purge_hold.as_millis() as u64,
             spare_lag_ms: self.seed % 2 * 120,
             ..GroupConfig::default()

@@ -526,6 +526,11 @@ pub const TESTED: &[Tested] = &[
         "a_repeated_step_keeps_the_settings_with_which_it_began",
     ),
     (
+        "log_overtakes_itself",
+        "raft-log/src/log/queue.rs",
+        "each_log_keeps_its_order_and_nothing_starves",
+    ),
+    (
         "span_damage_forgotten",
         "records/spans/tests/scrub.rs",
         "a_store_that_has_met_damage_says_so_and_sends_no_snapshot",

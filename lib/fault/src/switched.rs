@@ -73,6 +73,7 @@ pub const MUTANTS: &[&str] = &[
     "left_before_commit",
     "list_after_every_watch_error",
     "live_object_collected",
+    "log_overtakes_itself",
     "log_time_stays_ahead",
     "malformed_type_accepted",
     "manifest_before_objects",

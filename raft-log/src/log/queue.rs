@@ -160,6 +160,7 @@ impl State {
         {
             let log = request.op.log();
             let is_in_order = log.map_or(overtaken.is_empty(), |log| !overtaken_logs.contains(&log));
+            let is_in_order = is_in_order || quorate_fault::mutant!("log_overtakes_itself");
             let fits = match request.lane {
                 Lane::High => true,
                 Lane::Low if self.busy - came >= options.low_deadline => low_bytes < options.max_batch_bytes,

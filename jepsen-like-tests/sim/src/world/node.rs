@@ -204,6 +204,8 @@ fn open_log(world: &World, node: Address, device: Arc<FaultyDevice>) -> anyhow::
     };
     let options = LogOptions {
         writer: WriterMode::Task,
+        // The simulated entries are small, and should still be split over batches.
+        low_batch_bytes: 1 << 10,
         ..LogOptions::default()
     };
     Ok(Arc::new(RaftLog::open(device, link, options, hooks)?))
