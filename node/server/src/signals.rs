@@ -1,5 +1,9 @@
 //! The signals whose records a node stores.
 
+use std::path::Path;
+use std::sync::Arc;
+
+use quorate_cluster::groups::GroupKind;
 use quorate_record_groups::SignalSpec;
 
 /// The node makes a kind of group of each, and the offline tools read their replicas.
@@ -8,4 +12,8 @@ pub static SIGNALS: &[&SignalSpec] = &[&quorate_traces::SPAN_GROUPS];
 /// The signal that a group stores, if it is a record group.
 pub fn signal_of(group: u32) -> Option<&'static SignalSpec> {
     SIGNALS.iter().copied().find(|spec| spec.groups.contains(&group))
+}
+
+pub(crate) fn group_kinds(database_dir: &Path) -> impl Iterator<Item = Arc<dyn GroupKind>> {
+    SIGNALS.iter().map(|spec| spec.group_kind(database_dir))
 }

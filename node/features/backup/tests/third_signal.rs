@@ -17,7 +17,7 @@ use quorate_controllers::scrub::{self, Scrubber, ScrubberContext};
 use quorate_fakes::Fake;
 use quorate_metrics::Metrics;
 use quorate_proto::v1::StartBackupRequest;
-use quorate_raft_log::{GroupId, LogKey, RaftLog};
+use quorate_raft_log::{GroupId, LogKey};
 use quorate_read::{QueryMemory, ReplicaPolicy, Router};
 use quorate_record_groups::{GroupSignal as _, NodeServices, Placement, RecordGroups, store_of};
 use quorate_records::Store;
@@ -45,10 +45,16 @@ struct Served {
     backups: Arc<Backups>,
 }
 
+fn config() -> Config {
+    let mut config = Config::default();
+    config.store.encrypt = false;
+    config
+}
+
 fn serve(node: &Node, gate: &Arc<Gate>) -> Served {
     let (view, peers, meta) = (&node.host.view, &node.peers, &node.meta);
     let (replicas, memory) = (&node.host.replicas, MemoryBudget::new(MEMORY_BYTES));
-    let config = Config::default();
+    let config = config();
     let context = Context {
         clock: Arc::new(SystemClock),
         metrics: Metrics::new(&config),
@@ -82,7 +88,7 @@ fn serve(node: &Node, gate: &Arc<Gate>) -> Served {
     };
     let notes = Arc::new(RecordGroups::new(services, &context.metrics));
     tokio::spawn(notes.maintain());
-    tokio::spawn(context.ownership.clone().run(RaftLog::clone(&node.host.log)));
+    tokio::spawn(context.ownership.clone().run(node.host.log.clone()));
     tokio::spawn(scrub::run(Arc::new(Scrubber::new(ScrubberContext {
         view: view.clone(),
         peers: peers.clone(),
@@ -166,7 +172,7 @@ async fn store_at(node: &Node) -> Arc<Store> {
 
 /// Reads the notes of the newest backup, from replicas that are installed as the seeds of a restored cluster are.
 async fn backed_up(url: &str) -> Vec<Note> {
-    let store = BackupStore::open(&Config::default().store, &url.parse().unwrap())
+    let store = BackupStore::open(&config().store, &url.parse().unwrap())
         .await
         .unwrap();
     let manifest = store.find(Choice::Newest).await.unwrap();
@@ -219,10 +225,15 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
     let gate = Arc::new(Gate::new(Arc::new(SystemClock)));
     gate.assume_clocks_agree();
     let nodes = Vec::from_iter(testbed.nodes.iter().map(|node| serve(node, &gate)));
+    // The nodes of a testbed send no hellos, by which real ones compare their clocks and know each other to be up.
+    let peers = Vec::from_iter(testbed.nodes.iter().map(|node| node.peers.clone()));
     tokio::spawn(async move {
         loop {
-            next_tick(Duration::from_millis(200)).await;
             gate.assume_clocks_agree();
+            for peers in &peers {
+                peers.nodes().iter().for_each(|node| peers.answered(node.id));
+            }
+            next_tick(Duration::from_millis(200)).await;
         }
     });
 

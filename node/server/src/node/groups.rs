@@ -21,7 +21,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::server::{Kind, Tasks, until};
-use crate::{database, grpc, settings};
+use crate::{database, grpc, settings, signals};
 
 /// The groups of a node, and what they run on.
 pub(super) struct Groups {
@@ -94,9 +94,6 @@ impl Groups {
             }),
             quorate_ruler::group_kind(db.clone()),
         ];
-        let of_signals = crate::signals::SIGNALS
-            .iter()
-            .map(|spec| spec.group_kind(db.path()));
         let (instance, stop) = (
             instance_name(&identity.cluster_id, &identity.origin),
             tasks.stopping().clone(),
@@ -108,13 +105,8 @@ impl Groups {
             readiness.clone(),
             stop,
         );
-        let replicas = Arc::new(Replicas::new(
-            kinds
-                .into_iter()
-                .chain(of_signals)
-                .map(|kind| seeder.wrap(kind))
-                .collect(),
-        ));
+        let kinds = kinds.into_iter().chain(signals::group_kinds(db.path()));
+        let replicas = Arc::new(Replicas::new(kinds.map(|kind| seeder.wrap(kind)).collect()));
         gate.follow_kinds(&replicas);
         let leaders = Arc::new(Leaders::new(
             replicas.clone(),
