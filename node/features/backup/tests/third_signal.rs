@@ -24,6 +24,7 @@ use quorate_records::Store;
 use quorate_runtime::{Bound, SystemClock, next_tick};
 use quorate_span::{Attribute, SERVICE_NAME, Stream};
 use quorate_testbed::{LIMIT, Node, Testbed, until};
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::notes::{self, NOTE_GROUPS, Note, Notes};
@@ -51,7 +52,7 @@ fn config() -> Config {
     config
 }
 
-fn serve(node: &Node, gate: &Arc<Gate>) -> Served {
+fn serve(node: &Node, gate: &Arc<Gate>, tasks: &mut JoinSet<()>) -> Served {
     let (view, peers, meta) = (&node.host.view, &node.peers, &node.meta);
     let (replicas, memory) = (&node.host.replicas, MemoryBudget::new(MEMORY_BYTES));
     let config = config();
@@ -87,9 +88,9 @@ fn serve(node: &Node, gate: &Arc<Gate>) -> Served {
         flushing: Arc::default(),
     };
     let notes = Arc::new(RecordGroups::new(services, &context.metrics));
-    tokio::spawn(notes.maintain());
-    tokio::spawn(context.ownership.clone().run(node.host.log.clone()));
-    tokio::spawn(scrub::run(Arc::new(Scrubber::new(ScrubberContext {
+    tasks.spawn(notes.maintain());
+    tasks.spawn(context.ownership.clone().run(node.host.log.clone()));
+    tasks.spawn(scrub::run(Arc::new(Scrubber::new(ScrubberContext {
         view: view.clone(),
         peers: peers.clone(),
         meta: meta.clone(),
@@ -224,10 +225,11 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
     let testbed = Testbed::start(|db| NOTE_GROUPS.group_kind(db.path())).await;
     let gate = Arc::new(Gate::new(Arc::new(SystemClock)));
     gate.assume_clocks_agree();
-    let nodes = Vec::from_iter(testbed.nodes.iter().map(|node| serve(node, &gate)));
+    let mut tasks = JoinSet::new();
+    let nodes = Vec::from_iter(testbed.nodes.iter().map(|node| serve(node, &gate, &mut tasks)));
     // The nodes of a testbed send no hellos, by which real ones compare their clocks and know each other to be up.
     let peers = Vec::from_iter(testbed.nodes.iter().map(|node| node.peers.clone()));
-    tokio::spawn(async move {
+    tasks.spawn(async move {
         loop {
             gate.assume_clocks_agree();
             for peers in &peers {
@@ -321,5 +323,7 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
         );
         assert_eq!(scanned(&nodes[0], None).await, all);
     }
+    // A flush into a directory that is gone would end the process.
+    tasks.shutdown().await;
     testbed.stop().await;
 }
