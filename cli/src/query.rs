@@ -10,7 +10,7 @@ use quorate_client::{Answer, Histogram, QueryOptions, RangeWindow, SeriesAnswer,
 
 use super::chart::{self, Frame, legend_mark};
 use super::connect::{ConnectArgs, ReadArgs, parse_duration};
-use super::time::{now_ms, parse_time, show_time};
+use super::time::{millis, now_ms, parse_time, show_time};
 use super::{csv, json, table};
 use crate::print;
 
@@ -96,12 +96,11 @@ pub async fn run(args: QueryArgs) -> anyhow::Result<()> {
 impl QueryArgs {
     /// The steps of a range query; none for an instant query.
     fn window(&self, now_ms: i64) -> anyhow::Result<Option<RangeWindow>> {
-        let as_ms = |duration: Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
         // Round up to a whole second, so that the latest writes are included and the steps have round times.
         let end_ms = self
             .end
             .unwrap_or_else(|| now_ms.div_euclid(1_000).saturating_add(1).saturating_mul(1_000));
-        let before_end = |range: Duration| end_ms.saturating_sub(as_ms(range));
+        let before_end = |range: Duration| end_ms.saturating_sub(millis(range));
         let Some(start_ms) = self.start.or_else(|| self.since.map(before_end)) else {
             ensure!(
                 self.end.is_none() && self.step.is_none(),
@@ -110,15 +109,19 @@ impl QueryArgs {
             return Ok(None);
         };
         ensure!(start_ms <= end_ms, "the start is after the end");
-        // Whole seconds, so that the times in the response are round.
-        let default_ms = || (end_ms.saturating_sub(start_ms) / DEFAULT_STEPS / 1_000).max(1) * 1_000;
-        let step_ms = self.step.map_or_else(default_ms, as_ms);
+        let step_ms = step_ms(self.step, start_ms, end_ms);
         Ok(Some(RangeWindow {
             start_ms,
             end_ms,
             step_ms,
         }))
     }
+}
+
+/// The given step, or a default of whole seconds, so that the times in the response are round.
+pub(crate) fn step_ms(step: Option<Duration>, start_ms: i64, end_ms: i64) -> i64 {
+    let default_ms = || (end_ms.saturating_sub(start_ms) / DEFAULT_STEPS / 1_000).max(1) * 1_000;
+    step.map_or_else(default_ms, millis)
 }
 
 fn print_instant(response: &Answer) -> anyhow::Result<()> {
@@ -186,6 +189,11 @@ fn show_histogram(sent: &Histogram) -> String {
 
 fn print_range(response: &SeriesAnswer, window: RangeWindow) -> anyhow::Result<()> {
     table::show_notes(&response.warnings, &response.infos);
+    print::styled(show_range(response, window) + &table::show_report(&response.report) + "\n")
+}
+
+/// A chart of the series, and a table that sums them up.
+pub(crate) fn show_range(response: &SeriesAnswer, window: RangeWindow) -> String {
     let color = std::io::stdout().is_terminal();
     let RangeWindow {
         start_ms,
@@ -226,7 +234,7 @@ fn print_range(response: &SeriesAnswer, window: RangeWindow) -> anyhow::Result<(
             "{histograms} points are native histograms, which chart and table leave out; --json has them\n"
         );
     }
-    print::styled(text + &table::show_report(&response.report) + "\n")
+    text
 }
 
 fn show_table(rows: &comfy_table::Table, count: usize) -> String {

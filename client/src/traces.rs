@@ -2,7 +2,9 @@
 
 use crate::call::{AttemptLimit, Client};
 use crate::error::ClientError;
-use crate::query::ReadLevel;
+use crate::query::{RangeWindow, ReadLevel};
+use crate::series::SeriesData;
+use crate::series_stream::SeriesAnswer;
 use quorate_proto::v1;
 
 impl Client {
@@ -73,6 +75,38 @@ impl Client {
             let request = self.request(message, Some(attempt.timeout));
             let reply = attempt.traces().search_traces(request).await;
             Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
+        })
+        .await
+    }
+
+    /// Evaluates a TraceQL metrics query. The answer has no report of the replicas that were read.
+    pub async fn trace_metrics(
+        &self,
+        traceql: &str,
+        window: RangeWindow,
+        read: ReadLevel,
+    ) -> Result<SeriesAnswer, ClientError> {
+        let unsigned = |ms: i64| u64::try_from(ms).unwrap_or(0);
+        self.call(AttemptLimit::WholeCall, async |attempt| {
+            let message = v1::QueryTraceMetricsRequest {
+                traceql: traceql.to_owned(),
+                start_ns: unsigned(window.start_ms).saturating_mul(1_000_000),
+                end_ns: unsigned(window.end_ms).saturating_mul(1_000_000),
+                step_ms: unsigned(window.step_ms),
+                read: Some(read.to_proto(attempt.timeout)),
+            };
+            let request = self.request(message, Some(attempt.timeout));
+            let reply = attempt.traces().query_trace_metrics(request).await;
+            let reply = reply.map_err(|status| attempt.error(&status))?.into_inner();
+            let series: Option<_> = reply.series.into_iter().map(SeriesData::from_proto).collect();
+            Ok(SeriesAnswer {
+                series: series.ok_or_else(|| ClientError::Protocol {
+                    endpoint: attempt.endpoint.clone(),
+                    message: "columns of unequal length".to_owned(),
+                })?,
+                warnings: reply.warnings,
+                ..SeriesAnswer::default()
+            })
         })
         .await
     }

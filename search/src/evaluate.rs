@@ -383,12 +383,25 @@ fn union(lists: impl IntoIterator<Item = Vec<usize>>) -> Vec<usize> {
     spans
 }
 
+/// A duration as Go writes it, such as `1.5ms` or `1h0m5s`.
+pub(crate) fn duration_text(time_ns: u64) -> String {
+    const MINUTE_NS: u64 = 60_000_000_000;
+    let (minutes, rest) = (time_ns / MINUTE_NS, Duration::from_nanos(time_ns % MINUTE_NS));
+    let seconds = rest.as_nanos() as f64 / 1e9;
+    match minutes {
+        0 if time_ns > 0 => format!("{rest:?}"),
+        0 => "0s".to_owned(),
+        1..60 => format!("{minutes}m{seconds}s"),
+        _ => format!("{}h{}m{seconds}s", minutes / 60, minutes % 60),
+    }
+}
+
 /// As in Tempo, a duration is shown as a text with its unit.
 fn labelled(label: &Label, value: Value) -> Attribute {
     let value = match as_float(&value) {
         Some(time_ns) if label.is_duration && time_ns.abs() < u64::MAX as f64 => {
             let sign = if time_ns < 0.0 { "-" } else { "" };
-            Value::Text(format!("{sign}{:?}", Duration::from_nanos(time_ns.abs() as u64)).into())
+            Value::Text(format!("{sign}{}", duration_text(time_ns.abs() as u64)).into())
         }
         _ => value,
     };

@@ -1,8 +1,8 @@
 //! Makes the conditions on events that `&&` joins apply to one event, and likewise those on links.
 
-use quorate_span::Scope;
+use quorate_span::{Field, Scope, Test};
 
-use crate::program::{Condition, Expression};
+use crate::program::{Condition, Expression, Stage};
 use crate::property::{Derived, Property, item_scope};
 
 /// The items of a span on which a condition depends.
@@ -81,6 +81,28 @@ fn joined_operands(conditions: Vec<Condition>) -> Condition {
         }
     }
     Condition::All(operands.into_iter().map(joined).chain(all).collect())
+}
+
+/// Whether a pipeline of filters compares this property of events or links. A metrics function then takes the value that has passed.
+pub(crate) fn selects_item_by(stage: &Stage, property: &Property) -> bool {
+    match (stage, property) {
+        (Stage::Spans(condition), Property::Stored(fields)) => fields
+            .iter()
+            .any(|field| item_scope(field).is_some() && compares(condition, field)),
+        (Stage::Pipeline(stages), _) => stages.iter().any(|stage| selects_item_by(stage, property)),
+        _ => false,
+    }
+}
+
+fn compares(condition: &Condition, wanted: &Field) -> bool {
+    match condition {
+        Condition::All(conditions) | Condition::Any(conditions) => {
+            conditions.iter().any(|one| compares(one, wanted))
+        }
+        Condition::OneItem(_, condition) => compares(condition, wanted),
+        Condition::Stored(field, test) => field == wanted && !matches!(test, Test::Exists),
+        _ => false,
+    }
 }
 
 fn flatten(conditions: Vec<Condition>, operands: &mut Vec<Condition>) {

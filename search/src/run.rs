@@ -101,10 +101,10 @@ impl<S: Source> Run<'_, S> {
         {
             if let Some(start_ns) = window.end_ns.checked_add(near_ns + 1) {
                 let end_ns = window.end_ns.saturating_add(far_ns.min(TRACE_REACH_NS));
-                left -= self.walk(None, Window { start_ns, end_ns }, left)?;
+                left -= self.walk_outside(None, Window { start_ns, end_ns }, left)?;
             }
         }
-        if self.walk(None, window, MAX_SEARCHED_TRACES)? == MAX_SEARCHED_TRACES {
+        if self.walk(None, window, MAX_SEARCHED_TRACES)?.0 == MAX_SEARCHED_TRACES {
             return Err(End::Limited);
         }
         if !takes_overlaps {
@@ -124,39 +124,65 @@ impl<S: Source> Run<'_, S> {
                     Comparison::Greater,
                     i64::try_from(near_ns).unwrap_or(i64::MAX).into(),
                 );
-                left -= self.walk(Some(&Filter::Test(Field::Duration, is_long)), starts, left)?;
+                left -= self.walk_outside(Some(&Filter::Test(Field::Duration, is_long)), starts, left)?;
             }
         }
         if let Some(starts) = before(0, TRACE_REACH_NS) {
-            self.walk(None, starts, MAX_OUTSIDE_TRACES)?;
+            self.walk_outside(None, starts, MAX_OUTSIDE_TRACES)?;
         }
         Ok(())
     }
 
-    /// Inspects at most `max_traces` of the traces with a span in `starts` that matches `long`, or else the plan's filter.
-    /// Returns their number.
-    fn walk(
+    /// Like [`Run::walk`], on one side of the window. If it has to stop, it notes how far from the window it got.
+    fn walk_outside(
         &mut self,
         long: Option<&Filter>,
         starts: Window,
         max_traces: usize,
     ) -> Result<usize, End<S::Error>> {
+        if max_traces == 0 {
+            return Ok(0);
+        }
+        let (window, (taken, oldest_ns)) = (self.search.window, self.walk(long, starts, max_traces)?);
+        if taken == max_traces {
+            // Candidates come newest first, so after the window it has missed the nearest ones of `starts`.
+            let reach_ns = if starts.start_ns > window.end_ns {
+                starts.start_ns - window.end_ns - 1
+            } else {
+                window.start_ns - oldest_ns - 1
+            };
+            let known = self.result.outside_reach_ns;
+            self.result.outside_reach_ns = Some(known.map_or(reach_ns, |known_ns| known_ns.min(reach_ns)));
+        }
+        Ok(taken)
+    }
+
+    /// Inspects at most `max_traces` of the traces with a span in `starts` that matches `long`, or else the plan's filter.
+    /// Returns their number, and the start of the span by which it has found the last.
+    fn walk(
+        &mut self,
+        long: Option<&Filter>,
+        starts: Window,
+        max_traces: usize,
+    ) -> Result<(usize, u64), End<S::Error>> {
         self.check_limit()?;
         let mut candidates = self
             .source
             .candidates(long.unwrap_or(self.plan.filter()), starts)
             .take(max_traces);
         let (mut at_once, mut taken) = (self.search.limit.min(MAX_TRACES_AT_ONCE), 0);
+        let mut oldest_ns = starts.end_ns;
         loop {
             let mut chunk = Vec::new();
             let outcome =
                 (candidates.by_ref().take(at_once)).try_for_each(|next| next.map(|next| chunk.push(next)));
             let count = chunk.len();
+            oldest_ns = chunk.last().map_or(oldest_ns, |(start_ns, _)| *start_ns);
             self.inspect_chunk(chunk, long.is_none())?;
             outcome.map_err(End::Failed)?;
             taken += count;
             if count < at_once {
-                return Ok(taken);
+                return Ok((taken, oldest_ns));
             }
             at_once = (at_once * GROWTH).min(MAX_TRACES_AT_ONCE);
         }
@@ -329,6 +355,7 @@ pub fn merge(results: Vec<SearchResult>, limit: usize) -> SearchResult {
         .iter()
         .filter_map(|result| result.searched_back_to_ns)
         .max();
+    let outside_reach_ns = results.iter().filter_map(|result| result.outside_reach_ns).min();
     let mut traces: Vec<Found> = results.into_iter().flat_map(|result| result.traces).collect();
     traces.retain(|found| Some(found.time_ns) >= reached_ns);
     traces.sort_by_key(|found| Reverse((found.time_ns, found.summary.trace_id)));
@@ -347,6 +374,8 @@ pub fn merge(results: Vec<SearchResult>, limit: usize) -> SearchResult {
         traces.truncate(beyond);
     }
     SearchResult {
+        // A result that is full doesn't claim to have all matches.
+        outside_reach_ns: outside_reach_ns.filter(|_| traces.len() < limit),
         traces,
         inspected_traces,
         truncated_traces,

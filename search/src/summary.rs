@@ -14,6 +14,10 @@ pub struct SearchResult {
     pub truncated_traces: u64,
     /// Set if the search ran out of time. Traces that had begun by this time may be missing.
     pub searched_back_to_ns: Option<u64>,
+    /// Set if the search met [`MAX_OUTSIDE_TRACES`](crate::MAX_OUTSIDE_TRACES). Traces that match only by spans which start
+    /// further than this from the window may be missing. Format level 6 lacks it, so nodes send it beside the result.
+    #[serde(skip)]
+    pub outside_reach_ns: Option<u64>,
 }
 
 /// A trace that matches.

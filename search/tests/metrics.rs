@@ -4,7 +4,7 @@ use quorate_search::{
     LabelValue, MAX_EXEMPLARS, MAX_METRICS_BYTES, MAX_SAMPLES, MAX_SERIES, MAX_STEPS, MetricsError,
     MetricsPlan, MetricsQuery, MetricsResult, Series, Step, aggregate, finish,
 };
-use quorate_span::{Attribute, Span, Status, TraceId, Value};
+use quorate_span::{Attribute, Event, Span, Status, TraceId, Value};
 
 use crate::memory::{Memory, service, span};
 
@@ -299,6 +299,121 @@ fn compare_counts_the_frequent_values_of_the_selection_and_of_the_rest() {
     assert_eq!(
         of("{} | compare({}, 10, 111000000000, 115000000000)", "rootName")[2],
         r#""selection",rootName="cart" 117:1"#
+    );
+}
+
+/// The series of an instant query.
+fn instant(text: &str, spans: &[Span]) -> Vec<String> {
+    lines(
+        &MetricsQuery {
+            step: Step::Whole,
+            ..query(text)
+        },
+        spans,
+    )
+}
+
+#[test]
+fn of_equal_samples_that_with_the_greater_number_in_its_labels_is_greater() {
+    let spans = [1, 2].map(|size| root(size, 110 * SECOND, vec![Attribute::new("size", size as i64)]));
+    assert_eq!(
+        instant("{} | count_over_time() by (.size) | topk(1)", &spans),
+        [".size=2 117:1"]
+    );
+    assert_eq!(
+        instant("{} | count_over_time() by (.size) | bottomk(1)", &spans),
+        [".size=1 117:1"]
+    );
+}
+
+#[test]
+fn labels_spell_missing_intrinsics_and_durations_as_tempo_does() {
+    let label = |name: &str, span: &Span| {
+        instant(
+            &format!("{{}} | count_over_time() by ({name})"),
+            std::slice::from_ref(span),
+        )
+        .concat()
+    };
+    let orphan = span(110 * SECOND, 7);
+    assert_eq!(label("rootName", &orphan), r#"rootName="" 117:1"#);
+    assert_eq!(label("event:name", &orphan), r#"event:name="" 117:1"#);
+    assert_eq!(
+        label("span:parentID", &span(110 * SECOND, 0)),
+        r#"span:parentID="0000000000000000" 117:1"#
+    );
+    for (duration_ns, text) in [
+        (0, "0s"),
+        (1_500, "1.5µs"),
+        (74 * SECOND + 1, "1m14.000000001s"),
+        (3_600 * SECOND, "1h0m0s"),
+    ] {
+        assert_eq!(
+            label(
+                "duration",
+                &Span {
+                    duration_ns,
+                    ..orphan.clone()
+                }
+            ),
+            format!("duration={text:?} 117:1")
+        );
+    }
+}
+
+#[test]
+fn a_function_takes_the_value_of_an_event_that_has_passed_the_filter() {
+    let event = |name: &str| Event {
+        name: name.into(),
+        ..Event::default()
+    };
+    let spans = [Span {
+        events: vec![event("log"), event("retry")],
+        ..span(110 * SECOND, 0)
+    }];
+    let by_name = |filter: &str| instant(&format!("{filter} | count_over_time() by (event:name)"), &spans);
+    assert_eq!(
+        by_name("{ event:name = `retry` }"),
+        [r#"event:name="retry" 117:1"#]
+    );
+    assert_eq!(by_name("{}"), [r#"event:name="log" 117:1"#]);
+}
+
+#[test]
+fn compare_counts_children_a_missing_root_and_the_only_element_of_an_array() {
+    let attributes = vec![Attribute::new("codes", Value::Array([2.into()].into()))];
+    let lines = instant(
+        "{} | compare({})",
+        &[Span {
+            attributes,
+            ..span(110 * SECOND, 7)
+        }],
+    );
+    for label in ["span:childCount=0", "rootName=\"\"", "span.codes=2"] {
+        assert!(
+            lines.contains(&format!("__meta_type=\"selection\",{label} 117:1")),
+            "{label}: {lines:?}"
+        );
+    }
+}
+
+#[test]
+fn the_exemplars_of_compare_belong_to_the_totals() {
+    let spans = [
+        root(1, 105 * SECOND, Vec::new()),
+        root(2, 115 * SECOND, vec![Attribute::new("a", 1)]),
+    ];
+    let result = try_run(&query("{} | compare({ .a = 1 }) with(exemplars=10)"), &spans).unwrap();
+    let exemplars = result.series.iter().flat_map(|series| {
+        let exemplars = series.exemplars.iter();
+        exemplars.map(|one| format!("{} {}:{}", labels(series), one.trace_id.0, one.value))
+    });
+    assert_eq!(
+        Vec::from_iter(exemplars),
+        [
+            r#"__meta_type="baseline_total",name=nil 1:1"#,
+            r#"__meta_type="selection_total",name=nil 2:1"#
+        ]
     );
 }
 

@@ -1,6 +1,8 @@
 //! Windows, limits, timeouts and merges.
 
-use quorate_search::{Outline, Query, Search, SearchResult, SimpleQuery, Source, TRACE_REACH_NS, merge, run};
+use quorate_search::{
+    MAX_OUTSIDE_TRACES, Outline, Query, Search, SearchResult, SimpleQuery, Source, TRACE_REACH_NS, merge, run,
+};
 use quorate_span::{Filter, Span, TraceId, Window};
 
 use crate::memory::{Memory, answer, plan, search, span, span_ids};
@@ -151,6 +153,56 @@ fn traceql_finds_the_traces_that_overlap_the_window() {
             }),
             times
         ));
+    }
+}
+
+#[test]
+fn a_search_says_how_far_it_got_if_too_many_traces_lie_outside_of_the_window() {
+    const SECOND_NS: u64 = 1_000_000_000;
+    const EDGE_NS: u64 = 10_000 * SECOND_NS;
+    /// Has this many candidates, a nanosecond apart and from this time on, and none of their spans.
+    struct Crowd(usize, u64);
+
+    impl Source for Crowd {
+        type Error = &'static str;
+
+        fn candidates<'a>(
+            &'a self,
+            filter: &'a Filter,
+            window: Window,
+        ) -> Box<dyn Iterator<Item = Result<(u64, TraceId), Self::Error>> + 'a> {
+            let is_found = filter.matches(&Span::default()) && window.contains(self.1);
+            let count = if is_found { self.0 as u64 } else { 0 };
+            Box::new((0..count).rev().map(|at| Ok((self.1 + at, TraceId(at.into())))))
+        }
+
+        fn trace(&self, _: TraceId) -> Result<(Vec<Span>, u64), Self::Error> {
+            Ok((Vec::new(), 0))
+        }
+
+        fn is_timeout(&self, _: &Self::Error) -> bool {
+            false
+        }
+    }
+
+    let search = Search {
+        window: Window {
+            start_ns: EDGE_NS,
+            end_ns: EDGE_NS,
+        },
+        ..search("{}")
+    };
+    let (before_ns, after_ns) = (EDGE_NS - 9 * SECOND_NS, EDGE_NS + 9 * SECOND_NS);
+    for (traces, start_ns, reach_ns) in [
+        (MAX_OUTSIDE_TRACES - 1, before_ns, None),
+        (MAX_OUTSIDE_TRACES + 5, before_ns, Some(9 * SECOND_NS - 6)),
+        (MAX_OUTSIDE_TRACES + 5, after_ns, Some(4 * SECOND_NS)),
+    ] {
+        let result = answer(&search, &Crowd(traces, start_ns));
+        assert_eq!(result.outside_reach_ns, reach_ns);
+        let full = answer(&self::search("{}"), &Memory(&[span(1, 0)]));
+        let merged = |limit| merge(vec![result.clone(), full.clone()], limit).outside_reach_ns;
+        assert_eq!((merged(2), merged(1)), (reach_ns, None));
     }
 }
 

@@ -156,7 +156,9 @@ impl Export {
                 ..SearchTracesRequest::default()
             };
             let found = self.client.search_traces(&search, self.read).await?;
-            if found.searched_back_to_ns.is_some() || found.traces.len() >= MAX_TRACES_AT_EDGE as usize {
+            if found.searched_back_to_ns.or(found.outside_reach_ns).is_some()
+                || found.traces.len() >= MAX_TRACES_AT_EDGE as usize
+            {
                 warn(format_args!(
                     "traces that run across {} may be missing if they match by spans outside of the range; widen it",
                     show_time_ns(edge_ns)

@@ -3,6 +3,7 @@
 mod delete;
 mod export;
 mod import;
+mod metrics;
 mod search;
 mod show;
 mod span_file;
@@ -16,6 +17,8 @@ mod waterfall;
 pub enum TracesCommand {
     /// List the newest traces that match a TraceQL query, or that have a span which meets all given conditions.
     Search(search::SearchArgs),
+    /// Run a TraceQL metrics query, and draw a chart.
+    Metrics(metrics::MetricsArgs),
     /// Draw a trace as a waterfall.
     ///
     /// Solid bars are on the critical path: the spans that the root span has waited for. Of five or more sibling spans
@@ -39,6 +42,7 @@ pub enum TracesCommand {
 pub async fn run(command: TracesCommand) -> anyhow::Result<()> {
     match command {
         TracesCommand::Search(args) => search::run(args).await,
+        TracesCommand::Metrics(args) => metrics::run(args).await,
         TracesCommand::Show(args) => show::run(args).await,
         TracesCommand::Delete(args) => delete::run(args).await,
         TracesCommand::Export(args) => export::run(args).await,

@@ -102,7 +102,11 @@ pub(super) async fn run(args: SearchArgs) -> anyhow::Result<()> {
         let traces = response.truncated_traces;
         format!("only the first spans of {traces} of the traces were evaluated, so matches may be missing")
     });
-    let warnings = Vec::from_iter(warning(&response).into_iter().chain(truncation));
+    let reach = response.outside_reach_ns.map(|reach_ns| {
+        let reach = show_duration_ns(reach_ns);
+        format!("traces that match only by spans more than {reach} outside of the time range may be missing; widen it")
+    });
+    let warnings = Vec::from_iter(warning(&response).into_iter().chain(truncation).chain(reach));
     if args.json {
         let traces: Value = response.traces.iter().map(as_json).collect();
         let inspected = response.inspected_traces;

@@ -68,6 +68,12 @@ pub(crate) fn execute(reader: &Reader, query: &ReadQuery, query_bytes: u64) -> R
         ReadQuery::Search(search) => {
             quorate_search::run(search, &plan(&search.query)?, &source(None)).map(Response::Search)
         }
+        ReadQuery::SearchWithReach(search) => {
+            quorate_search::run(search, &plan(&search.query)?, &source(None)).map(|result| {
+                let reach_ns = result.outside_reach_ns;
+                Response::SearchWithReach(result, reach_ns)
+            })
+        }
         ReadQuery::SearchPage(search, after) => {
             let source = source(Some((search.window, *after)));
             quorate_search::run(search, &plan(&search.query)?, &source).map(Response::Search)

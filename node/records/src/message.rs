@@ -54,6 +54,8 @@ pub(crate) enum ReadQuery {
     Metrics(MetricsQuery),
     TracePage(TraceId, Option<SpanPosition>),
     SearchPage(Search, Option<SearchPosition>),
+    /// From format level 7 on, it takes the place of `Search`.
+    SearchWithReach(Search),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -75,6 +77,8 @@ pub(crate) enum Response {
     Metrics(PartialMetrics),
     /// The spans, and whether more follow.
     TracePage(Blob, bool),
+    /// A result and its [`SearchResult::outside_reach_ns`].
+    SearchWithReach(SearchResult, Option<u64>),
 }
 
 /// The error for a response that belongs to another kind of request.

@@ -100,9 +100,9 @@ impl Reads {
             .min(Instant::now() + self.node.services.config.read.timeout);
         let limits = TenantLimits::of(&*self.node.services.view.known()?, &caller.tenant);
         match query {
-            ReadQuery::Search(Search { window, .. }) | ReadQuery::SearchPage(Search { window, .. }, _) => {
-                limits.check_range(|| past_ms(window))?
-            }
+            ReadQuery::Search(Search { window, .. })
+            | ReadQuery::SearchWithReach(Search { window, .. })
+            | ReadQuery::SearchPage(Search { window, .. }, _) => limits.check_range(|| past_ms(window))?,
             ReadQuery::Metrics(MetricsQuery { start_ns, end_ns, .. }) => {
                 limits.check_range(|| past_ms(Window { start_ns, end_ns }))?;
             }

@@ -289,14 +289,26 @@ impl TraceApi for Traces {
             }
             // A mistake is reported also while there are no groups to ask.
             plan(&search.query)?;
-            let responses = self
+            let query = if self.node.services.view.known()?.level >= level::TRACE_PAGES {
+                ReadQuery::SearchWithReach(search)
+            } else {
+                ReadQuery::Search(search)
+            };
+            let result = |response| match response {
+                Response::Search(result) => Ok(result),
+                Response::SearchWithReach(result, outside_reach_ns) => Ok(SearchResult {
+                    outside_reach_ns,
+                    ..result
+                }),
+                _ => Err(mismatch()),
+            };
+            let results = self
                 .reads
-                .read_groups(caller, ReadQuery::Search(search), read)
-                .await?;
-            Ok(quorate_search::merge(
-                replies!(responses, Response::Search),
-                limit,
-            ))
+                .read_groups(caller, query, read)
+                .await?
+                .into_iter()
+                .map(result);
+            Ok(quorate_search::merge(results.collect::<Result<_, _>>()?, limit))
         })
     }
 

@@ -1,7 +1,6 @@
 //! Counts the spans of one source: from its columns if the query allows it, and otherwise from whole traces.
 
 use std::ops::Range;
-use std::time::Duration;
 
 use hashbrown::HashMap;
 use quorate_span::{Field, Span, TraceId, Value};
@@ -9,8 +8,9 @@ use quorate_span::{Field, Span, TraceId, Value};
 use super::compare::Counter;
 use super::plan::MetricsPlan;
 use super::table::{Candidate, Cell, LabelValue, PartialMetrics, Place, Table};
-use crate::evaluate::Trace;
+use crate::evaluate::{Trace, duration_text};
 use crate::function::Function;
+use crate::join::selects_item_by;
 use crate::limits::MAX_GROUPINGS;
 use crate::necessary;
 use crate::overview::summarize;
@@ -85,9 +85,16 @@ fn counted(table: &mut Table<'_>, operand: Option<Operand>) -> Option<(u8, f64)>
 fn group<'v>(table: &mut Table<'_>, values: impl Iterator<Item = Option<&'v Value>>) -> u32 {
     let program = &table.plan.program;
     let label = |(value, (_, property)): (Option<&Value>, &(_, Property))| match value.map(scalar) {
-        None => LabelValue::Nil,
+        // Tempo also has an empty name for the event of a span without any.
+        None if matches!(property, Property::Stored(fields) if fields[..] == [Field::EventName]) => {
+            LabelValue::Text("".into())
+        }
+        None => property
+            .placeholder()
+            .as_ref()
+            .map_or(LabelValue::Nil, LabelValue::from),
         Some(&Value::Int(time_ns @ 0..)) if property.is_duration() => {
-            LabelValue::Text(format!("{:?}", Duration::from_nanos(time_ns as u64)).into())
+            LabelValue::Text(duration_text(time_ns as u64).into())
         }
         Some(value) => value.into(),
     };
@@ -145,6 +152,7 @@ impl Layout {
             return None;
         }
         let mut places = |property: &Property| match property {
+            _ if selects_item_by(&plan.spans.stage, property) => None,
             Property::Stored(own) => {
                 fields.extend_from_slice(own);
                 Some(fields.len() - own.len()..fields.len())
@@ -234,7 +242,7 @@ fn add_traces<S: Source>(
                     let is_selected =
                         compare.window.contains(span.start_ns) && selection.binary_search(&at).is_ok();
                     table.tally.matched_spans += 1;
-                    counter.count(table, span, &summary, is_selected);
+                    counter.count(table, &trace, at, is_selected);
                 } else {
                     add_of_trace(table, &trace, at)?;
                 }
@@ -247,19 +255,21 @@ fn add_traces<S: Source>(
 
 fn add_of_trace<E>(table: &mut Table<'_>, trace: &Trace<'_>, at: usize) -> Result<(), E> {
     let (program, span) = (&table.plan.program, &trace.spans[at]);
+    let stage = &table.plan.spans.stage;
+    let value = |property: &Property| {
+        let matched = selects_item_by(stage, property).then(|| trace.matched_place(stage, at));
+        matched
+            .and_then(|place| trace.property(property, place))
+            .or_else(|| trace.property(property, at))
+    };
     let operand = match &program.operand {
-        Some(property) => Operand::of(trace.property(property, at).as_ref()),
+        Some(property) => Operand::of(value(property).as_ref()),
         None => Some(Operand::NONE),
     };
     let Some(counted) = counted(table, operand) else {
         return Ok(());
     };
-    let values = Vec::from_iter(
-        program
-            .by
-            .iter()
-            .map(|(_, property)| trace.property(property, at)),
-    );
+    let values = Vec::from_iter(program.by.iter().map(|(_, property)| value(property)));
     let group = group(table, values.iter().map(Option::as_ref));
     add_span(table, group, span.start_ns, counted, || Ok(span.trace_id))
 }

@@ -4,11 +4,13 @@
 
 use std::cmp::Reverse;
 
-use quorate_span::{Scope, Span, Text};
+use quorate_span::{Scope, Text};
 
-use super::table::{Cell, LabelValue, PartialMetrics, Place, Table};
+use super::table::{Candidate, Cell, LabelValue, PartialMetrics, Place, Table};
+use crate::evaluate::Trace;
 use crate::limits::MAX_METRICS_BYTES;
-use crate::summary::TraceSummary;
+use crate::program::scalar;
+use crate::property::{Derived, Property};
 use crate::traceql::attribute_label;
 
 /// The label that says what a series counts.
@@ -28,7 +30,7 @@ pub(super) struct Counter {
     top: usize,
     prune_bytes: usize,
     /// The names of the intrinsics that are counted, in the order of their values in [`Counter::count`].
-    intrinsics: [Text; 8],
+    intrinsics: [Text; 9],
 }
 
 impl Counter {
@@ -42,6 +44,7 @@ impl Counter {
             "instrumentation:version",
             "rootServiceName",
             "rootName",
+            "span:childCount",
         ];
         Counter {
             top,
@@ -50,13 +53,8 @@ impl Counter {
         }
     }
 
-    pub(super) fn count(
-        &mut self,
-        table: &mut Table<'_>,
-        span: &Span,
-        trace: &TraceSummary,
-        is_selected: bool,
-    ) {
+    pub(super) fn count(&mut self, table: &mut Table<'_>, trace: &Trace<'_>, at: usize, is_selected: bool) {
+        let span = &trace.spans[at];
         let step = table.plan.steps.step_of(span.start_ns) as u16;
         let mut count = |scope: LabelValue, key: &Text, value: LabelValue| {
             let kind = i64::from(is_selected);
@@ -83,18 +81,47 @@ impl Counter {
             stream.scope_name.clone(),
             stream.scope_version.clone(),
         ];
-        let root = trace
-            .root
+        let derived = [Derived::RootService, Derived::RootName, Derived::ChildCount].map(|derived| {
+            let property = Property::Derived(derived);
+            let value = trace.property(&property, at).or_else(|| property.placeholder());
+            value.as_ref().map_or(LabelValue::Nil, LabelValue::from)
+        });
+        for (key, value) in self
+            .intrinsics
             .iter()
-            .flat_map(|(service, name)| [service.clone(), name.clone()]);
-        for (key, value) in self.intrinsics.iter().zip(own.into_iter().chain(root)) {
-            count(LabelValue::Nil, key, LabelValue::Text(value));
+            .zip(own.map(LabelValue::Text).into_iter().chain(derived))
+        {
+            count(LabelValue::Nil, key, value);
         }
         // These are in the order of `SCOPES`.
         for (scope, list) in (0..).zip([&span.attributes, &stream.resource, &stream.scope_attributes]) {
             for attribute in list {
-                count(LabelValue::Int(scope), &attribute.key, (&attribute.value).into());
+                count(
+                    LabelValue::Int(scope),
+                    &attribute.key,
+                    scalar(&attribute.value).into(),
+                );
             }
+        }
+        // As in Tempo, exemplars belong to totals. Every span counts for that of its name.
+        if table.may_keep(span.start_ns) {
+            let (kind, name) = (i64::from(is_selected) + TOTAL, self.intrinsics[0].clone());
+            let group = table.group(&[
+                LabelValue::Int(kind),
+                LabelValue::Nil,
+                LabelValue::Text(name),
+                LabelValue::Nil,
+            ]);
+            table.offer(Candidate {
+                place: Place {
+                    group,
+                    step,
+                    bucket: 0,
+                },
+                trace_id: span.trace_id,
+                start_ns: span.start_ns,
+                value: 0.0,
+            });
         }
         if table.memory_bytes() > self.prune_bytes {
             prune(table, self.top);

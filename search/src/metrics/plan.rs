@@ -51,7 +51,7 @@ impl MetricsPlan {
             query.step,
             complete_ns,
         )?;
-        let exemplars = if is_comparison || query.step == Step::Whole {
+        let exemplars = if query.step == Step::Whole {
             0
         } else {
             program.exemplars.unwrap_or(query.exemplars).min(MAX_EXEMPLARS)

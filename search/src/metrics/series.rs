@@ -1,5 +1,7 @@
 //! Merges partial results, and makes series of them.
 
+use std::cmp::Reverse;
+
 use quorate_span::{Field, Text, TraceId, ValueRef};
 
 use super::compare;
@@ -276,7 +278,19 @@ fn nearest(values: &[f64], value: f64) -> Option<usize> {
     (0..values.len()).min_by(|left, right| distance(left).total_cmp(&distance(right)))
 }
 
-/// `rows` are sorted. As in Tempo, an earlier one counts as greater than a later one with the same value.
+/// Of series with the same value, Tempo takes the one with the least of these keys for the greatest: strings in the order of
+/// the alphabet, after other values, which descend by their types and then by their bits.
+fn tie_key((name, value): &(Text, LabelValue)) -> (&str, &str, Reverse<(u8, u64)>) {
+    let (text, kind, bits) = match value {
+        LabelValue::Nil => ("", 0, 0),
+        LabelValue::Int(number) => ("", 1, number.cast_unsigned()),
+        LabelValue::Float(bits) => ("", 2, *bits),
+        LabelValue::Text(text) => (&**text, 3, 0),
+        LabelValue::Bool(value) => ("", 4, u64::from(*value)),
+    };
+    (text, name, Reverse((kind, bits)))
+}
+
 fn apply(filter: SampleFilter, rows: &mut [Row], steps: usize) {
     let (count, is_top) = match filter {
         SampleFilter::Top(count) => (count, true),
@@ -290,12 +304,23 @@ fn apply(filter: SampleFilter, rows: &mut [Row], steps: usize) {
             return;
         }
     };
+    let mut order = Vec::from_iter(0..rows.len());
+    let keys = |row: &usize| rows[*row].labels.iter().map(tie_key);
+    order.sort_by(|left, right| keys(left).cmp(keys(right)));
+    let mut ranks = vec![0; rows.len()];
+    order
+        .into_iter()
+        .enumerate()
+        .for_each(|(rank, row)| ranks[row] = rank);
     for step in 0..steps {
         let samples = rows.iter().map(|row| row.values[step]).enumerate();
         let mut samples = Vec::from_iter(samples.filter(|(_, value)| !value.is_nan()));
         if samples.len() > count {
             samples.select_nth_unstable_by(count, |left, right| {
-                let descending = right.1.total_cmp(&left.1).then(left.0.cmp(&right.0));
+                let descending = right
+                    .1
+                    .total_cmp(&left.1)
+                    .then(ranks[left.0].cmp(&ranks[right.0]));
                 if is_top { descending } else { descending.reverse() }
             });
             samples[count..]
@@ -310,7 +335,7 @@ fn series(plan: &MetricsPlan, row: Row) -> Option<Series> {
     let samples = Vec::from_iter(samples.map(|(step, value)| (plan.steps.end_ns(step), *value)));
     let is_count = matches!(
         plan.program.function,
-        Function::Rate | Function::Count | Function::Histogram
+        Function::Rate | Function::Count | Function::Histogram | Function::Compare(_)
     );
     let exemplars = row.exemplars.iter().filter_map(|span| {
         let sample = row.values[usize::from(span.place.step)];

@@ -47,6 +47,19 @@ impl From<&Value> for LabelValue {
     }
 }
 
+/// As text, without its type.
+impl std::fmt::Display for LabelValue {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            LabelValue::Nil => out.write_str("nil"),
+            LabelValue::Text(text) => out.write_str(text),
+            LabelValue::Bool(value) => write!(out, "{value}"),
+            LabelValue::Int(number) => write!(out, "{number}"),
+            LabelValue::Float(bits) => write!(out, "{}", f64::from_bits(*bits)),
+        }
+    }
+}
+
 /// Where a span is counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct Place {

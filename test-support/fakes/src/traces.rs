@@ -220,8 +220,12 @@ impl TraceApi for FakeTraces {
             inspected_traces: 7,
             truncated_traces: 0,
             searched_back_to_ns: self.is_incomplete.then_some(1_000_000_000),
+            outside_reach_ns: None,
         };
         match &search.query {
+            Query::TraceQl(text) if text == "crowded" => {
+                (result.traces, result.outside_reach_ns) = (Vec::new(), Some(64_000_000_000));
+            }
             Query::TraceQl(text) if text == "late" => {
                 (result.traces, result.searched_back_to_ns) = (Vec::new(), Some(search.window.end_ns));
             }

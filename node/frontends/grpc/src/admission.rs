@@ -80,7 +80,7 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Scrape", "GetScrapeConfig") => Need::Tenant(Role::Admin),
         // Jobs use the network and the files of the nodes, which belong to no tenant.
         ("quorate.v1.Scrape", "ApplyScrapeConfig") => Need::Cluster(Role::Admin),
-        ("quorate.v1.Traces", "GetTrace" | "SearchTraces") => Need::Tenant(Role::Read),
+        ("quorate.v1.Traces", "GetTrace" | "SearchTraces" | "QueryTraceMetrics") => Need::Tenant(Role::Read),
         ("quorate.v1.Traces", "GetTracePage" | "ListTraceIds") => Need::Tenant(Role::Read),
         ("quorate.v1.Traces", "DeleteSpans" | "RestoreSpans") => Need::Tenant(Role::Admin),
         ("quorate.v1.Traces", "GetSpanMetricsSettings") => Need::Tenant(Role::Read),

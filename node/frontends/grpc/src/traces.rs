@@ -1,14 +1,14 @@
 //! `quorate.v1.Traces`: reads, deletes and restores traces.
 
-use prost::Message as _;
+use prost::Message;
 use quorate_api::ApiError;
 use quorate_ingest::spans::{SpanFormat, encode_protobuf};
 use quorate_proto::v1::traces_server::Traces;
 use quorate_proto::v1::{self, search_traces_request};
 use quorate_proto::{DEFAULT_TENANT, ErrorCode, NO_BACKUP_HEADER};
 use quorate_records_api::{Deletion, MAX_TRACES, Trace};
-use quorate_runtime::off_worker;
-use quorate_search::{Found, Query, Search, SimpleQuery, SpanSet};
+use quorate_runtime::{Clock as _, SystemClock, off_worker};
+use quorate_search::{Found, MetricsQuery, Query, Search, Series, SimpleQuery, SpanSet, Step};
 use quorate_span::{Attribute, IdError, TraceId, Window};
 use tonic::{Request, Response, Status};
 
@@ -99,15 +99,24 @@ impl Traces for TracesService {
             inspected_traces: result.inspected_traces,
             truncated_traces: result.truncated_traces,
             searched_back_to_ns: result.searched_back_to_ns,
+            outside_reach_ns: result.outside_reach_ns,
         };
-        if response.encoded_len() > MAX_RESPONSE_BYTES {
-            let message = format!(
-                "the result exceeds {} MiB; ask for fewer traces, spans or attributes",
-                MAX_RESPONSE_BYTES >> 20
-            );
-            return Err(ApiError::new(ErrorCode::QueryLimit, message).into());
-        }
-        Ok(Response::new(response))
+        bounded(response, "traces, spans or attributes")
+    }
+
+    async fn query_trace_metrics(
+        &self,
+        request: Request<v1::QueryTraceMetricsRequest>,
+    ) -> Result<Response<v1::QueryTraceMetricsResponse>, Status> {
+        let (_inside, _, caller, read) =
+            QueryService(self.0.clone()).enter(&request, request.get_ref().read)?;
+        let query = metrics_query(request.into_inner())?;
+        let result = self.0.apis()?.traces.metrics(&caller, query, read).await?;
+        let response = v1::QueryTraceMetricsResponse {
+            series: result.series.iter().map(series_message).collect(),
+            warnings: result.warnings,
+        };
+        bounded(response, "series or steps")
     }
 
     async fn delete_spans(
@@ -243,6 +252,53 @@ fn search(request: v1::SearchTracesRequest) -> Result<Search, ApiError> {
         spans_per_set: request.spans_per_set as usize,
         wants_only_ids: false,
     })
+}
+
+fn bounded<M: Message>(response: M, parts: &str) -> Result<Response<M>, Status> {
+    if response.encoded_len() > MAX_RESPONSE_BYTES {
+        let message = format!(
+            "the result exceeds {} MiB; ask for fewer {parts}",
+            MAX_RESPONSE_BYTES >> 20
+        );
+        return Err(ApiError::new(ErrorCode::QueryLimit, message).into());
+    }
+    Ok(Response::new(response))
+}
+
+fn metrics_query(request: v1::QueryTraceMetricsRequest) -> Result<MetricsQuery, ApiError> {
+    if request.end_ns <= request.start_ns {
+        return Err(bad_data("the end must be after the start"));
+    }
+    Ok(MetricsQuery {
+        text: request.traceql,
+        start_ns: request.start_ns,
+        end_ns: request.end_ns,
+        now_ns: u64::try_from(SystemClock.now_ms())
+            .unwrap_or(0)
+            .saturating_mul(1_000_000),
+        step: match request.step_ms {
+            0 => Step::Default,
+            step_ms => Step::Nanoseconds(step_ms.saturating_mul(1_000_000)),
+        },
+        exemplars: 0,
+    })
+}
+
+fn series_message(series: &Series) -> v1::MatrixSeries {
+    let labels = series.labels.iter().map(|(name, value)| v1::Label {
+        name: name.to_string(),
+        value: value.to_string(),
+    });
+    let samples = series.samples.iter();
+    let (timestamps, value_bits) = samples
+        .map(|(time_ns, value)| ((time_ns / 1_000_000) as i64, value.to_bits()))
+        .unzip();
+    v1::MatrixSeries {
+        labels: labels.collect(),
+        timestamps,
+        value_bits,
+        histograms: Vec::new(),
+    }
 }
 
 fn deletion(request: &v1::DeleteSpansRequest) -> Result<Deletion, ApiError> {

@@ -99,6 +99,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Traces/GetTracePage", Scope("read@a")),
     ("/quorate.v1.Traces/ListTraceIds", Scope("read@a")),
     ("/quorate.v1.Traces/SearchTraces", Scope("read@a")),
+    ("/quorate.v1.Traces/QueryTraceMetrics", Scope("read@a")),
     ("/quorate.v1.Traces/DeleteSpans", Scope("admin@a")),
     ("/quorate.v1.Traces/RestoreSpans", Scope("admin@a")),
     ("/quorate.v1.Traces/GetSpanMetricsSettings", Scope("read@a")),

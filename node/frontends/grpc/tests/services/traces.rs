@@ -74,6 +74,30 @@ async fn a_search_has_a_read_level_and_a_bounded_response() {
 }
 
 #[tokio::test]
+async fn a_metrics_query_returns_series_with_labels_as_text() {
+    let (mut client, _) = served().await;
+    let query = |end_ns| v1::QueryTraceMetricsRequest {
+        traceql: "{} | rate()".into(),
+        start_ns: 5,
+        end_ns,
+        ..Default::default()
+    };
+    let series = client
+        .query_trace_metrics(query(6))
+        .await
+        .unwrap()
+        .into_inner()
+        .series
+        .remove(0);
+    let values = Vec::from_iter(series.labels.iter().map(|label| &*label.value));
+    assert_eq!(values, ["get", "nil", "true", "9223372036854775807", "0.5"]);
+    assert_eq!(series.value_bits, [0.0, f64::INFINITY].map(f64::to_bits));
+    assert_eq!(series.timestamps[1] - series.timestamps[0], 1);
+    let refusal = client.query_trace_metrics(query(5)).await.unwrap_err();
+    assert_eq!(code_of(&refusal), ErrorCode::BadData);
+}
+
+#[tokio::test]
 async fn a_deletion_names_either_ids_or_a_query() {
     let (mut client, traces) = served().await;
     for (ids, query, end_ns, is_valid) in [

@@ -129,7 +129,7 @@ fn tempo_searches_with_traceql_or_tags() {
     let search = traces.last_search();
     assert_eq!(
         (search.window.start_ns, search.window.end_ns),
-        (1_000_000_000, 2_999_999_999)
+        (1_000_000_000, 2_000_000_000)
     );
     assert_eq!((search.limit, search.spans_per_set), (2_000, 100));
 

@@ -264,6 +264,14 @@ pub(super) fn search_warnings(result: &SearchResult) -> Vec<String> {
     gap_warning(result).into_iter().chain(truncation).collect()
 }
 
+/// Says so if a search has covered its time range, but not all of the time around it.
+pub(super) fn reach_warning(result: &SearchResult) -> Option<String> {
+    let reach_s = result.outside_reach_ns? / 1_000_000_000;
+    Some(format!(
+        "traces that match only by spans more than {reach_s} s outside of the time range may be missing; widen it or narrow the query"
+    ))
+}
+
 /// Says so if a search has not covered its time range.
 fn gap_warning(result: &SearchResult) -> Option<String> {
     let time_ns = result.searched_back_to_ns?;

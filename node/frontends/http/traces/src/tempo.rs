@@ -18,7 +18,7 @@ use quorate_search::{Found, Query, Search, SpanSet};
 use quorate_span::{Attribute, SERVICE_NAME, Span, Stream, UNKNOWN_SERVICE, find};
 use serde_json::{Map, Value, json};
 
-use super::call::{Call, not_found, respond, search_warnings, trace_warning};
+use super::call::{Call, not_found, reach_warning, respond, search_warnings, trace_warning};
 use super::otlp::{in_protobuf_json, resource_spans};
 use super::parameters::{SECONDS, durations, refuse, trace_id, trace_limit, window};
 use super::response::{PROTOBUF, Protocol, Success, enclosed, warnings_field};
@@ -155,7 +155,7 @@ pub(crate) async fn search(State(app): State<App>, request: Request) -> Response
         let result = call.search(read_search(&call.params)?).await;
         let result = result.map_err(|error| about(error, source))?;
         let mut metrics = json!({"inspectedTraces": count(result.inspected_traces)});
-        let warnings = search_warnings(&result);
+        let mut warnings = search_warnings(&result);
         if let Some(warning) = warnings.first() {
             // Grafana shows no warning, so an empty result would say that no trace matches.
             if result.traces.is_empty() {
@@ -164,6 +164,7 @@ pub(crate) async fn search(State(app): State<App>, request: Request) -> Response
             metrics["completedJobs"] = 0.into();
             metrics["totalJobs"] = 1.into();
         }
+        warnings.extend(reach_warning(&result));
         let close = format!(
             "],\"metrics\":{metrics}{}}}",
             warnings_field(call.tempo_body_warnings(&warnings))
@@ -200,9 +201,14 @@ fn read_search(params: &Params) -> Result<Search, ApiError> {
             ));
         }
     };
+    let mut window = window(params, "start", "end", SECONDS)?;
+    if params.get("end").is_some() {
+        // As in Tempo, the range ends when that second begins.
+        window.end_ns -= window.end_ns % 1_000_000_000;
+    }
     Ok(Search {
         query: Query::TraceQl(query),
-        window: window(params, "start", "end", SECONDS)?,
+        window,
         limit: trace_limit(params, "limit", DEFAULT_TRACES)?,
         spans_per_set,
         wants_only_ids: false,

@@ -74,6 +74,17 @@ fn an_incomplete_search_says_what_ended_it_and_fails_if_it_found_nothing() {
 }
 
 #[test]
+fn a_search_that_has_not_covered_the_time_around_its_range_warns_and_does_not_fail() {
+    let reply = serve_traces(false).0.get("/tempo/api/search?q=crowded");
+    assert_eq!(reply.status, 200);
+    assert!(
+        reply
+            .header("quorate-warning")
+            .contains("more than 64 s outside of the time range")
+    );
+}
+
+#[test]
 fn each_key_of_a_search_result_has_one_scalar_type() {
     let (server, _) = serve_traces(false);
     let found = server.trace_json("/tempo/api/search?q=mixed");
