@@ -13,6 +13,8 @@ import { traceIdOf } from './traces/ids';
 
 /** The label with the upper bound of a bucket of `histogram_over_time`. Its counts are not cumulative. */
 export const BUCKET = '__bucket';
+/** The label of a series of `quantile_over_time`. */
+const QUANTILE = 'p';
 /** A step counts the spans in it, so shorter ones than Tempo's default would show mostly noise. */
 export const TRACE_STEPS = 240;
 
@@ -63,9 +65,11 @@ export function traceSeriesOf({ series }: TraceMetrics, endMs = 0): TracedSeries
       atMs: Number(timestampMs),
       traceId: traceIdOf(labelsOf(labels)['trace:id'] ?? ''),
     }));
+    // As in Tempo, the quantile of a step without spans is 0, which no other is. A chart would show it as a drop.
+    const samples = one.samples.filter(({ value }) => !(QUANTILE in metric && value === 0));
     return {
       metric,
-      values: one.samples.map(({ timestampMs, value }) => sampleOf(Number(timestampMs), value)),
+      values: samples.map(({ timestampMs, value }) => sampleOf(Number(timestampMs), value)),
       exemplars,
     };
   });

@@ -21,7 +21,7 @@ const { lengthOf, treeOf } = await load('tree');
 const { fitted, halved, viewOf, within } = await load('zoom');
 const { boundUnitOf, formatValue, rateText, unitOf } = await loaderOf('.')('units');
 const { fromText } = await loaderOf('.')('matrix');
-const { isTraceMetrics } = await loaderOf('.')('trace_metrics');
+const { isTraceMetrics, traceSeriesOf } = await loaderOf('.')('trace_metrics');
 
 const START_MS = 1_800_000_000_000;
 const grown = (resourceSpans) => treeOf(spansOf(resourceSpans));
@@ -439,6 +439,19 @@ test('a TraceQL metrics query is recognised, and has the unit of its function', 
   ])
     assert.equal(unitOf(`{ .a_bytes > 1 } | ${call}`, { rows: [] }), unit, call);
   assert.equal(boundUnitOf('{} | histogram_over_time(duration)'), 'seconds');
+});
+
+test('a quantile of TraceQL has no sample in a step without spans, but a rate has', () => {
+  const samples = [0, 2].map((value, at) => ({ timestampMs: `${at}000`, value }));
+  const series = ['p', '.p'].map((key) => ({
+    labels: [{ key, value: { doubleValue: 0.5 } }],
+    samples,
+    exemplars: [],
+  }));
+  assert.deepEqual(
+    traceSeriesOf({ series }).map(({ values }) => values.map(([, value]) => value)),
+    [['2'], ['0', '2']],
+  );
 });
 
 test('the histograms of TraceQL are added up, with their empty buckets, exemplars and warning', () => {
