@@ -71,6 +71,11 @@ pub(crate) fn execute(
         ReadQuery::Search(search) => {
             quorate_search::run(search, &plan(&search.query)?, &source).map(Response::Search)
         }
+        ReadQuery::SearchWithReach(search) => quorate_search::run(search, &plan(&search.query)?, &source)
+            .map(|result| {
+                let reach_ns = result.outside_reach_ns;
+                Response::SearchWithReach(result, reach_ns)
+            }),
         ReadQuery::SearchPage(search, after) => {
             quorate_search::run_page(search, &plan(&search.query)?, &source, *after).map(Response::Search)
         }

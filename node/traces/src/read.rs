@@ -25,9 +25,9 @@ impl Node {
     ) -> Result<Vec<Response>, ApiError> {
         let limits = TenantLimits::of(&*self.groups.services().view.known()?, &caller.tenant);
         match query {
-            ReadQuery::Search(Search { window, .. }) | ReadQuery::SearchPage(Search { window, .. }, _) => {
-                limits.check_range(|| past_ms(window))?
-            }
+            ReadQuery::Search(Search { window, .. })
+            | ReadQuery::SearchWithReach(Search { window, .. })
+            | ReadQuery::SearchPage(Search { window, .. }, _) => limits.check_range(|| past_ms(window))?,
             ReadQuery::Metrics(MetricsQuery { start_ns, end_ns, .. }) => {
                 limits.check_range(|| past_ms(Window { start_ns, end_ns }))?;
             }
