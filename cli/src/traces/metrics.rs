@@ -70,7 +70,9 @@ pub(super) async fn run(args: MetricsArgs) -> anyhow::Result<()> {
     if args.json {
         let mut matrix = json::matrix(&response);
         // Reads of spans don't report their replicas.
-        matrix.as_object_mut().map(|fields| fields.remove("read"));
+        if let Some(fields) = matrix.as_object_mut() {
+            fields.remove("read");
+        }
         return print::line(matrix);
     }
     table::show_notes(&response.warnings, &response.infos);
