@@ -296,6 +296,10 @@ bench-push-down: ## Measure queries of five nodes, with and without push-down
 differential: ## Compare the results of 10,000 random queries with those of a real Prometheus: make differential ARGS="--seed 7"
 	$(call benchmark,differential,bench)
 
+.PHONY: differential-traces
+differential-traces: ## Compare the results of 2,500 random TraceQL queries with those of a real Tempo: make differential-traces ARGS="--tempo PATH"
+	$(call benchmark,differential-traces,build)
+
 .PHONY: peers
 peers: ## Count what Quorate, Prometheus and VictoriaMetrics lose to power cuts and SIGKILL (as root)
 	@scripts/setup.sh bench

@@ -17,6 +17,7 @@ pub mod pushes;
 pub mod servers;
 pub mod spans;
 pub mod table;
+mod tempo;
 pub mod tenant;
 pub mod transfer;
 pub mod webhook;

@@ -10,7 +10,7 @@ use quorate_test_support::{DevCluster, Server, ports, wait};
 use rustix::process::Signal;
 
 use crate::load::{LoadOptions, Sent};
-use crate::measure;
+use crate::{measure, tempo};
 
 /// How long a server may take to show what it acknowledged.
 const VISIBLE: Duration = Duration::from_secs(60);
@@ -53,6 +53,9 @@ pub enum Product {
     /// VictoriaTraces, single node. Debian lacks it, so it is started by [`Product::start_program`].
     #[value(skip)]
     VictoriaTraces,
+    /// Tempo as one process, which is also started by [`Product::start_program`].
+    #[value(skip)]
+    Tempo,
     /// Debian's node_exporter, as a source of real pages.
     #[value(skip)]
     NodeExporter,
@@ -100,6 +103,8 @@ pub struct Running {
     main: Main,
     /// `host:port` of each HTTP endpoint.
     pub targets: Vec<String>,
+    /// The URLs that take spans in OTLP.
+    pub span_urls: Vec<String>,
     /// Every process that serves.
     pub pids: Vec<u32>,
     /// Where its data is.
@@ -111,6 +116,8 @@ pub struct Running {
 enum Main {
     Cluster(DevCluster),
     Single(Process),
+    /// A process that is killed at the end. Tempo may not finish its shutdown.
+    Killed(Process),
 }
 
 impl Product {
@@ -126,6 +133,7 @@ impl Product {
             Product::QuorateServer => "quorate-server",
             Product::Alertmanager => "alertmanager",
             Product::VictoriaTraces => "victoria-traces",
+            Product::Tempo => "tempo",
             Product::NodeExporter => "node-exporter",
         }
     }
@@ -139,6 +147,7 @@ impl Product {
             | Product::QuorateAlone
             | Product::QuorateServer
             | Product::VictoriaTraces
+            | Product::Tempo
             | Product::NodeExporter
             | Product::Alertmanager => 1,
         }
@@ -165,7 +174,9 @@ impl Product {
                 "/usr/bin/prometheus-node-exporter".into(),
                 "apt-get install prometheus-node-exporter",
             ),
-            Product::VictoriaTraces => bail!("VictoriaTraces has no usual path; name its program"),
+            Product::VictoriaTraces | Product::Tempo => {
+                bail!("{} has no usual path; name its program", self.name())
+            }
         };
         ensure!(path.is_file(), "{} not found: {hint}", path.display());
         Ok(path)
@@ -196,6 +207,7 @@ impl Product {
     ) -> Result<Running> {
         let data = directory.join(self.name());
         let (mut command, address) = (Command::new(program), ports::free_address()?);
+        let mut otlp = address.clone();
         match self {
             Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
                 return self.start_cluster(program, data, more);
@@ -234,6 +246,7 @@ impl Product {
                 command.arg(format!("-httpListenAddr={address}"));
                 command.arg(format!("-retentionPeriod={RETENTION}"));
             }
+            Product::Tempo => otlp = tempo::configure(&mut command, &data, &address)?,
             Product::NodeExporter => {
                 command.arg(format!("--web.listen-address={address}"));
                 // Only Debian's build turns this on, and it would call the system's bus.
@@ -245,10 +258,23 @@ impl Product {
         let path = match self {
             Product::VictoriaMetrics | Product::VictoriaTraces => "/health",
             Product::NodeExporter => "/metrics",
+            Product::Tempo => "/ready",
             _ => "/-/ready",
         };
         process.await_ok(&address, path, START)?;
-        Ok(Running::single(process, address, data))
+        if self == Product::VictoriaTraces {
+            otlp += "/insert/opentelemetry";
+        }
+        Ok(Running {
+            pids: vec![process.pid()],
+            main: match self {
+                Product::Tempo => Main::Killed(process),
+                _ => Main::Single(process),
+            },
+            targets: vec![address],
+            span_urls: vec![span_url(&otlp)],
+            directory: data,
+        })
     }
 
     fn start_cluster(
@@ -281,6 +307,7 @@ impl Product {
         })?;
         let running = Running {
             targets: cluster.nodes.iter().map(|node| node.http.clone()).collect(),
+            span_urls: cluster.nodes.iter().map(|node| span_url(&node.http)).collect(),
             pids: cluster.nodes.iter().map(|node| node.pid).collect(),
             main: Main::Cluster(cluster),
             directory: data,
@@ -292,6 +319,10 @@ impl Product {
         }
         Ok(running)
     }
+}
+
+fn span_url(address: &str) -> String {
+    format!("http://{address}/v1/traces")
 }
 
 /// Starts three nodes below `directory`, with default settings but for the number of shards, which `quorate dev` fixes.
@@ -320,6 +351,7 @@ impl Running {
         Running {
             pids: vec![process.pid()],
             main: Main::Single(process),
+            span_urls: vec![span_url(&address)],
             targets: vec![address],
             directory,
         }
@@ -328,7 +360,7 @@ impl Running {
     fn process(&mut self) -> &mut Process {
         match &mut self.main {
             Main::Cluster(cluster) => &mut cluster.supervisor,
-            Main::Single(process) => process,
+            Main::Single(process) | Main::Killed(process) => process,
         }
     }
 
@@ -476,7 +508,7 @@ impl Running {
 impl Drop for Running {
     fn drop(&mut self) {
         // A binary that records a profile writes it only in a graceful shutdown.
-        if self.process().check_running().is_ok() {
+        if !matches!(self.main, Main::Killed(_)) && self.process().check_running().is_ok() {
             let _stopped = self.process().terminate(STOP);
         }
     }

@@ -150,7 +150,7 @@ impl Traces {
 }
 
 impl Span {
-    /// In one trace of a hundred, the root and some other spans fail.
+    /// In one trace of a hundred, the root and some other spans fail. In one of 5,000, the root lacks `url.scheme`.
     fn encode(&self, trace: u64, random: &mut Random) -> Vec<u8> {
         let has_failed = trace % 100 == 3 && (self.parent.is_none() || random.percent(30));
         let mut span = message(1, &[&trace_id(trace).to_be_bytes()]);
@@ -185,7 +185,9 @@ impl Span {
             Some(_) => 5 + random.below(7) as usize,
             None => attributes.len(),
         };
-        for (key, value) in &attributes[..count] {
+        let lacks_scheme = trace % 5_000 == 11 && self.parent.is_none();
+        let is_kept = |key: &str| !(lacks_scheme && key == "url.scheme");
+        for (key, value) in attributes[..count].iter().filter(|(key, _)| is_kept(key)) {
             span.extend(attribute(9, key, value));
         }
         if has_failed {

@@ -34,10 +34,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     };
     let report = differential::run(args.seed, args.queries, directory.path(), hold)?;
     for one in report.differences.iter().take(args.show) {
-        println!("query {}: {}", one.number, one.what);
-        for (name, value) in &one.parameters {
-            println!("  {name}={value}");
-        }
+        println!("{one}");
     }
     println!(
         "{} queries of seed {}, {} refused by both, {} without a result: {} answered differently",

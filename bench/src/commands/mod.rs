@@ -4,6 +4,7 @@ mod backup;
 mod cost;
 mod dashboard;
 mod differential;
+mod differential_traces;
 mod months;
 mod notify;
 mod protocols;
@@ -28,6 +29,7 @@ enum Command {
     Cost(cost::Args),
     Dashboard(dashboard::Args),
     Differential(differential::Args),
+    DifferentialTraces(differential_traces::Args),
     Notify(notify::Args),
     Protocols(protocols::Args),
     PushDown(push_down::Args),
@@ -52,6 +54,7 @@ pub fn run() -> Result<()> {
         Command::Cost(args) => cost::run(&args),
         Command::Dashboard(args) => dashboard::run(&args),
         Command::Differential(args) => differential::run(&args),
+        Command::DifferentialTraces(args) => differential_traces::run(&args),
         Command::Notify(args) => notify::run(&args),
         Command::Protocols(args) => protocols::run(&args),
         Command::PushDown(args) => push_down::run(&args),

@@ -1,13 +1,15 @@
-//! What spans cost three nodes, and how long it takes to find them, beside VictoriaTraces.
+//! What spans cost three nodes, and how long it takes to find them, beside VictoriaTraces and Tempo.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::differential::compare::{Answer, difference};
+use crate::differential::tempo_api::{Request, Route, TempoApi};
 use crate::history::HistoryArgs;
 use crate::load::LoadOptions;
 use crate::measure::{self, median, now_ms};
@@ -32,13 +34,17 @@ const READS: [&str; 5] = [
     "search by error",
     "search by a rare attribute",
 ];
-/// No trace matches these, and no index says so. A search has to look at all spans.
-const SCANS: [&str; 4] = [
-    "{ traceDuration > 1h }",
-    "{} | count() > 100",
-    "{ span:childCount > 100 }",
-    "{ resource.service.version = nil }",
+/// Few traces or none match these, and no index says which. A search has to look at all spans.
+const SCANS: [(&str, Route); 6] = [
+    ("{ traceDuration > 2.85s }", Route::Search),
+    ("{} | count() > 15", Route::Search),
+    ("{ span.http.response.size > 3000 } | count() > 9", Route::Search),
+    ("{ span:childCount > 6 }", Route::Search),
+    ("{ span.url.scheme = nil }", Route::Search),
+    ("{} | rate() by (resource.service.name)", Route::Range(Some(60))),
 ];
+/// How often each of them is timed.
+const SCAN_REPEATS: usize = 5;
 
 /// Measure how spans delay writes of samples, what they cost, and how long reads of them take.
 #[derive(Debug, clap::Args)]
@@ -58,6 +64,9 @@ pub(super) struct Args {
     /// A program of VictoriaTraces to compare with.
     #[arg(long)]
     peer: Option<PathBuf>,
+    /// A program of Tempo 3.0 to compare the queries over all spans with.
+    #[arg(long, value_name = "PATH")]
+    tempo: Option<PathBuf>,
     #[command(flatten)]
     data: DataArgs,
     #[command(flatten)]
@@ -83,10 +92,23 @@ struct Cost {
     bytes_per_span_and_copy: f64,
     /// The sum of the peaks of its processes, until all spans were stored.
     peak_memory_mb: f64,
+    /// The highest of these peaks.
+    node_peak_memory_mb: f64,
     /// The medians of [`READS`].
     reads_ms: Vec<f64>,
-    /// The medians of [`SCANS`]. Only Quorate has them.
-    scans_ms: Vec<f64>,
+    /// Only Quorate has them.
+    scans: Vec<Scan>,
+}
+
+/// One of [`SCANS`] on one product.
+#[derive(Debug, Serialize)]
+struct Scan {
+    query: &'static str,
+    median_ms: f64,
+    /// The number of traces or series.
+    results: usize,
+    #[serde(skip)]
+    answer: Answer,
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
@@ -96,12 +118,10 @@ pub(super) fn run(args: &Args) -> Result<()> {
         (0.001..=1_000.0).contains(&args.megabytes),
         "--megabytes must be from 0.001 to 1000"
     );
-    if let Some(peer) = &args.peer {
-        ensure!(
-            peer.is_file(),
-            "--peer names {}, which is no file",
-            peer.display()
-        );
+    for (flag, program) in [("--peer", &args.peer), ("--tempo", &args.tempo)] {
+        if let Some(program) = program.as_ref().filter(|program| !program.is_file()) {
+            bail!("{flag} names {}, which is no file", program.display());
+        }
     }
     let writes = (args.seconds > 0).then(|| measure_writes(args)).transpose()?;
     writes.iter().for_each(print_writes);
@@ -116,12 +136,14 @@ pub(super) fn run(args: &Args) -> Result<()> {
     let costs = programs.iter().map(measure).collect::<Result<Vec<_>>>()?;
     println!("{spans} spans, of {otlp_bytes:.0} bytes each in OTLP");
     print_costs(&costs);
-    for (query, time_ms) in SCANS.iter().zip(&costs[0].scans_ms) {
-        println!("{query} takes {time_ms:.0} ms");
-    }
+    let tempo = args.tempo.as_deref();
+    let tempo = tempo
+        .map(|program| measure_tempo(args, program, &traces, &requests))
+        .transpose()?;
+    compare_scans(&costs[0].scans, tempo.as_deref())?;
     let run = serde_json::json!({
         "spans": spans, "otlp_bytes": otlp_bytes, "connections": args.connections, "seconds": args.seconds,
-        "writes": writes, "costs": costs,
+        "writes": writes, "costs": costs, "tempo": tempo,
     });
     args.history.record("traces", &run)
 }
@@ -129,22 +151,16 @@ pub(super) fn run(args: &Args) -> Result<()> {
 fn of_last_hour(count: u64) -> Traces {
     Traces {
         count,
-        // A minute is left for the slow ones to end.
-        start_ns: (now_ms() - 60_000).cast_unsigned() * 1_000_000 - HOUR_NS,
+        // Three minutes are left for the slow ones, and the last step of a metrics query, to end.
+        start_ns: (now_ms() - 180_000).cast_unsigned() * 1_000_000 - HOUR_NS,
         interval_ns: HOUR_NS / count,
     }
 }
 
 /// The URL of each connection that sends spans.
-fn span_urls(args: &Args, product: Product, running: &Running) -> Vec<String> {
-    let prefix = match product {
-        Product::VictoriaTraces => "/insert/opentelemetry",
-        _ => "",
-    };
-    let targets = running.targets.iter().cycle().take(args.connections);
-    targets
-        .map(|target| format!("http://{target}{prefix}/v1/traces"))
-        .collect()
+fn span_urls(args: &Args, running: &Running) -> Vec<String> {
+    let urls = running.span_urls.iter().cycle().take(args.connections);
+    urls.cloned().collect()
 }
 
 /// Writes samples at a steady rate: first alone, and then beside spans.
@@ -156,7 +172,7 @@ fn measure_writes(args: &Args) -> Result<[Writes; 2]> {
     let directory = args.data.directory()?;
     let running = Product::Quorate.start(directory.path())?;
     count_old_spans(&running)?;
-    let urls = span_urls(args, Product::Quorate, &running);
+    let urls = span_urls(args, &running);
     let mut load = LoadOptions {
         series: SAMPLES_PER_SECOND,
         scrapes: 1,
@@ -211,14 +227,14 @@ fn measure_cost(
         count_old_spans(&running)?;
     }
     let (before_s, began) = (running.cpu_seconds()?, Instant::now());
-    spans::send(requests, &span_urls(args, product, &running), None, &|| false)?;
+    spans::send(requests, &span_urls(args, &running), None, &|| false)?;
     let spans_per_second = spans / began.elapsed().as_secs_f64();
     if product == Product::Quorate {
         await_counts(&running, spans)?;
     }
     running.await_quiet(QUIET)?;
     let peaks = running.pids.iter().map(|pid| measure::peak_memory_bytes(*pid));
-    let peak_bytes = peaks.sum::<Result<u64>>()?;
+    let peak_bytes = peaks.collect::<Result<Vec<u64>>>()?;
     let cpu_s = stop_and_take_cpu_seconds(running)? - before_s;
 
     let (running, copies) = (start()?, f64::from(product.copies()));
@@ -237,11 +253,12 @@ fn measure_cost(
         spans_per_second,
         cpu_us_per_span: cpu_s * 1e6 / spans,
         bytes_per_span_and_copy: running.figure(disk_bytes)? / spans / copies,
-        peak_memory_mb: peak_bytes as f64 / 1e6,
+        peak_memory_mb: peak_bytes.iter().sum::<u64>() as f64 / 1e6,
+        node_peak_memory_mb: peak_bytes.into_iter().fold(0, u64::max) as f64 / 1e6,
         reads_ms: measure_reads(product, &running, traces)?,
-        scans_ms: match product {
+        scans: match product {
             Product::VictoriaTraces => Vec::new(),
-            _ => measure_scans(&running, traces)?,
+            _ => measure_scans(product, &running, traces)?,
         },
     };
     running.stop()?;
@@ -318,40 +335,89 @@ fn measure_reads(product: Product, running: &Running, traces: &Traces) -> Result
     Ok(times_ms.map(median).to_vec())
 }
 
-/// The median times of [`SCANS`], through Tempo's API. It answers with an error if an empty result is incomplete.
-fn measure_scans(running: &Running, traces: &Traces) -> Result<Vec<f64>> {
-    let (agent, target) = (ureq::agent(), running.targets.first().context("no target")?);
-    let time_scan = |traceql: &str| {
-        let mut query = form_urlencoded::Serializer::new(String::new());
-        query.append_pair("q", traceql);
-        query.append_pair("start", &(traces.start_ns / 1_000_000_000).to_string());
-        query.append_pair("end", &(now_ms() / 1_000).to_string());
-        let (url, began) = (
-            format!("http://{target}/tempo/api/search?{}", query.finish()),
-            Instant::now(),
-        );
-        let body = agent
-            .get(&url)
-            .call()
-            .with_context(|| url.clone())?
-            .body_mut()
-            .read_to_vec()?;
-        let answer: Value = serde_json::from_slice(&body)?;
-        ensure!(
-            answer["traces"].as_array().is_some_and(Vec::is_empty),
-            "{traceql} has found traces"
-        );
-        Ok(began.elapsed().as_secs_f64() * 1e3)
+/// Times [`SCANS`] through Tempo's API, once metrics queries count all spans.
+fn measure_scans(product: Product, running: &Running, traces: &Traces) -> Result<Vec<Scan>> {
+    let (api, start_s) = (TempoApi::new(product, running), traces.start_ns / 1_000_000_000);
+    // The last trace has ended by then, and Tempo leaves out only the last 30 seconds.
+    let (start_s, end_s) = (start_s - 1, start_s + HOUR_NS / 1_000_000_000 + 10);
+    let request = |route| Request {
+        route,
+        start_s,
+        end_s,
     };
-    let times_ms = |traceql: &&str| {
-        (0..REPEATS)
-            .map(|_| time_scan(traceql))
-            .collect::<Result<Vec<f64>>>()
+    api.await_spans(request(Route::Instant), traces.count * TRACE_SPANS, WAIT_LIMIT)?;
+    running.await_quiet(QUIET)?;
+    let scan = |(query, route): (&'static str, Route)| {
+        let (mut times_ms, mut answers) = (Vec::new(), Vec::new());
+        for _ in 0..SCAN_REPEATS {
+            let began = Instant::now();
+            answers.push(api.ask(query, request(route))?);
+            times_ms.push(began.elapsed().as_secs_f64() * 1e3);
+        }
+        let mut differences = answers
+            .iter()
+            .map(|answer| difference(answer, &answers[0], false));
+        if let Some(what) = differences.find_map(|what| what) {
+            bail!("{} answers {query} differently each time: {what}", product.name());
+        }
+        let (results, answer) = match answers.swap_remove(0) {
+            Answer::Values(values) => (values.len(), Answer::Values(values)),
+            Answer::Refused(status, text) => bail!("{} refuses {query}: {status}: {text}", product.name()),
+        };
+        Ok(Scan {
+            query,
+            median_ms: median(times_ms),
+            results,
+            answer,
+        })
     };
-    SCANS
-        .iter()
-        .map(|traceql| times_ms(traceql).map(median))
-        .collect()
+    SCANS.into_iter().map(scan).collect()
+}
+
+fn measure_tempo(args: &Args, program: &Path, traces: &Traces, requests: &[Vec<u8>]) -> Result<Vec<Scan>> {
+    eprintln!("spans to tempo ...");
+    let directory = args.data.directory()?;
+    std::fs::create_dir(directory.path().join(Product::Tempo.name()))?;
+    let running = Product::Tempo.start_program(program, directory.path(), |_| {})?;
+    spans::send(requests, &span_urls(args, &running), None, &|| false)?;
+    measure_scans(Product::Tempo, &running, traces)
+}
+
+/// Prints the times, and fails if Tempo has answered differently.
+fn compare_scans(ours: &[Scan], theirs: Option<&[Scan]>) -> Result<()> {
+    let head = [
+        "over all spans",
+        "traces or series",
+        "quorate, ms",
+        "tempo, ms",
+        "ratio",
+    ];
+    let mut rows = vec![Vec::from_iter(
+        head.map(String::from)
+            .into_iter()
+            .take(3 + 2 * usize::from(theirs.is_some())),
+    )];
+    for (at, own) in ours.iter().enumerate() {
+        let mut row = vec![
+            own.query.to_owned(),
+            own.results.to_string(),
+            format!("{:.0}", own.median_ms),
+        ];
+        if let Some(tempo_ms) = theirs.map(|theirs| theirs[at].median_ms) {
+            row.extend([
+                format!("{tempo_ms:.0}"),
+                format!("{:.2}", own.median_ms / tempo_ms),
+            ]);
+        }
+        rows.push(row);
+    }
+    println!("{}", table::render(&rows));
+    for (own, tempo) in ours.iter().zip(theirs.unwrap_or_default()) {
+        if let Some(what) = difference(&own.answer, &tempo.answer, false) {
+            bail!("Tempo answers {} differently: {what}", own.query);
+        }
+    }
+    Ok(())
 }
 
 /// The time of a read, in milliseconds. It has to return whole traces.
@@ -389,6 +455,7 @@ fn print_costs(costs: &[Cost]) {
         "CPU of all copies, µs a span",
         "bytes a span and copy",
         "peak memory of all nodes, MB",
+        "peak memory of one node, MB",
     ];
     let names = names.map(String::from).into_iter();
     let names = names.chain(READS.map(|read| format!("{read}, ms")));
@@ -398,6 +465,7 @@ fn print_costs(costs: &[Cost]) {
             cost.cpu_us_per_span,
             cost.bytes_per_span_and_copy,
             cost.peak_memory_mb,
+            cost.node_peak_memory_mb,
         ];
         [&own[..], &cost.reads_ms].concat()
     };

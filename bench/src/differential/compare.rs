@@ -9,8 +9,8 @@ use serde_json::Value;
 const TOLERANCE: f64 = 1e-9;
 
 /// What a server answered.
-#[derive(Debug)]
-pub(super) enum Answer {
+#[derive(Debug, Clone)]
+pub(crate) enum Answer {
     /// The query failed, with this error type and message.
     Refused(String, String),
     /// Values by label set, as JSON has it, and time; a scalar has no labels.
@@ -46,6 +46,14 @@ impl Answer {
         Ok(Answer::Values(values))
     }
 
+    /// Whether it has no value other than 0.
+    pub(super) fn is_empty(&self) -> bool {
+        self.values_by_time()
+            .values()
+            .flatten()
+            .all(|value| *value == 0.0)
+    }
+
     /// The sorted values at each time, without labels. Only these can be compared when ties decide which series are
     /// selected.
     fn values_by_time(&self) -> BTreeMap<i64, Vec<f64>> {
@@ -69,7 +77,7 @@ fn sample(pair: &Value) -> Result<(i64, f64)> {
 }
 
 /// How `ours` differs from `theirs`; `None` if it doesn't.
-pub(super) fn difference(ours: &Answer, theirs: &Answer, values_only: bool) -> Option<String> {
+pub(crate) fn difference(ours: &Answer, theirs: &Answer, values_only: bool) -> Option<String> {
     match (ours, theirs) {
         (Answer::Refused(ours, text), Answer::Refused(theirs, other)) => {
             (ours != theirs).then(|| format!("{ours} ({text}) instead of {theirs} ({other})"))
@@ -92,7 +100,7 @@ pub(super) fn difference(ours: &Answer, theirs: &Answer, values_only: bool) -> O
     }
 }
 
-type Matrix = BTreeMap<String, BTreeMap<i64, f64>>;
+pub(super) type Matrix = BTreeMap<String, BTreeMap<i64, f64>>;
 
 fn values_difference(ours: &Matrix, theirs: &Matrix) -> Option<String> {
     for (labels, expected) in theirs {

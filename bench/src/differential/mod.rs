@@ -1,10 +1,12 @@
 //! Sends the same random queries over the same random data to a cluster and to a real Prometheus.
 
-mod compare;
+pub(crate) mod compare;
 mod data;
 mod generate;
 #[cfg(test)]
 mod in_parts;
+pub(crate) mod tempo_api;
+pub mod traceql;
 
 use std::path::Path;
 use std::time::Duration;
@@ -42,6 +44,14 @@ pub struct Difference {
     pub parameters: Vec<(&'static str, String)>,
     /// What differs.
     pub what: String,
+}
+
+impl std::fmt::Display for Difference {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "query {}: {}", self.number, self.what)?;
+        let mut parameters = self.parameters.iter();
+        parameters.try_for_each(|(name, value)| write!(out, "\n  {name}={value}"))
+    }
 }
 
 /// Starts both servers below `directory` and sends them `queries` queries of a seed. At the end, `look` gets the

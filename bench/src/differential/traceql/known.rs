@@ -1,0 +1,254 @@
+//! The known differences from Tempo, which `docs/reference/traceql.md` lists.
+//!
+//! None excuses a query by its text alone. Its cause is removed, and the answers must then be equal.
+
+use std::collections::BTreeSet;
+
+use super::generate::{Query, STRUCTURAL};
+use Remedy::{Equivalent, Narrower, Without};
+
+/// How a cause is removed. None of them changes a query that the cause can't concern.
+#[derive(Clone, Copy)]
+pub(super) enum Remedy {
+    /// The new query means the same. Only Tempo is asked again, so it has to contradict its first answer.
+    Equivalent(fn(&Query) -> Query),
+    /// The new query avoids the spans or the stage that the cause concerns. Both are asked again.
+    Narrower(fn(&Query) -> Query),
+    /// Some of the attributes of `compare()` are not compared. It is given the query before that function, the attribute, and the name of the series.
+    Without(fn(&str, &str, &str) -> bool),
+    /// If Tempo has returned a series of zeros, both are asked for a range that begins before the first span.
+    Earlier,
+}
+
+/// A cause of different answers, and how it is removed.
+pub(super) type Known = (&'static str, Remedy);
+
+pub(super) const ITEMS: &str = "spans without exactly one event or link are misjudged";
+const OWN_COLUMN: &str = "a missing attribute is \"nil\" in a dedicated column";
+
+/// They are applied in this order.
+pub(super) const KNOWN: [Known; 15] = [
+    (
+        "the operands of ^ are swapped",
+        Equivalent(|query| replace_test(query, "^ 3", |name| format!("{name} * {name} * {name}"))),
+    ),
+    ("&>> and &<< miss spans", Equivalent(without_unions)),
+    (
+        "stages after select() see no attributes",
+        Equivalent(|query| without_stage(query, "select(", |_| true)),
+    ),
+    (
+        "a structural operator mixes the sets of by()",
+        Narrower(|query| without_stage(query, "by(", is_structural)),
+    ),
+    (
+        "sum_over_time restarts at a missing value",
+        Equivalent(|query| with_operands(query, "sum_over_time( ", "!= nil")),
+    ),
+    (
+        "avg() of a negative sum is huge",
+        Narrower(|query| with_operands(query, "avg( ", ">= 0")),
+    ),
+    (
+        OWN_COLUMN,
+        Narrower(|query| map_texts(query, &|text| text.replace("http.method", "http.verb"))),
+    ),
+    (
+        "= nil misses spans, or makes a value \"nil\"",
+        Equivalent(
+            |query| match replace_test(query, "= nil", |name| format!("!( {name} != nil )")) {
+                same if same == *query => same,
+                negated => reading_all_values(&negated),
+            },
+        ),
+    ),
+    (
+        "only the values that pass a comparison are read",
+        Equivalent(reading_all_values),
+    ),
+    (ITEMS, Narrower(with_single_items)),
+    (
+        "spans below a missing parent have no relatives",
+        Narrower(with_rooted_spans),
+    ),
+    (
+        OWN_COLUMN,
+        Without(|_, key, _| {
+            let dedicated = ["resource.k8s.", "span.http.", "span.server.", "span.url."];
+            key != "span.http.verb" && dedicated.iter().any(|prefix| key.starts_with(prefix))
+        }),
+    ),
+    (
+        "an array is the label \"nil\"",
+        Without(|_, key, series| {
+            let is_array =
+                !series.contains("_total") && (series.contains(":\"[") || series.contains("\"nil\""));
+            is_array && ["span.tags", "span.codes"].contains(&key)
+        }),
+    ),
+    (
+        "compare() counts what the query names once more",
+        Without(|query, key, _| query.split(' ').any(|word| is_name_of(word, key))),
+    ),
+    (
+        "spans of the step before the first make series of zeros",
+        Remedy::Earlier,
+    ),
+];
+
+fn is_name_of(word: &str, key: &str) -> bool {
+    let aliases = [("span:name", "name"), ("trace:rootService", "rootServiceName")];
+    word == key || (word.starts_with('.') && key.ends_with(word)) || aliases.contains(&(word, key))
+}
+
+/// Leaves out each stage with this beginning if one of the later stages passes the test.
+fn without_stage(query: &Query, beginning: &str, test: fn(&Query) -> bool) -> Query {
+    let Query::Pipeline(stages) = query else {
+        return query.clone();
+    };
+    let is_kept =
+        |at: &usize| !(stages[*at].to_string().starts_with(beginning) && stages[at + 1..].iter().any(test));
+    Query::Pipeline(
+        (0..stages.len())
+            .filter(is_kept)
+            .map(|at| stages[at].clone())
+            .collect(),
+    )
+}
+
+/// Puts a filter on its operand before each call of a function, unless the operand is always there and never negative.
+fn with_operands(query: &Query, call: &str, test: &str) -> Query {
+    map(query, &|leaf| {
+        let text = leaf.to_string();
+        match text.strip_prefix(call).and_then(|rest| rest.split(' ').next()) {
+            Some(name) if name.contains('.') => {
+                Query::Pipeline(vec![Query::Filter(format!("{name} {test}")), leaf.clone()])
+            }
+            _ => leaf.clone(),
+        }
+    })
+}
+
+fn with_rooted_spans(query: &Query) -> Query {
+    let text = query.to_string();
+    // `compare()` counts `span:childCount`.
+    if is_structural(query)
+        || ["nestedSetLeft", "childCount", "compare("]
+            .iter()
+            .any(|name| text.contains(name))
+    {
+        restricted(query, "span.rooted = true")
+    } else {
+        query.clone()
+    }
+}
+
+/// Changes each filter and other stage.
+fn map(query: &Query, change: &dyn Fn(&Query) -> Query) -> Query {
+    match query {
+        Query::Binary(left, operator, right) => {
+            Query::Binary(map(left, change).into(), operator, map(right, change).into())
+        }
+        Query::Pipeline(stages) => Query::Pipeline(stages.iter().map(|stage| map(stage, change)).collect()),
+        leaf => change(leaf),
+    }
+}
+
+fn map_texts(query: &Query, change: &dyn Fn(&str) -> String) -> Query {
+    map(query, &|leaf| match leaf {
+        Query::Filter(condition) => Query::Filter(change(condition)),
+        stage => Query::Stage(change(&stage.to_string())),
+    })
+}
+
+/// Replaces each `NAME ending`.
+fn replace_test(query: &Query, ending: &str, by: fn(&str) -> String) -> Query {
+    map_texts(query, &|text| {
+        let mut text = text.to_owned();
+        while let Some((before, after)) = text.split_once(&format!(" {ending}")) {
+            let (before, name) = before.split_at(before.rfind(' ').map_or(0, |space| space + 1));
+            text = format!("{before}{}{after}", by(name));
+        }
+        text
+    })
+}
+
+/// Adds a condition to each filter.
+fn restricted(query: &Query, more: &str) -> Query {
+    map(query, &|leaf| match leaf {
+        Query::Filter(condition) => Query::Filter(format!("( {condition} ) && {more}")),
+        stage => stage.clone(),
+    })
+}
+
+/// Adds a condition that always holds, but for which Tempo has to read every span, and every value of the properties in the filters.
+pub(super) fn reading_all_values(query: &Query) -> Query {
+    map(query, &|leaf| {
+        let Query::Filter(condition) = leaf else {
+            return leaf.clone();
+        };
+        let read = |word: &str| {
+            let attributes = [".", "span.", "resource.", "event.", "link.", "instrumentation."];
+            let intrinsics = ["name", "kind", "status", "duration", "trace", "root", "nestedSet"];
+            if attributes.iter().any(|scope| word.starts_with(scope)) {
+                Some(format!("( {word} || true ) || "))
+            } else {
+                let is_intrinsic = word.contains(':') || intrinsics.iter().any(|name| word.starts_with(name));
+                is_intrinsic.then(|| format!("{word} = {word} || "))
+            }
+        };
+        let reads = String::from_iter(BTreeSet::from_iter(condition.split(' ').filter_map(read)));
+        Query::Filter(format!(
+            "( {condition} ) && ( {reads}duration = duration || true )"
+        ))
+    })
+}
+
+/// Whether it is one filter that joins its conditions only by `&&`. Tempo then looks at every event and link, so
+/// [`ITEMS`] is no excuse.
+pub(super) fn is_plain(query: &Query) -> bool {
+    let text = query.to_string();
+    let others = ["||", "!(", " .", "by(", "count()", "avg(", "min(", "max(", "sum("];
+    text.matches('{').count() == 1 && !others.iter().any(|part| text.contains(part))
+}
+
+fn with_single_items(query: &Query) -> Query {
+    let text = query.to_string();
+    let named = ["event", "link"].into_iter();
+    let named = named.filter(|item| {
+        [':', '.']
+            .iter()
+            .any(|end| text.contains(&format!(" {item}{end}")))
+    });
+    named.fold(query.clone(), |query, item| {
+        restricted(&query, &format!("span.{item}s = 1"))
+    })
+}
+
+fn is_structural(query: &Query) -> bool {
+    match query {
+        Query::Binary(left, operator, right) => {
+            STRUCTURAL.contains(operator) || is_structural(left) || is_structural(right)
+        }
+        Query::Pipeline(stages) => stages.iter().any(is_structural),
+        _ => false,
+    }
+}
+
+/// `A &>> B` is `(A >> B) || (B << A)`.
+fn without_unions(query: &Query) -> Query {
+    match query {
+        Query::Binary(left, operator, right) => {
+            let (left, right) = (Box::new(without_unions(left)), Box::new(without_unions(right)));
+            let (forth, back) = match *operator {
+                "&>>" => (">>", "<<"),
+                "&<<" => ("<<", ">>"),
+                _ => return Query::Binary(left, operator, right),
+            };
+            let forth = Query::Binary(left.clone(), forth, right.clone());
+            Query::Binary(forth.into(), "||", Query::Binary(right, back, left).into())
+        }
+        Query::Pipeline(stages) => Query::Pipeline(stages.iter().map(without_unions).collect()),
+        leaf => leaf.clone(),
+    }
+}

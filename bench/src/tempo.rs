@@ -1,0 +1,51 @@
+//! Starts a real Tempo as one process, with every listener on loopback and its usage reports off.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Result;
+use quorate_test_support::ports;
+use serde_json::json;
+
+const LOOPBACK: &str = "127.0.0.1";
+/// Spans may be this old. Tempo would otherwise store older ones in blocks that no query of their time reads.
+const MAX_AGE: &str = "6h";
+const QUERY_TIMEOUT: &str = "2m";
+/// In bytes. No load reaches it.
+const NO_LIMIT: u64 = 1 << 40;
+
+/// Makes `command` a Tempo that keeps its files in `data` and serves its API at `address`. Returns the address at which it takes OTLP.
+pub(crate) fn configure(command: &mut Command, data: &Path, address: &str) -> Result<String> {
+    let port: u16 = address.rsplit(':').next().unwrap_or_default().parse()?;
+    let (otlp, in_memory) = (ports::free_address()?, json!({"store": "inmemory"}));
+    let wal = |name| json!({"path": data.join(name), "ingestion_time_range_slack": MAX_AGE});
+    let config = json!({
+        "usage_report": {"reporting_enabled": false},
+        "server": {
+            "http_listen_address": LOOPBACK, "http_listen_port": port,
+            "grpc_listen_address": LOOPBACK, "grpc_listen_port": ports::free()?,
+            "http_server_write_timeout": QUERY_TIMEOUT, "log_level": "warn",
+        },
+        "memberlist": {"bind_addr": [LOOPBACK], "advertise_addr": LOOPBACK, "bind_port": ports::free()?},
+        "distributor": {"receivers": {"otlp": {"protocols": {"http": {"endpoint": otlp}}}}},
+        "querier": {"search": {"query_timeout": QUERY_TIMEOUT}},
+        "live_store": {
+            "ring": {"kvstore": in_memory, "instance_addr": LOOPBACK},
+            "partition_ring": {"kvstore": in_memory},
+            "wal": wal("live"), "shutdown_marker_dir": data.join("marker"),
+        },
+        "backend_scheduler": {"local_work_path": data.join("work")},
+        "storage": {"trace": {
+            "backend": "local", "local": {"path": data.join("blocks")}, "wal": wal("wal"), "blocklist_poll": "5s",
+            // The default format has no `span:childCount`.
+            "block": {"version": "vParquet5"},
+        }},
+        "overrides": {"defaults": {"ingestion": {
+            "rate_limit_bytes": NO_LIMIT, "burst_size_bytes": NO_LIMIT, "max_traces_per_user": 0,
+        }}},
+    });
+    let file = data.with_extension("yml");
+    std::fs::write(&file, config.to_string())?;
+    command.arg(format!("-config.file={}", file.display()));
+    Ok(otlp)
+}
