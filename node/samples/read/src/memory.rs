@@ -191,6 +191,30 @@ impl QueryMemory {
     }
 }
 
+/// What other nodes have sent for the reads that a query runs at the same time. One limit holds for all of them.
+#[derive(Debug)]
+pub(crate) struct Received {
+    lease: Arc<Lease>,
+    bytes: AtomicU64,
+}
+
+impl Received {
+    pub(crate) fn new(memory: &Arc<QueryMemory>, tenant: &str, deadline: Instant) -> Received {
+        Received {
+            lease: memory.lease(Purpose::Received, tenant, deadline),
+            bytes: AtomicU64::new(0),
+        }
+    }
+
+    pub(crate) fn add(&self, bytes: u64) -> Result<(), ApiError> {
+        self.lease.receive(self.bytes.fetch_add(bytes, Relaxed) + bytes)
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes.load(Relaxed)
+    }
+}
+
 /// The memory of one query; given back when dropped.
 #[derive(Debug)]
 pub struct Lease {

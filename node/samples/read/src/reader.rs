@@ -322,9 +322,7 @@ impl Reader {
         query: ShardQuery<'_>,
         target: Target,
     ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
-        let memory = self
-            .memory()
-            .lease(Purpose::Received, &session.tenant, session.deadline);
+        let memory = session.received(self.memory());
         remote::read(
             &self.peers,
             session,

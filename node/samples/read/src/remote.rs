@@ -10,7 +10,7 @@ use quorate_query::source::{CURSOR_BYTES, SampleColumns, SeriesCursor, SourceErr
 use quorate_series::Labels;
 
 use super::columns::{Packer, Unpacker, pack_histogram, samples_bytes, unpack_histogram};
-use super::memory::Lease;
+use super::memory::Received;
 use super::replica_request::{Head, request_replica};
 use super::routing::Target;
 use super::session::{Session, ShardQuery};
@@ -45,7 +45,7 @@ pub(super) async fn read(
     query: ShardQuery<'_>,
     target: Target,
     max_samples: u64,
-    memory: &Lease,
+    memory: &Received,
 ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
     let node = target.node;
     let request = |head: Head| ReadShardRequest {
@@ -63,7 +63,7 @@ pub(super) async fn read(
     let (replica, mut response) =
         request_replica(peers, session, (query.shard, target), request, call).await?;
     let mut series: Vec<Box<dyn SeriesCursor>> = Vec::new();
-    let (mut samples, mut bytes) = (0u64, 0);
+    let mut samples = 0u64;
     let mut unpacker = Unpacker::default();
     loop {
         let message = replica.next(&mut response).await?;
@@ -79,8 +79,7 @@ pub(super) async fn read(
                 ));
             }
             let cursor = cursor(&mut unpacker, one, node)?;
-            bytes += CURSOR_BYTES + cursor.labels.as_bytes().len() + cursor.samples_bytes();
-            memory.receive(bytes as u64)?;
+            memory.add((CURSOR_BYTES + cursor.labels.as_bytes().len() + cursor.samples_bytes()) as u64)?;
             series.push(Box::new(cursor));
         }
         if message.last {

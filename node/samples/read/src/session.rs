@@ -2,7 +2,7 @@
 //! read in the end.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -11,6 +11,8 @@ use quorate_api::{ApiError, ReadLevel, ReadReport, ShardRead};
 use quorate_cluster::groups::ReadIndexes;
 use quorate_proto::ErrorCode;
 use quorate_series::{Matcher, Needs};
+
+use crate::memory::{QueryMemory, Received};
 
 /// How long leaders may take for read indexes when it is known that not all of them can answer.
 const READ_INDEX_AGAIN: Duration = Duration::from_secs(1);
@@ -74,6 +76,7 @@ pub struct Session {
     min_applied: Mutex<BTreeMap<u32, u64>>,
     /// By shard and the node read.
     done: Mutex<BTreeMap<(u32, u64), ShardRead>>,
+    received: Mutex<Weak<Received>>,
     received_bytes: Counter,
 }
 
@@ -115,6 +118,7 @@ impl Session {
             shards,
             min_applied: Mutex::new(min_applied),
             done: Mutex::default(),
+            received: Mutex::default(),
             received_bytes: received_bytes.clone(),
         })
     }
@@ -131,6 +135,7 @@ impl Session {
             missing: Mutex::new(self.missing.lock().clone()),
             min_applied: Mutex::new(self.min_applied.lock().clone()),
             done: Mutex::default(),
+            received: Mutex::default(),
             received_bytes: self.received_bytes.clone(),
         }
     }
@@ -188,6 +193,15 @@ impl Session {
         let found = indexes.get(&[shard], self.deadline).await?;
         self.min_applied.lock().extend(found);
         Ok(true)
+    }
+
+    /// The memory for series from other nodes. Callers share it for as long as one of them holds it.
+    pub(crate) fn received(&self, memory: &Arc<QueryMemory>) -> Arc<Received> {
+        let mut shared = self.received.lock();
+        let new = || Arc::new(Received::new(memory, &self.tenant, self.deadline));
+        let received = shared.upgrade().unwrap_or_else(new);
+        *shared = Arc::downgrade(&received);
+        received
     }
 
     /// Counts what another node sent.
@@ -250,6 +264,7 @@ mod tests {
             shards: vec![1, 2],
             min_applied: Mutex::new(BTreeMap::from([(1, 7)])),
             done: Mutex::default(),
+            received: Mutex::default(),
             received_bytes: Counter::default(),
         }
     }
@@ -302,6 +317,18 @@ mod tests {
         assert_eq!(session.or_missing(2, Ok(7)), Ok(7));
         assert!(session.is_missing(1));
         assert_eq!(session.warnings(), ["partial response: shard 1 is missing: away"]);
+    }
+
+    #[test]
+    fn concurrent_reads_of_other_nodes_share_the_limit_of_their_query() {
+        let session = session(Instant::now() + Duration::from_secs(60));
+        let memory = QueryMemory::new(quorate_cluster::memory::MemoryBudget::new(1 << 40), 1_000);
+        let reads = [session.received(&memory), session.received(&memory)];
+        reads[0].add(600).unwrap();
+        reads[1].add(400).unwrap();
+        assert_eq!(reads[1].add(1).unwrap_err().code, ErrorCode::QueryLimit);
+        drop(reads);
+        session.received(&memory).add(1_000).unwrap();
     }
 
     #[test]

@@ -81,7 +81,7 @@ impl ClusterSource {
         let shards = self.shards_of(request.matchers);
         read_shards(
             &self.runtime,
-            &self.session,
+            (self.reader.memory(), &self.session),
             shards,
             |found: &Vec<_>| cursors_bytes(found),
             read,

@@ -104,7 +104,13 @@ async fn read(
         let mut all = ShardExtras::default();
         let read = |shard| reader.read_extras(&session, shard, &query);
         // All results are kept, so reading them together takes no more memory.
-        for found in read_shards(&runtime, &session, session.shards().to_vec(), |_| 0, read) {
+        for found in read_shards(
+            &runtime,
+            (reader.memory(), &session),
+            session.shards().to_vec(),
+            |_| 0,
+            read,
+        ) {
             if let Some(abort) = abort() {
                 return Err(aborted(abort, "reading exemplars or metadata"));
             }

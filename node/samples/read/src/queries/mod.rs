@@ -364,7 +364,7 @@ impl Queries {
                 let shards = shards_of(&view.ring, reads.shards(), &reads.tenant, matchers);
                 let bytes_of = |items: &Vec<T>| items.iter().map(|item| length(item) + LISTED_BYTES).sum();
                 let read = |shard| read(&reader, &reads, query(shard));
-                for of_shard in read_shards(&runtime, &reads, shards, bytes_of, read) {
+                for of_shard in read_shards(&runtime, (reader.memory(), &reads), shards, bytes_of, read) {
                     if let Some(abort) = abort() {
                         return Err(aborted(abort, "reading labels"));
                     }
