@@ -119,6 +119,7 @@ fn the_limits_on_queries_hold_for_one_tenant_and_not_for_another() {
             ),
             format!("/api/v1/query?query=load&lookback_delta={}", seconds + 300),
             format!("/tempo/api/search?start={}&end={}", end - 1 - seconds, end - 1),
+            format!("/tempo/api/metrics/query_range?q=%7B%7D%7Crate()&since=1m&step={seconds}s"),
         ]
     };
     for (at_limit, beyond) in ranges(3_600).iter().zip(&ranges(3_602)) {

@@ -9,7 +9,7 @@ use quorate_read::TenantLimits;
 use quorate_record_groups::Placement;
 use quorate_records_api::{Listed, MAX_LISTED};
 use quorate_runtime::{Clock as _, SystemClock};
-use quorate_search::{MetricsQuery, Search};
+use quorate_search::{MetricsQuery, Search, Step};
 use quorate_span::{TraceId, Value, ValueRef, Window};
 
 use crate::message::{ReadQuery, Response};
@@ -28,8 +28,17 @@ impl Node {
             ReadQuery::Search(Search { window, .. })
             | ReadQuery::SearchWithReach(Search { window, .. })
             | ReadQuery::SearchPage(Search { window, .. }, _) => limits.check_range(|| past_ms(window))?,
-            ReadQuery::Metrics(MetricsQuery { start_ns, end_ns, .. }) => {
+            ReadQuery::Metrics(MetricsQuery {
+                start_ns,
+                end_ns,
+                step,
+                ..
+            }) => {
                 limits.check_range(|| past_ms(Window { start_ns, end_ns }))?;
+                // A step is read whole, however short the range is.
+                if let Step::Nanoseconds(step_ns) = step {
+                    limits.check_step(step_ns / 1_000_000)?;
+                }
             }
             _ => {}
         }

@@ -59,16 +59,28 @@ impl TenantLimits {
 
     /// Refuses a read whose time range is too long. `range_ms` is called only if there is a limit.
     pub fn check_range(&self, range_ms: impl FnOnce() -> i64) -> Result<(), ApiError> {
+        self.check_length(range_ms, "give a later start or an earlier end")
+    }
+
+    /// The same for a step of a query that reads whole steps.
+    pub fn check_step(&self, step_ms: u64) -> Result<(), ApiError> {
+        self.check_length(
+            || i64::try_from(step_ms).unwrap_or(i64::MAX),
+            "give a shorter step",
+        )
+    }
+
+    fn check_length(&self, range_ms: impl FnOnce() -> i64, advice: &str) -> Result<(), ApiError> {
         let Some(max_ms) = self.max_range_ms else {
             return Ok(());
         };
-        // Clients round an end up to a whole second, and Tempo's API includes the whole second at which a search ends.
+        // Clients round an end up to a whole second.
         let range_ms = u64::try_from(range_ms()).unwrap_or(0) / 1_000 * 1_000;
         if range_ms <= max_ms {
             return Ok(());
         }
         let message = format!(
-            "the request reads a time range of {}, and this tenant's limit is {}={}; give a later start or an earlier end",
+            "the request reads a time range of {}, and this tenant's limit is {}={}; {advice}",
             show_duration_ms(range_ms),
             MAX_QUERY_RANGE.name,
             show_duration_ms(max_ms)
