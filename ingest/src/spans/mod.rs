@@ -17,3 +17,4 @@ pub use encode_json::encode_json;
 pub use format::SpanFormat;
 pub use jaeger::decode_jaeger;
 pub use values::{MAX_VALUE_DEPTH, TRUNCATION_MARK};
+pub use zipkin::ZIPKIN_SHARED;

@@ -14,6 +14,8 @@ use crate::push::json::{Json, of_request};
 use crate::push::sink::PushError;
 use crate::{DecodeError, push};
 
+/// The attribute of a server's span that has the id of its client's span.
+pub const ZIPKIN_SHARED: &str = "zipkin.shared";
 /// The attribute by which the Collector marks a span that was sent without a timestamp.
 const START_ABSENT: &str = "otel.zipkin.absentField.startTime";
 /// Such a span starts here until [`estimate_starts`]. No timestamp in microseconds has this value.
@@ -93,6 +95,7 @@ fn translate(span: Json<'_>, out: &mut Translated) -> Result<(), PushError> {
         remote,
         annotations,
         tags,
+        shared,
         of_version_1,
     ] = span.get([
         "traceId",
@@ -106,6 +109,7 @@ fn translate(span: Json<'_>, out: &mut Translated) -> Result<(), PushError> {
         "remoteEndpoint",
         "annotations",
         "tags",
+        "shared",
         "binaryAnnotations",
     ])?;
     if !of_version_1.is_null() {
@@ -133,6 +137,9 @@ fn translate(span: Json<'_>, out: &mut Translated) -> Result<(), PushError> {
     out.span.time(8, start_ns + nanoseconds(duration)?);
     if start_ns == ABSENT_START_NS {
         out.span.attribute(9, START_ABSENT, &Value::Bool(true));
+    }
+    if text_of(shared)? == "true" {
+        out.span.attribute(9, ZIPKIN_SHARED, &Value::Bool(true));
     }
     let written = write_endpoints(local, remote, &mut out.span)?;
     write_tags(tags, kind, &written, out)?;

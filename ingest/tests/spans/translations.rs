@@ -76,7 +76,10 @@ fn zipkins_spans_are_translated_as_by_the_collector() {
         kind: Kind::Internal,
         start_ns: start_ns + 1,
         status: Status::Ok,
-        attributes: vec![Attribute::new("otel.zipkin.absentField.startTime", true)],
+        attributes: vec![
+            Attribute::new("otel.zipkin.absentField.startTime", true),
+            Attribute::new("zipkin.shared", true),
+        ],
         ..ids
     };
     assert_eq!(decoded.unwrap().spans, [client, late]);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use hashbrown::HashMap;
+use quorate_ingest::spans::ZIPKIN_SHARED;
 use quorate_records::Arrival;
 use quorate_span::{Kind, SERVICE_NAME, Span, SpanId, Status, Text, TraceId, Value, find};
 
@@ -15,9 +16,10 @@ pub(super) const PEER: &str = "peer.service";
 /// What stands for names beyond the limit.
 const OTHER: &str = "other";
 /// The attributes that are always read: the service, and then those that name a database, the best first.
-const KEYS: [&str; 7] = [
+const KEYS: [&str; 8] = [
     SERVICE_NAME,
     PEER,
+    ZIPKIN_SHARED,
     "server.address",
     "db.namespace",
     "db.name",
@@ -193,10 +195,11 @@ impl<'a> Counter<'a> {
         let callers = spans.iter().filter(|(_, span)| is_caller(span));
         let callers: HashMap<SpanId, &Arrived> = callers.map(|caller| (caller.1.span_id, caller)).collect();
         for arrived @ (arrival, span) in spans {
-            // In Zipkin's model, a server shares the id of its client.
+            // In Zipkin's model, a server shares the id of its client. Its parent is then that of its client.
+            let is_shared = self.is_extended() && find(&span.attributes, ZIPKIN_SHARED).is_some();
             let caller = callers
                 .get(&span.span_id)
-                .or_else(|| callers.get(&span.parent_id?));
+                .or_else(|| callers.get(&span.parent_id.filter(|_| !is_shared)?));
             let caller = caller.filter(|_| matches!(span.kind, Kind::Server | Kind::Consumer));
             if let Some(caller) = caller {
                 self.count_pair(caller, arrived);
@@ -216,7 +219,7 @@ impl<'a> Counter<'a> {
             };
             self.count(operation, None, Some(span));
             let handles = span.kind == Kind::Server || span.kind == Kind::Consumer && self.is_extended();
-            if handles && caller.is_none() && span.parent_id.is_none() {
+            if handles && caller.is_none() && span.parent_id.is_none() && !is_shared {
                 let client = peer_of(span).filter(|_| self.is_extended()).unwrap_or("user");
                 let edge = edge(client.into(), service_of(span), Connection::Virtual);
                 self.count(edge, None, Some(span));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use quorate_cluster::meta::Documents;
+use quorate_ingest::spans::ZIPKIN_SHARED;
 use quorate_proto::v1::SetSpanMetricsSettingsRequest;
 use quorate_records::{Command, Options, Position, Store, encode_entry};
 use quorate_span::{Attribute, Kind, SERVICE_NAME, Span, SpanId, Status, Stream, TraceId};
@@ -181,6 +182,21 @@ fn an_edge_counts_once_whichever_of_its_spans_arrives_first() {
             assert_eq!(group.edges(), ["shop>pay Direct 1/1"]);
         }
     }
+}
+
+#[test]
+fn a_shared_span_of_zipkin_waits_for_the_client_with_its_own_id() {
+    let shared = |service, ids| with(ZIPKIN_SHARED, "true", span(service, Kind::Server, ids));
+    let mut group = Group::new();
+    for spans in [
+        vec![shared("pay", (1, 1, 0))],
+        vec![span("shop", Kind::Client, (1, 1, 0)), shared("bank", (1, 2, 1))],
+        vec![span("pay", Kind::Client, (1, 2, 1))],
+    ] {
+        group.write(&spans);
+        group.pass_after(15);
+    }
+    assert_eq!(group.edges(), ["pay>bank Direct 0/1", "shop>pay Direct 0/1"]);
 }
 
 #[test]
