@@ -60,7 +60,7 @@ pub use part::{Part, decode_message, encode_message, encode_part};
 pub use reader::Reader;
 pub use restore::Omitted;
 pub use rows::{Decoded, Numbers, RowDecoder, Rows};
-pub use scan::{NewestFirst, Scanner, Source};
+pub use scan::{NewestFirst, RunKeys, Scanner, Source};
 pub use scrub::{Scrub, Verified, verify_directory};
 pub use signal::{IdColumn, Items, Order, Signal};
 pub use snapshot::Snapshot;

@@ -97,6 +97,24 @@ impl Source {
     }
 }
 
+/// Run keys, in a form that rules out parts without unpacking them.
+pub struct RunKeys(hashbrown::HashSet<u32>);
+
+impl RunKeys {
+    /// A set of these keys.
+    pub fn new(keys: impl Iterator<Item = u128>) -> RunKeys {
+        RunKeys(keys.map(short_key).collect())
+    }
+
+    /// False only if `source` has no run with one of the keys.
+    pub fn may_be_in(&self, source: &Source) -> bool {
+        match source {
+            Source::Part(part) => part.short_keys.iter().any(|key| self.0.contains(key)),
+            Source::RowGroup(..) => true,
+        }
+    }
+}
+
 /// Keeps what was used last.
 struct Cache<K, V>(RefCell<VecDeque<(K, Arc<V>)>>);
 

@@ -31,7 +31,7 @@ use crate::signal::Signal;
 pub const MAX_PENDING_DELETIONS: usize = 100;
 
 /// The most memory in which a flush decodes and sorts parts, apart from the last one that it takes.
-pub const MAX_SORT_BYTES: u64 = 48 << 20;
+pub const MAX_SORT_BYTES: u64 = 16 << 20;
 
 /// The sizes of a store.
 #[derive(Debug, Clone)]

@@ -139,7 +139,9 @@ pub(super) fn run(args: &Args) -> Result<()> {
     let tempo = args.tempo.as_deref();
     let tempo = tempo
         .map(|program| measure_tempo(args, program, &traces, &requests))
-        .transpose()?;
+        .transpose()
+        // The figures so far took minutes to get.
+        .inspect_err(|_| drop(compare_scans(&costs[0].scans, None)))?;
     compare_scans(&costs[0].scans, tempo.as_deref())?;
     let run = serde_json::json!({
         "spans": spans, "otlp_bytes": otlp_bytes, "connections": args.connections, "seconds": args.seconds,

@@ -58,7 +58,7 @@ pub(crate) struct Node {
 }
 
 /// A group's records in memory are flushed at this size, whatever the budget.
-const HEAD_BYTES: (u64, u64) = (2 << 20, 32 << 20);
+const HEAD_BYTES: (u64, u64) = (2 << 20, 16 << 20);
 /// The heads of all groups of all signals may take this part of the memory budget before they are flushed.
 const BUDGET_PER_HEAD_BYTE: u64 = 16;
 

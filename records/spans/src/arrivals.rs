@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use hashbrown::HashMap;
 use quorate_fault::mutant;
 use quorate_records::select::keep;
-use quorate_records::{Arrival, Extent, Result, Scanner, Source, StoreError, Table};
+use quorate_records::{Arrival, Extent, Result, RunKeys, Scanner, Source, StoreError, Table};
 use quorate_span::{Span, Text};
 
 use crate::fields::property;
@@ -92,8 +92,12 @@ impl Spans<'_> {
         let from_ms = first_ms.saturating_sub(lookback_ms);
         let is_earlier =
             |extent: &Extent| extent.index.min <= after_index && extent.arrival_ms.max >= from_ms;
+        let ids = RunKeys::new(tenants.values().flat_map(Traces::keys).copied());
         scanner.each_source(is_earlier, |source| {
-            let Some(traces) = tenants.get_mut(source.tenant()) else {
+            let Some(traces) = tenants
+                .get_mut(source.tenant())
+                .filter(|_| ids.may_be_in(&source))
+            else {
                 return Ok(());
             };
             let only = wanted_of(source.tenant());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hashbrown::{HashMap, HashSet};
 use quorate_records::select::selected;
-use quorate_records::{Arrival, Dictionary, Extent, Result, StoreError, Table};
+use quorate_records::{Arrival, Dictionary, Extent, Result, RunKeys, StoreError, Table};
 use quorate_span::{Kind, Span, Text};
 
 use crate::arrivals::{Wanted, decoder};
@@ -64,8 +64,11 @@ impl Spans<'_> {
             extent.index.min <= calls.answers_through_index
                 && extent.arrival_ms.max >= first_ms.saturating_sub(calls.pairing_ms)
         };
+        let ids = RunKeys::new(tenants.values().flat_map(|open| &open.traces).copied());
         scanner.each_source(has_answers, |source| match tenants.get_mut(source.tenant()) {
-            Some(open) if !open.calls.is_empty() => open.remove_answered(&*scanner.table(&source)?, calls),
+            Some(open) if !open.calls.is_empty() && ids.may_be_in(&source) => {
+                open.remove_answered(&*scanner.table(&source)?, calls)
+            }
             _ => Ok(()),
         })?;
         scanner.each_source(has_calls, |source| {

@@ -12,7 +12,7 @@ use super::count::{Bounds, Counted, Counter, PAIRING_MS, PEER, keys};
 use super::settings::Settings;
 
 /// The most spans that are counted at a time, which bounds the memory of their counts.
-const RANGE_SPANS: usize = 100_000;
+const RANGE_SPANS: usize = 40_000;
 
 /// How far a pass counts. It is fixed when the pass begins, so that the pass ends while spans keep arriving.
 #[derive(Debug, Clone, Copy)]
