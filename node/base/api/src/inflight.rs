@@ -40,6 +40,11 @@ impl BytesInFlight {
         BytesInFlight::of(limit, limit / BYTES_PER_RESERVED_BYTE)
     }
 
+    /// A budget of which concurrent requests get only `shared` bytes. One that is alone may still take all of it.
+    pub fn shared_up_to(limit: u64, shared: u64) -> BytesInFlight {
+        BytesInFlight::of(limit, limit.saturating_sub(shared))
+    }
+
     fn of(limit: u64, reserve: u64) -> BytesInFlight {
         BytesInFlight {
             inner: Arc::new(Budget {
@@ -83,13 +88,12 @@ impl Charge {
     pub fn grow(&mut self, bytes: u64) -> Result<(), ApiError> {
         let budget = &self.budget;
         let is_small = self.bytes.saturating_add(bytes) <= SMALL_BYTES;
-        let fits = |used: u64| {
+        let limit = |used: u64| {
             // A request that is nearly alone may use the reserve too, or the largest one would never fit.
             let is_alone = used - self.bytes <= SMALL_BYTES;
-            let reserve = if is_small || is_alone { 0 } else { budget.reserve };
-            used.checked_add(bytes)
-                .filter(|used| *used <= budget.limit - reserve)
+            budget.limit - if is_small || is_alone { 0 } else { budget.reserve }
         };
+        let fits = |used: u64| used.checked_add(bytes).filter(|sum| *sum <= limit(used));
         match budget
             .used
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits)
@@ -102,7 +106,7 @@ impl Charge {
                 ErrorCode::Overloaded,
                 format!(
                     "{used} of {} bytes of requests are in flight, no room for {bytes} more",
-                    budget.limit
+                    limit(used)
                 ),
             )
             .retry_after(RETRY_AFTER_MS)),
@@ -139,6 +143,18 @@ impl Drop for Charge {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn concurrent_requests_share_less_than_one_may_take() {
+        let budget = BytesInFlight::shared_up_to(10 << 20, 2 << 20);
+        drop(budget.charge(10 << 20).unwrap());
+        let (_first, mut second) = (budget.charge(1 << 20).unwrap(), budget.charge(1 << 20).unwrap());
+        let refused = second.grow(1).unwrap_err();
+        assert!(
+            refused.message.starts_with("2097152 of 2097152 bytes"),
+            "{refused}"
+        );
+    }
 
     #[test]
     fn a_request_that_holds_more_than_the_budget_gets_its_turn() {

@@ -30,6 +30,9 @@ pub use source::{
 use quorate_config::Config;
 use quorate_runtime::FairQueue;
 
+/// Concurrent requests with spans share this part of the memory budget, so that they never make the node refuse samples.
+const BUDGET_PER_SPAN_BYTE_IN_FLIGHT: u64 = 5;
+
 /// The version of this program.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -92,7 +95,13 @@ impl Metrics {
             latency: Family::new_with_constructor(|| Histogram::new(exponential_buckets(0.000_5, 2.0, 17))),
             connections: Gauge::default(),
             inflight: BytesInFlight::new(config.write.max_bytes_in_flight.0),
-            span_inflight: BytesInFlight::new(config.write.max_bytes_in_flight.0),
+            span_inflight: BytesInFlight::shared_up_to(
+                config.write.max_bytes_in_flight.0,
+                match config.memory.budget_bytes.0 {
+                    0 => u64::MAX,
+                    budget => budget / BUDGET_PER_SPAN_BYTE_IN_FLIGHT,
+                },
+            ),
             read_inflight: BytesInFlight::with_reserve(config.read.max_bytes_in_flight.0),
             queues: queues::Queues::default(),
             registry: RwLock::default(),

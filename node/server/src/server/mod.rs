@@ -57,6 +57,7 @@ impl End {
 fn with_limits_in_force(config: &Config) -> Config {
     let budget = quorate_cluster::memory::MemoryBudget::new(config.memory.budget_bytes.0);
     let mut config = config.clone();
+    config.memory.budget_bytes.0 = budget.bytes();
     config.read.max_memory_bytes_per_query.0 = config.read.memory_bytes_per_query(budget.bytes());
     config
 }
