@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hashbrown::HashMap;
-use quorate_ingest::spans::ZIPKIN_SHARED;
+use quorate_ingest::spans::{TRUNCATION_MARK, ZIPKIN_SHARED};
 use quorate_records::Arrival;
 use quorate_span::{Kind, SERVICE_NAME, Span, SpanId, Status, Text, TraceId, Value, find};
 
@@ -13,6 +13,8 @@ use super::settings::Settings;
 pub(super) const PAIRING_MS: i64 = 60_000;
 /// The attribute that names the other end of a request.
 pub(super) const PEER: &str = "peer.service";
+/// The longest value of a label that a tenant has chosen. Each of dozens of series repeats it.
+const MAX_LABEL_BYTES: usize = 128;
 /// What stands for names beyond the limit.
 const OTHER: &str = "other";
 /// The attributes that are always read: the service, and then those that name a database, the best first.
@@ -333,8 +335,13 @@ fn peer_of(span: &Span) -> Option<&str> {
 
 /// As in Tempo, the resource goes before the span.
 fn label_of(span: &Span, key: &str) -> Option<Text> {
-    match find(&span.stream.resource, key).or_else(|| find(&span.attributes, key))? {
-        Value::Text(text) => Some(text.clone()),
-        other => Some(other.to_string().into()),
+    let text: Text = match find(&span.stream.resource, key).or_else(|| find(&span.attributes, key))? {
+        Value::Text(text) => text.clone(),
+        other => other.to_string().into(),
+    };
+    if text.len() <= MAX_LABEL_BYTES {
+        return Some(text);
     }
+    let end = text.floor_char_boundary(MAX_LABEL_BYTES - TRUNCATION_MARK.len());
+    Some(format!("{}{TRUNCATION_MARK}", &text[..end]).into())
 }

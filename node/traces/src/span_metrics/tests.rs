@@ -200,6 +200,20 @@ fn a_shared_span_of_zipkin_waits_for_the_client_with_its_own_id() {
 }
 
 #[test]
+fn the_value_of_a_chosen_label_is_cut() {
+    let mut group = Group::new();
+    choose(&mut group.documents, labels(&["env"]));
+    let (at_limit, beyond) = ("a".repeat(128), "é".repeat(65));
+    group.write(&[with("env", &at_limit, answer(1)), with("env", &beyond, answer(2))]);
+    group.pass_after(1);
+    let cut = format!("{}…[truncated]", "é".repeat(57));
+    assert_eq!(
+        group.operations(),
+        [at_limit, cut].map(|value| format!("pay [{value}] 0/1"))
+    );
+}
+
+#[test]
 fn an_unanswered_call_counts_after_a_minute_though_no_more_spans_arrive() {
     let mut group = Group::new();
     let message = with(PEER, "queue", span("shop", Kind::Producer, (3, 2, 1)));
