@@ -3,7 +3,8 @@
 
 use std::collections::HashMap;
 
-use quorate_span::{Kind, SERVICE_NAME, Span, SpanId, Status, TraceId, Value};
+use quorate_span::{Kind, SERVICE_NAME, Span, SpanId, Status, TraceId, Value, find};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::decoded::{DecodedSpans, SpanLimits};
 use super::encode::Writer;
@@ -79,6 +80,7 @@ pub(super) fn decode(
         .map_err(of_request)?;
     let mut decoded = translator.finish();
     estimate_starts(&mut decoded.spans);
+    decoded.spans.iter_mut().for_each(keep_apart);
     Ok(decoded)
 }
 
@@ -284,8 +286,15 @@ fn estimate_starts(spans: &mut [Span]) {
     for span in spans.iter_mut().filter(|span| is_absent(span)) {
         let of = |id| starts.get(&(span.trace_id, id)).copied();
         let times = span.events.iter().map(|event| event.time_ns).filter(|ns| *ns > 0);
-        // With the very same start, it would be taken for a copy of the span with its id, and one would be hidden.
-        let beside_ns = of(Some(span.span_id)).map(|start_ns| start_ns + 1);
-        span.start_ns = times.min().or(beside_ns).or(of(None)).unwrap_or(0);
+        span.start_ns = times.min().or(of(Some(span.span_id))).or(of(None)).unwrap_or(0);
+    }
+}
+
+/// Tracers may send a span in parts, and all but one of them lack its timestamp or its duration. With the very same start, they
+/// would be taken for copies, of which only one is shown. So the content of such a part adds less than a microsecond to its start.
+fn keep_apart(span: &mut Span) {
+    if span.duration_ns == 0 || find(&span.attributes, START_ABSENT).is_some() {
+        let content = format!("{:?}", (&span.name, span.status, &span.attributes, &span.events));
+        span.start_ns += 1 + xxh3_64(content.as_bytes()) % 999;
     }
 }

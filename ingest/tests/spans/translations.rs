@@ -72,9 +72,11 @@ fn zipkins_spans_are_translated_as_by_the_collector() {
         }],
         ..ids.clone()
     };
+    let spans = decoded.unwrap().spans;
+    assert_eq!(spans[1].start_ns / 1_000, start_ns / 1_000);
     let late = Span {
         kind: Kind::Internal,
-        start_ns: start_ns + 1,
+        start_ns: spans[1].start_ns,
         status: Status::Ok,
         attributes: vec![
             Attribute::new("otel.zipkin.absentField.startTime", true),
@@ -82,7 +84,7 @@ fn zipkins_spans_are_translated_as_by_the_collector() {
         ],
         ..ids
     };
-    assert_eq!(decoded.unwrap().spans, [client, late]);
+    assert_eq!(spans, [client, late]);
 }
 
 #[test]
@@ -94,9 +96,24 @@ fn a_span_without_a_timestamp_starts_within_its_trace() {
         {"traceId": "2", "id": "1"},
     ]));
     let spans = decoded.unwrap().spans;
-    let times = Vec::from_iter(spans.iter().map(|span| (span.start_ns, span.duration_ns)));
-    assert_eq!(times, [(5_000, 0), (7_000, 0), (5_000, 2_000), (0, 0)]);
+    let times = Vec::from_iter(spans.iter().map(|span| (span.start_ns / 1_000, span.duration_ns)));
+    assert_eq!(times, [(5, 0), (7, 0), (5, 2_000), (0, 0)]);
     assert!(Arc::ptr_eq(&spans[0].stream, &spans[3].stream));
+}
+
+#[test]
+fn the_parts_of_a_span_are_no_copies_of_each_other_and_a_resent_part_is_one() {
+    let starts = || {
+        let parts = [
+            json!({"traceId": "1", "id": "1", "timestamp": 5, "duration": 3}),
+            json!({"traceId": "1", "id": "1", "timestamp": 5, "tags": {"error": "timeout"}}),
+            json!({"traceId": "1", "id": "1", "tags": {"user": "7"}}),
+            json!({"traceId": "1", "id": "1", "tags": {"error": "timeout"}}),
+        ];
+        parts.map(|part| from_zipkin(json!([part])).unwrap().spans[0].start_ns)
+    };
+    assert_eq!(std::collections::BTreeSet::from(starts()).len(), 4);
+    assert_eq!((starts(), starts()[0]), (starts(), 5_000));
 }
 
 #[test]
