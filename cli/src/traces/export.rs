@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal as _, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
@@ -14,7 +14,7 @@ use quorate_client::{
 };
 use quorate_ingest::spans::encode_json;
 use quorate_span::{Span, TraceId};
-use quorate_terminal::progress::{Progress, warn};
+use quorate_terminal::progress::Progress;
 
 use super::time_range::{RangeArgs, show_time_ns};
 use crate::connect::{ConnectArgs, ReadArgs, needs_newer_node};
@@ -53,10 +53,7 @@ pub(super) async fn run(args: ExportArgs) -> anyhow::Result<()> {
     let (start_ns, end_ns) = args.range.bounds_ns(now_ms())?;
     let client = args.connect.client().await?;
     let out: Option<Box<dyn Write>> = match args.output_file.filter(|path| path.as_os_str() != "-") {
-        Some(path) => {
-            let file = File::create(&path).with_context(|| format!("can't write {}", path.display()))?;
-            Some(Box::new(file))
-        }
+        Some(path) => Some(Box::new(OutputFile::open(&path)?)),
         None if io::stdout().is_terminal() => None,
         None => Some(Box::new(io::stdout())),
     };
@@ -81,6 +78,13 @@ pub(super) async fn run(args: ExportArgs) -> anyhow::Result<()> {
         None => export.named(&args.ids).await,
     };
     export.progress.end();
+    // An export without any trace replaces the file too.
+    let outcome = outcome.and_then(|()| {
+        Ok(export
+            .out
+            .iter_mut()
+            .try_for_each(|out| out.get_mut().write(&[]).map(drop))?)
+    });
     let Err(error) = outcome else {
         print::note(format_args!("Exported {}.", export.done()));
         return Ok(());
@@ -88,6 +92,41 @@ pub(super) async fn run(args: ExportArgs) -> anyhow::Result<()> {
     match error.downcast::<io::Error>() {
         Ok(error) => print::printed(Err(error)),
         Err(error) => Err(error.context(format!("the export is incomplete, with {}", export.done()))),
+    }
+}
+
+/// A file that keeps its content until the first write, so that an export which is refused destroys no earlier one.
+struct OutputFile {
+    file: File,
+    has_old_content: bool,
+}
+
+impl OutputFile {
+    fn open(path: &Path) -> anyhow::Result<OutputFile> {
+        let file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(path);
+        let file = file.with_context(|| format!("can't write {}", path.display()))?;
+        let has_old_content = file.metadata()?.is_file();
+        Ok(OutputFile {
+            file,
+            has_old_content,
+        })
+    }
+}
+
+impl Write for OutputFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if std::mem::take(&mut self.has_old_content) {
+            self.file.set_len(0)?;
+        }
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
     }
 }
 
@@ -123,7 +162,7 @@ impl Export {
     }
 
     async fn matching(&mut self, mut list: ListTraceIdsRequest) -> anyhow::Result<()> {
-        let at_edges = self.at_edges(&list).await?;
+        let (at_edges, crowded_edge_ns) = self.at_edges(&list).await?;
         self.traces(&Vec::from_iter(at_edges.iter().cloned())).await?;
         let mut is_truncated = false;
         loop {
@@ -138,15 +177,22 @@ impl Export {
                 break;
             }
         }
-        if is_truncated {
-            warn("the query was evaluated on only the first spans of some traces, so matches may be missing");
+        ensure!(
+            !is_truncated,
+            "the query was evaluated on only the first spans of some traces, so matches may be missing; export these by their ids"
+        );
+        if let Some(edge) = crowded_edge_ns.map(show_time_ns) {
+            bail!(
+                "traces that run across {edge} may be missing if they match by spans outside of the range; widen it"
+            );
         }
         Ok(())
     }
 
-    /// The matching traces that run across the start or the end of the range. The pages may lack them.
-    async fn at_edges(&self, list: &ListTraceIdsRequest) -> anyhow::Result<BTreeSet<String>> {
-        let mut ids = BTreeSet::new();
+    /// The matching traces that run across the start or the end of the range. The pages may lack them. Also an edge at which
+    /// there were too many to find all.
+    async fn at_edges(&self, list: &ListTraceIdsRequest) -> anyhow::Result<(BTreeSet<String>, Option<u64>)> {
+        let (mut ids, mut crowded_ns) = (BTreeSet::new(), None);
         for edge_ns in [list.start_ns, list.end_ns].into_iter().flatten() {
             let search = SearchTracesRequest {
                 query: Some(Query::Traceql(list.traceql.clone())),
@@ -159,14 +205,11 @@ impl Export {
             if found.searched_back_to_ns.or(found.outside_reach_ns).is_some()
                 || found.traces.len() >= MAX_TRACES_AT_EDGE as usize
             {
-                warn(format_args!(
-                    "traces that run across {} may be missing if they match by spans outside of the range; widen it",
-                    show_time_ns(edge_ns)
-                ));
+                crowded_ns = Some(edge_ns);
             }
             ids.extend(found.traces.into_iter().map(|trace| trace.trace_id));
         }
-        Ok(ids)
+        Ok((ids, crowded_ns))
     }
 
     /// Writes these traces whole, and returns the ids that are unknown.
@@ -225,5 +268,21 @@ impl Export {
         writeln!(out, "{}", encode_json(spans))?;
         self.progress.show_text(None, &self.done());
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_earlier_export_is_replaced_only_by_the_first_write() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "earlier").unwrap();
+        let mut out = OutputFile::open(file.path()).unwrap();
+        out.flush().unwrap();
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), "earlier");
+        out.write_all(b"a").and_then(|()| out.write_all(b"b")).unwrap();
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), "ab");
     }
 }

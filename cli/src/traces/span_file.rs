@@ -4,17 +4,22 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read};
 
 use anyhow::{Context as _, anyhow, bail};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use quorate_config::text_input::TextInput;
 use quorate_ingest::spans::{DecodedSpans, SpanFormat, decode_jaeger};
 use serde::Deserialize as _;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
 
 use crate::span_batches::{MAX_MEMORY_BYTES, NO_LIMITS};
 
 /// The largest JSON value.
 pub(super) const MAX_VALUE_BYTES: u64 = 256 << 20;
-const EXPECTED: &str = "expected OTLP's JSON, a download of Jaeger's UI, or a list of Zipkin's spans";
+/// The fields in which the APIs of Tempo and Jaeger return a trace.
+const WRAPPERS: [&str; 3] = ["batches", "trace", "result"];
+const EXPECTED: &str =
+    "expected OTLP's JSON, a trace from Tempo's API, a download of Jaeger's UI, or a list of Zipkin's spans";
 
 pub(super) struct SpanFile<R> {
     input: BufReader<TextInput<R>>,
@@ -90,11 +95,57 @@ fn decode(value: &str) -> anyhow::Result<DecodedSpans> {
     let has = |names: &[&str]| names.iter().any(|name| fields.contains_key(*name));
     match fields.keys().next() {
         _ if has(&["data", "spans"]) => Ok(decode_jaeger(value.as_bytes(), &NO_LIMITS, MAX_MEMORY_BYTES)?),
-        // The decoder has a better message for Tempo's `batches`.
-        Some(other) if !has(&["resourceSpans", "resource_spans", "batches"]) => {
+        _ if has(&WRAPPERS) || has_base64_ids(value) => {
+            let otlp = as_otlp(serde_json::from_str(value)?).to_string();
+            Ok(SpanFormat::Json.decode(otlp.as_bytes(), &NO_LIMITS, MAX_MEMORY_BYTES)?)
+        }
+        Some(other) if !has(&["resourceSpans", "resource_spans"]) => {
             Err(anyhow!("{EXPECTED}, found an object with the field {other:.64}"))
         }
         _ => read(SpanFormat::Json),
+    }
+}
+
+/// Whether the first id is in base64, as Tempo writes it. Only that form of 16 bytes ends with `==`.
+fn has_base64_ids(value: &str) -> bool {
+    let after_key = value.split_once("\"traceId\"").map(|(_, rest)| rest);
+    let id = after_key.and_then(|rest| rest.split('"').nth(1));
+    id.is_some_and(|id| id.ends_with("=="))
+}
+
+/// Turns a trace from the APIs of Tempo or Jaeger into OTLP's JSON.
+fn as_otlp(mut value: Value) -> Value {
+    for wrapper in ["trace", "result"] {
+        if let Some(inner) = value.get_mut(wrapper) {
+            value = inner.take();
+        }
+    }
+    if let Some(batches) = value.get_mut("batches") {
+        value = json!({"resourceSpans": batches.take()});
+    }
+    rewrite_ids(&mut value);
+    value
+}
+
+/// The parser has bounded the depth. The keys of attributes are values in this format, so no user's text is taken for a field.
+fn rewrite_ids(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(rewrite_ids),
+        Value::Object(fields) => {
+            for (key, field) in fields {
+                let is_id = matches!(key.as_str(), "traceId" | "spanId" | "parentSpanId");
+                let text = field.as_str().filter(|text| is_id && text.ends_with('='));
+                match text.and_then(|text| BASE64_STANDARD.decode(text).ok()) {
+                    Some(bytes) => {
+                        *field = Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02x}")))
+                            .concat()
+                            .into()
+                    }
+                    None => rewrite_ids(field),
+                }
+            }
+        }
+        _ => {}
     }
 }
 
@@ -129,11 +180,28 @@ mod tests {
     }
 
     #[test]
+    fn traces_from_the_apis_of_tempo_and_jaeger_are_read() {
+        let tempo = OTLP.replace("00000000000000000000000000000001", "AAAAAAAAAAAAAAAAAAAAAQ==");
+        let tempo = tempo.replace("0000000000000002", "AAAAAAAAAAI=");
+        for text in [
+            tempo.replace("resourceSpans", "batches"),
+            format!(r#"{{"trace":{tempo},"metrics":{{}}}}"#),
+            format!(r#"{{"result":{OTLP}}}"#),
+            tempo.clone(),
+        ] {
+            assert_eq!(
+                decode(&text).unwrap().spans,
+                decode(OTLP).unwrap().spans,
+                "{text}"
+            );
+        }
+    }
+
+    #[test]
     fn what_is_not_understood_is_an_error_with_its_line() {
         for (rest, error) in [
             ("name,id", "line 2: expected OTLP's JSON"),
             (r#"{"resourceLogs":[]}"#, "with the field resourceLogs"),
-            (r#"{"batches":[]}"#, "an export of Tempo"),
             (r#"{"data":null}"#, "expected Jaeger's traces"),
             (&OTLP[..40], "line 2: the input ends within a JSON value"),
             ("{\n\"a\" 1}", "line 2: invalid JSON at line 3, column 5"),

@@ -8,7 +8,7 @@ use quorate_client::{SetSpanMetricsSettingsRequest, SpanMetricsSettings};
 use quorate_config::duration;
 use serde_json::json;
 
-use crate::connect::{ConnectArgs, parse_duration};
+use crate::connect::{ConnectArgs, needs_newer_node, parse_duration};
 use crate::print;
 
 /// Flags of `quorate traces span-metrics`.
@@ -72,7 +72,9 @@ impl ChangeArgs {
 pub(super) async fn run(args: SpanMetricsArgs) -> anyhow::Result<()> {
     match args.command {
         SpanMetricsCommand::Show { json, connect } => {
-            let settings = connect.client().await?.span_metrics_settings().await?;
+            let settings = connect.client().await?.span_metrics_settings().await;
+            let settings =
+                settings.map_err(|error| needs_newer_node(error, "show the settings of span metrics"))?;
             if !json {
                 return print::line(in_words(&settings));
             }
@@ -82,9 +84,10 @@ pub(super) async fn run(args: SpanMetricsArgs) -> anyhow::Result<()> {
         }
         SpanMetricsCommand::Set { change, connect } => {
             let client = connect.client().await?;
-            print::line(in_words(
-                &client.set_span_metrics_settings(&change.request()).await?,
-            ))
+            let settings = client.set_span_metrics_settings(&change.request()).await;
+            let settings =
+                settings.map_err(|error| needs_newer_node(error, "change the settings of span metrics"))?;
+            print::line(in_words(&settings))
         }
     }
 }
