@@ -13525,6 +13525,11 @@ components:
           items:
             type: integer
           type: array
+        kind:
+          description: >-
+            What the groups of its kind are called, such as "shard" or "span group". Nodes
+            of 0.6.0 leave it empty.
+          type: string
         leaderNode:
           description: Absent if the answering node knows no leader.
           type:
@@ -13539,6 +13544,11 @@ components:
           items:
             type: integer
           type: array
+        records:
+          description: >-
+            What it stores if it is a record group, such as "spans". Nodes of 0.6.0 leave
+            it empty.
+          type: string
         voters:
           items:
             type: integer
@@ -13550,6 +13560,8 @@ components:
       - joining
       - leaving
       - learners
+      - kind
+      - records
       type: object
     PostedAlert:
       properties:
