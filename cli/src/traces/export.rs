@@ -14,7 +14,7 @@ use quorate_client::{
 };
 use quorate_ingest::spans::encode_json;
 use quorate_span::{Span, TraceId};
-use quorate_terminal::progress::Progress;
+use quorate_terminal::progress::{Progress, warn};
 
 use super::time_range::{RangeArgs, show_time_ns};
 use crate::connect::{ConnectArgs, ReadArgs, needs_newer_node};
@@ -177,10 +177,10 @@ impl Export {
                 break;
             }
         }
-        ensure!(
-            !is_truncated,
-            "the query was evaluated on only the first spans of some traces, so matches may be missing; export these by their ids"
-        );
+        // Most such traces match by their first spans, or not at all.
+        if is_truncated {
+            warn("the query was evaluated on only the first spans of some traces, so matches may be missing");
+        }
         if let Some(edge) = crowded_edge_ns.map(show_time_ns) {
             bail!(
                 "traces that run across {edge} may be missing if they match by spans outside of the range; widen it"
