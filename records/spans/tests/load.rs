@@ -159,7 +159,7 @@ fn manual_measure_writes_and_searches() {
         let part = timed(&mut seconds[0], || part(TENANT, &request));
         timed(&mut seconds[1], || replica.apply(&Command::Write(vec![part])));
         timed(&mut seconds[2], || {
-            Spans::of(&store)
+            Spans::of(store)
                 .visit_arrivals(index - 1, index, -1, &|_| Wanted::Attributes(&[]), &mut |_, _| ())
                 .unwrap()
         });

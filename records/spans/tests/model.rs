@@ -372,7 +372,7 @@ impl Model {
         let mut visited = Vec::new();
         let mut visit =
             |tenant: &str, spans: &[(Arrival, Span)]| visited.push((tenant.to_owned(), spans.to_vec()));
-        Spans::of(&store)
+        Spans::of(store)
             .visit_arrivals(after, through, lookback_ms, &|_| Wanted::Everything, &mut visit)
             .unwrap();
         assert_eq!(visited, expected);
