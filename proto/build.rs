@@ -51,6 +51,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "quorate/v1/dashboards.proto",
         "quorate/v1/scrape.proto",
         "quorate/v1/traces.proto",
+        "quorate/v1/logs.proto",
         "quorate/internal/v1/internal.proto",
     ];
     println!("cargo:rerun-if-changed=proto");

@@ -22,6 +22,7 @@ mod extras;
 pub mod grpc;
 mod histogram;
 mod limits;
+pub mod lines;
 mod message;
 pub mod push;
 mod raw_labels;

@@ -36,8 +36,10 @@ const COMPARISONS: [Comparison; 6] = [
     Comparison::Greater,
     Comparison::GreaterOrEqual,
 ];
-/// Only from format level 7 on.
+/// This and the following tags exist from format level 7 on.
 const NOT: u8 = 11;
+const CONTAINS: u8 = 12;
+const CONTAINS_IGNORING_CASE: u8 = 13;
 /// A filter that is nested deeper makes its entry malformed.
 const MAX_FILTER_DEPTH: usize = 128;
 
@@ -286,6 +288,14 @@ fn put_filter(out: &mut Vec<u8>, filter: &Filter) {
             });
             put_bytes(out, regex.pattern().as_bytes());
         }
+        Test::Contains(part) => {
+            out.push(CONTAINS);
+            put_bytes(out, part.as_bytes());
+        }
+        Test::ContainsIgnoringCase(part) => {
+            out.push(CONTAINS_IGNORING_CASE);
+            put_bytes(out, part.as_bytes());
+        }
         Test::Compare(comparison, value) => {
             out.push(
                 COMPARE
@@ -310,6 +320,8 @@ fn filter(signal: &Signal, reader: &mut Reader<'_>, depth: usize) -> Option<Filt
         EXISTS => Test::Exists,
         MATCHES => Test::Matches(GoRegex::new_anchored(reader.text()?).ok()?),
         DOES_NOT_MATCH => Test::DoesNotMatch(GoRegex::new_anchored(reader.text()?).ok()?),
+        CONTAINS => Test::Contains(reader.text()?.into()),
+        CONTAINS_IGNORING_CASE => Test::ContainsIgnoringCase(reader.text()?.into()),
         tag => Test::Compare(
             *COMPARISONS.get(usize::from(tag.checked_sub(COMPARE)?))?,
             value(reader, 0)?,

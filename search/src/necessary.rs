@@ -226,7 +226,7 @@ fn share(filter: &Filter) -> f64 {
             Field::Name => 0.05,
             _ => 0.01,
         },
-        Filter::Test(_, Test::Matches(_)) => 0.15,
+        Filter::Test(_, Test::Matches(_) | Test::Contains(_) | Test::ContainsIgnoringCase(_)) => 0.15,
         Filter::Test(_, Test::Compare(Comparison::NotEqual, _) | Test::DoesNotMatch(_)) => 0.9,
         Filter::Test(_, Test::Compare(..)) => 0.2,
         Filter::Test(_, Test::Exists) => 0.5,

@@ -231,6 +231,10 @@ pub enum Test {
     Matches(GoRegex),
     /// It is a string that the expression doesn't match.
     DoesNotMatch(GoRegex),
+    /// It is a string that contains this one. A deletion may have it only from format level 7 on.
+    Contains(Text),
+    /// The same, without regard to the case of ASCII letters.
+    ContainsIgnoringCase(Text),
 }
 
 impl Test {
@@ -241,7 +245,14 @@ impl Test {
             (Test::Compare(comparison, right), _) => comparison.holds(value, right.into()),
             (Test::Matches(regex), ValueRef::Text(text)) => regex.is_match(text),
             (Test::DoesNotMatch(regex), ValueRef::Text(text)) => !regex.is_match(text),
-            (Test::Matches(_) | Test::DoesNotMatch(_), _) => false,
+            (Test::Contains(part), ValueRef::Text(text)) => text.contains(&**part),
+            (Test::ContainsIgnoringCase(part), ValueRef::Text(text)) => {
+                text.to_ascii_lowercase().contains(&part.to_ascii_lowercase())
+            }
+            (
+                Test::Matches(_) | Test::DoesNotMatch(_) | Test::Contains(_) | Test::ContainsIgnoringCase(_),
+                _,
+            ) => false,
         }
     }
 }

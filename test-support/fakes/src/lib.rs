@@ -100,6 +100,7 @@ impl Fake {
             cleaning: self.clone(),
             scrape: Arc::new(NoScraping),
             traces: self.traces.clone(),
+            lines: Arc::new(quorate_records_api::NoLines),
             analysis: Arc::new(quorate_analysis_api::NoAnalysis),
             dashboards: Arc::new(EmptyDashboard),
             ruler: self.clone(),

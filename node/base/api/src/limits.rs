@@ -160,4 +160,29 @@ limits! {
         name: "max_span_operations", by_tenant: true, is_time: false, level: 6,
         default: 2_000, min: 0, max: 100_000,
     }
+
+    /// How long log lines are kept after they have arrived.
+    LINE_RETENTION {
+        name: "line_retention", by_tenant: true, is_time: true, level: 7,
+        default: 15 * DAY_MS, min: MINUTE_MS, max: CENTURY_MS,
+    }
+
+    /// Maximum bytes per second, in the texts and structured metadata of lines, that one node accepts from a tenant.
+    /// Beyond it, senders get 503 with the time to wait. A burst may be ten times as large. 0 means no limit.
+    MAX_LINE_BYTES_PER_SECOND {
+        name: "max_line_bytes_per_second", by_tenant: true, is_time: false, level: 7,
+        default: 0, min: 0, max: u64::MAX,
+    }
+
+    /// Maximum length of the text of a line, in bytes. A longer one is truncated and marked.
+    MAX_LINE_BYTES {
+        name: "max_line_bytes", by_tenant: true, is_time: false, level: 7,
+        default: 256 << 10, min: 256, max: 256 << 10,
+    }
+
+    /// Maximum number of fields in the structured metadata of a line. Further ones are joined into one field.
+    MAX_LINE_FIELDS {
+        name: "max_line_fields", by_tenant: true, is_time: false, level: 7,
+        default: 1_000, min: 8, max: 1_000,
+    }
 }

@@ -14,7 +14,7 @@ use quorate_api::{
     PushgatewayApi, QueryApi, RecoveryApi, ScrapeApi, WriteApi,
 };
 use quorate_dashboards_api::DashboardApi;
-use quorate_records_api::{Deletion, TraceApi};
+use quorate_records_api::{Deletion, LineApi, TraceApi};
 use quorate_ruler_api::RulerApi;
 
 /// What the node offers to frontends.
@@ -48,6 +48,8 @@ pub struct Apis {
     pub scrape: Arc<dyn ScrapeApi>,
     /// Stores and finds spans.
     pub traces: Arc<dyn TraceApi>,
+    /// Stores and finds log lines.
+    pub lines: Arc<dyn LineApi>,
     /// Explains, diagnoses and advises.
     pub analysis: Arc<dyn AnalysisApi>,
     /// Returns the reasons why the node is not ready; none if it is ready.

@@ -11,6 +11,7 @@ use quorate_promql::Features;
 
 use crate::kafka::KafkaConfig;
 use crate::limits::LimitsConfig;
+use crate::logs::LogsConfig;
 use crate::operator::OperatorConfig;
 use crate::peers::{Peer, Peers};
 use crate::push::{List, Names, OtlpConfig, PushgatewayConfig, SocketsConfig};
@@ -172,6 +173,8 @@ section! {
         pub backup: BackupConfig = BackupConfig::default(),
         /// How spans are stored and read. Give all nodes the same values.
         pub traces: TracesConfig = TracesConfig::default(),
+        /// How log lines are stored and read. Give all nodes the same values.
+        pub logs: LogsConfig = LogsConfig::default(),
         /// Rules, alerts and notifications.
         pub alerting: AlertingConfig = AlertingConfig::default(),
         /// Limits and permissions of scraping. The jobs themselves are set with `quorate scrape apply`.

@@ -12,7 +12,8 @@ section! {
         /// receives the first span of the cluster.
         pub groups: u32 = 3,
         /// The disk space that spans may take on a node. Beyond it, the oldest spans are deleted before their
-        /// retention ends. 0 means a quarter of the disk; set it if the nodes have disks of different sizes.
+        /// retention ends. With 0, spans and lines share a quarter of the disk; set it if the nodes have disks of
+        /// different sizes.
         pub max_disk_bytes: ByteSize = ByteSize(0),
         /// The most reads of spans that this node runs at once. A tenant gets half of them, and a
         /// search needs one for each group.

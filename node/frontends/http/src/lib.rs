@@ -21,6 +21,7 @@ fn sections() -> Vec<Section> {
         quorate_http_prometheus::sections(),
         quorate_http_push::sections(),
         quorate_http_traces::sections(),
+        quorate_http_logs::sections(),
         quorate_http_alerts::sections(),
         quorate_http_admin::sections(),
         vec![quorate_http_server::operation::section()],

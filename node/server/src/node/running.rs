@@ -182,6 +182,7 @@ impl Core for Node {
             dashboards: self.features.dashboards.clone(),
             scrape: self.features.scraping.clone(),
             traces: self.features.traces.clone(),
+            lines: Arc::new(quorate_records_api::NoLines),
         }
     }
 

@@ -4,8 +4,8 @@ mod checker;
 mod join;
 mod operator;
 mod push;
+mod records;
 mod store;
-mod traces;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,6 +45,7 @@ pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[
     checker.storage(config);
     checker.store(config);
     checker.traces(&config.traces);
+    checker.logs(&config.logs);
     checker.operator(&config.operator);
     checker.findings
 }

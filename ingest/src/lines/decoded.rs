@@ -1,0 +1,36 @@
+//! The limits of a request with lines, and what is decoded within them.
+
+use quorate_line::Line;
+
+/// The limits of a tenant's lines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LineLimits {
+    /// A longer text is truncated and marked. The limit is `max_line_bytes`.
+    pub line_bytes: usize,
+    /// The most structured metadata of a line. Further fields are joined into one. The limit is `max_line_fields`.
+    pub fields: usize,
+}
+
+impl LineLimits {
+    /// The limits of a cluster that sets none.
+    pub const DEFAULT: LineLimits = LineLimits {
+        line_bytes: 256 << 10,
+        fields: 1_000,
+    };
+    /// No line takes more [memory](Line::memory_bytes) with its stream, because it has to fit into one entry of a log.
+    pub const MEMORY_BYTES: usize = 512 << 10;
+}
+
+/// The lines of one request.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct DecodedLines {
+    /// The lines, in the order of the request.
+    pub lines: Vec<Line>,
+    /// A hash of the request, if an equal request can only be a resend. That is so if all lines have their own times, and two
+    /// of these differ or one is finer than a millisecond.
+    pub fingerprint: Option<u64>,
+    /// How many of `lines` lost something to the limits.
+    pub truncated: u64,
+    /// About how much memory `lines` take.
+    pub memory_bytes: usize,
+}

@@ -1,0 +1,5 @@
+//! Reads log lines.
+
+mod decoded;
+
+pub use decoded::{DecodedLines, LineLimits};

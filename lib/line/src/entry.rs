@@ -1,0 +1,39 @@
+//! A line as a query returns it.
+
+use serde::{Deserialize, Serialize};
+
+use crate::line::Label;
+
+/// The order in which a query returns lines.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Direction {
+    /// The newest first.
+    #[default]
+    Backward,
+    /// The oldest first.
+    Forward,
+}
+
+/// A line after the stages of a query. Each list is sorted by name, and no name is in two of them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    /// Nanoseconds since the Unix epoch.
+    pub time_ns: u64,
+    /// Its text.
+    pub text: String,
+    /// The labels of its stream.
+    pub labels: Vec<Label>,
+    /// Its structured metadata.
+    pub metadata: Vec<Label>,
+    /// The labels that stages have added or changed.
+    pub parsed: Vec<Label>,
+}
+
+impl Entry {
+    /// About how much memory it takes if it shares none.
+    pub fn memory_bytes(&self) -> usize {
+        let labels = [&self.labels, &self.metadata, &self.parsed].into_iter().flatten();
+        let labels = labels.map(|(name, value)| size_of::<Label>() + name.len() + value.len());
+        size_of::<Entry>() + self.text.len() + labels.sum::<usize>()
+    }
+}

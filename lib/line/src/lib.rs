@@ -1,0 +1,9 @@
+//! Log lines as decoders, the store and LogQL share them. Code calls them *lines*, because *log* is Raft's word.
+
+mod batch;
+mod entry;
+mod line;
+
+pub use batch::{LineBatch, LineField, LineFilter, Needs};
+pub use entry::{Direction, Entry};
+pub use line::{DETECTED_LEVEL, Label, Line, LineStream, SERVICE_NAME};

@@ -1,0 +1,19 @@
+//! The section `logs`.
+
+use crate::setting::section;
+use crate::values::ByteSize;
+
+section! {
+    /// How log lines are stored and read.
+    pub struct LogsConfig {
+        /// The number of Raft groups that store lines, from 1 to 64. It is used once, by the node that
+        /// receives the first line of the cluster.
+        pub groups: u32 = 3,
+        /// The disk space that lines may take on a node. Beyond it, the oldest lines are deleted before their
+        /// retention ends. With 0, lines and spans share a quarter of the disk.
+        pub max_disk_bytes: ByteSize = ByteSize(0),
+        /// The most reads of lines that this node runs at once. A tenant gets half of them, and a
+        /// query needs one for each group.
+        pub max_concurrent_reads: u32 = 6,
+    }
+}

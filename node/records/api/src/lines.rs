@@ -1,0 +1,178 @@
+//! The interface between frontends and the groups that store log lines.
+
+use quorate_api::{ApiError, Caller, Change, ReadOptions};
+use quorate_ingest::lines::{DecodedLines, LineLimits};
+use quorate_line::{Direction, Entry, Label};
+use quorate_logql::Times;
+use quorate_promql::value::Value;
+use quorate_proto::ErrorCode;
+use quorate_span::{Text, Window};
+use serde::{Deserialize, Serialize};
+
+use crate::reply::{Listed, Reply, Restored};
+
+/// The most lines of one page.
+pub const MAX_LINES: usize = 10_000;
+/// A page ends early when its lines take this much memory.
+pub const MAX_PAGE_BYTES: usize = 16 << 20;
+
+/// A request for one page of lines.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LineSearch {
+    /// A selector and its stages.
+    pub query: String,
+    /// The times of the lines.
+    pub window: Window,
+    /// Their order.
+    pub direction: Direction,
+    /// From 1 to [`MAX_LINES`].
+    pub limit: usize,
+    /// The [`LinePage::next`] of the page before, of an otherwise equal search. Its limit may differ.
+    pub cursor: Option<String>,
+}
+
+/// One page of lines.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LinePage {
+    /// The lines, in the order of the search. Lines of one stream and time are in the order of their arrival, or its reverse.
+    pub entries: Vec<Entry>,
+    /// The cursor of the next page, if more lines may follow. With fewer entries than the limit, the page has ended at
+    /// [`MAX_PAGE_BYTES`]. It is safe in a URL.
+    pub next: Option<String>,
+    /// [`LineApi::follow`] returns from here the lines that this search couldn't see yet. It is safe in a URL.
+    pub position: String,
+    /// What was read for it.
+    pub scanned: Scanned,
+}
+
+/// The lines that have arrived after a position.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Arrived {
+    /// The lines, by time.
+    pub entries: Vec<Entry>,
+    /// The position after them.
+    pub position: String,
+    /// Whether more lines have arrived than one response holds.
+    pub has_more: bool,
+}
+
+/// What a query has read, after the index and the store's filter.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scanned {
+    /// The number of lines.
+    pub lines: u64,
+    /// The bytes of their texts, if these were read.
+    pub bytes: u64,
+}
+
+/// Which lines a list is made from, or which are deleted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LineSelection {
+    /// A selector, with filters of the text and of structured metadata. For a list it may be `{}`, which matches all.
+    pub query: String,
+    /// The times of the lines.
+    pub window: Window,
+}
+
+/// A deletion whose lines are hidden, and may still be on a disk.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PendingErasure {
+    /// The node.
+    pub node: u64,
+    /// How many deletions of the tenant its replicas have not erased yet. `None` if the node doesn't respond.
+    pub deletions: Option<u64>,
+}
+
+/// Stores and finds the lines of the caller's tenant. Invalid LogQL is [`ErrorCode::BadData`], with its line and column.
+pub trait LineApi: Send + Sync {
+    /// The limits that a tenant's requests are decoded under.
+    fn limits(&self, _tenant: &str) -> LineLimits {
+        LineLimits::DEFAULT
+    }
+
+    /// Returns when a majority has synced all lines, and counts the request under `protocol`. After an error, some may be
+    /// stored; a request with a fingerprint can be sent again, and is stored once.
+    fn store<'a>(&'a self, _protocol: &'static str, _: &'a Caller, _: &'a DecodedLines) -> Reply<'a, ()> {
+        refused()
+    }
+
+    /// Like [`LineApi::store`], but only for the lines that the tenant doesn't have. Equal lines must be in one request,
+    /// because it adds as many of them as the request has more than the tenant.
+    fn restore<'a>(&'a self, _: &'a Caller, _: &'a DecodedLines, _is_dry_run: bool) -> Reply<'a, Restored> {
+        refused()
+    }
+
+    /// One page of lines. It fails if it can't read all that it needs in time.
+    fn search<'a>(&'a self, _: &'a Caller, _: LineSearch, _: ReadOptions) -> Reply<'a, LinePage> {
+        refused()
+    }
+
+    /// The lines of a query that have arrived after a position, whatever their times. It doesn't wait for any. Each line is
+    /// returned once, through any node.
+    fn follow<'a>(
+        &'a self,
+        _: &'a Caller,
+        _query: String,
+        _position: String,
+        _: ReadOptions,
+    ) -> Reply<'a, Arrived> {
+        refused()
+    }
+
+    /// The result of a metric query.
+    fn metrics<'a>(
+        &'a self,
+        _: &'a Caller,
+        _query: String,
+        _: Times,
+        _: ReadOptions,
+    ) -> Reply<'a, (Value, Scanned)> {
+        refused()
+    }
+
+    /// The names of the labels of streams.
+    fn label_names<'a>(&'a self, _: &'a Caller, _: LineSelection, _: ReadOptions) -> Reply<'a, Listed<Text>> {
+        refused()
+    }
+
+    /// The values of a label of streams.
+    fn label_values<'a>(
+        &'a self,
+        _: &'a Caller,
+        _name: String,
+        _: LineSelection,
+        _: ReadOptions,
+    ) -> Reply<'a, Listed<Text>> {
+        refused()
+    }
+
+    /// The labels of each stream.
+    fn streams<'a>(
+        &'a self,
+        _: &'a Caller,
+        _: LineSelection,
+        _: ReadOptions,
+    ) -> Reply<'a, Listed<Vec<Label>>> {
+        refused()
+    }
+
+    /// Hides the matching lines that are stored now, and records who did it. Their bytes are erased soon after.
+    fn delete<'a>(&'a self, _: &'a Caller, _: LineSelection, _: Change) -> Reply<'a, ()> {
+        refused()
+    }
+
+    /// The nodes that may still have bytes of the tenant's deleted lines. It is empty when all are erased.
+    fn pending_erasures<'a>(&'a self, _: &'a Caller) -> Reply<'a, Vec<PendingErasure>> {
+        refused()
+    }
+}
+
+/// Refuses every call: for tests of frontends.
+#[derive(Debug)]
+pub struct NoLines;
+
+impl LineApi for NoLines {}
+
+fn refused<T: Send + 'static>() -> Reply<'static, T> {
+    Box::pin(async { Err(ApiError::new(ErrorCode::Disabled, "this node stores no lines")) })
+}

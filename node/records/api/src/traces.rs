@@ -1,0 +1,205 @@
+//! The interface between frontends and the groups that store spans.
+
+use quorate_api::{ApiError, Caller, Change, ReadOptions};
+use quorate_ingest::spans::{DecodedSpans, SpanLimits};
+use quorate_proto::ErrorCode;
+use quorate_proto::v1::{SetSpanMetricsSettingsRequest, SpanMetricsSettings};
+use quorate_search::{MetricsQuery, MetricsResult, Search, SearchResult};
+use quorate_span::{Field, Kind, Scope, Span, SpanId, Text, TraceId, Value, Window};
+use serde::{Deserialize, Serialize};
+
+use crate::reply::{Listed, Reply, Restored};
+
+/// The most spans that are returned of one trace, besides those that failed.
+pub const MAX_SPANS_OF_TRACE: usize = 10_000;
+/// The most traces that a search returns.
+pub const MAX_TRACES: usize = 2_000;
+
+/// A trace as it is returned.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Trace {
+    /// Its spans, by start and id, each once. It is empty if the trace is unknown.
+    pub spans: Vec<Span>,
+    /// How many further spans it has, which were too many to return.
+    pub omitted: u64,
+}
+
+/// The start, id and kind of a span, by which the spans of a trace are ordered.
+pub type SpanPosition = (u64, SpanId, Kind);
+/// The [time](quorate_search::Found::time_ns) and id of a trace. A search returns traces by descending position.
+pub type SearchPosition = (u64, TraceId);
+
+/// Which spans a list is made from.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Selection {
+    /// When they start.
+    pub window: Window,
+    /// TraceQL, whose conditions on single spans narrow them down.
+    pub query: Option<String>,
+}
+
+/// Which spans are deleted.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum Deletion {
+    /// All spans of these traces.
+    Traces(Vec<TraceId>),
+    /// The spans that start in the window and match one span set of TraceQL, such as `{ span.user.id = "17" }`.
+    Matching(String, Window),
+}
+
+/// Stores and finds the spans of the caller's tenant. Invalid TraceQL is [`ErrorCode::BadData`], with its line and column.
+pub trait TraceApi: Send + Sync {
+    /// The limits that a tenant's requests are decoded under.
+    fn limits(&self, tenant: &str) -> SpanLimits;
+
+    /// Returns when a majority has synced all spans, and counts the request under `protocol`. After an error, some may be
+    /// stored; the same request can be sent again, and is stored once.
+    fn store<'a>(
+        &'a self,
+        protocol: &'static str,
+        caller: &'a Caller,
+        request: &'a DecodedSpans,
+    ) -> Reply<'a, ()>;
+
+    /// Like [`TraceApi::store`], but only for the spans that the tenant doesn't have. Metrics don't count them.
+    fn restore<'a>(&'a self, _: &'a Caller, _: &'a DecodedSpans, _is_dry_run: bool) -> Reply<'a, Restored> {
+        refused()
+    }
+
+    /// How the tenant's metrics from spans are computed.
+    fn span_metrics_settings<'a>(&'a self, _: &'a Caller) -> Reply<'a, SpanMetricsSettings> {
+        refused()
+    }
+
+    /// Changes some of those settings, records who did it, and returns all of them.
+    fn set_span_metrics_settings<'a>(
+        &'a self,
+        _: &'a Caller,
+        _: SetSpanMetricsSettingsRequest,
+        _: Change,
+    ) -> Reply<'a, SpanMetricsSettings> {
+        refused()
+    }
+
+    /// The trace with this id.
+    fn trace<'a>(&'a self, caller: &'a Caller, id: TraceId, read: ReadOptions) -> Reply<'a, Trace>;
+
+    /// The next spans of a trace of any size, and whether more follow. They take at most 16 MiB of memory.
+    fn trace_page<'a>(
+        &'a self,
+        _: &'a Caller,
+        _: TraceId,
+        _after: Option<SpanPosition>,
+        _: ReadOptions,
+    ) -> Reply<'a, (Vec<Span>, bool)> {
+        refused()
+    }
+
+    /// Like [`TraceApi::search`], for the traces that follow a position. It finds them only by spans that start in the window.
+    fn search_page<'a>(
+        &'a self,
+        _: &'a Caller,
+        _: Search,
+        _after: Option<SearchPosition>,
+        _: ReadOptions,
+    ) -> Reply<'a, SearchResult> {
+        refused()
+    }
+
+    /// For each id its trace, as far as a few MiB hold them. That is quicker than [`TraceApi::trace`] for each, which
+    /// gets those that are `None` here.
+    fn small_traces<'a>(
+        &'a self,
+        _: &'a Caller,
+        ids: &'a [TraceId],
+        _: ReadOptions,
+    ) -> Reply<'a, Vec<Option<Trace>>> {
+        Box::pin(async { Ok(ids.iter().map(|_| None).collect()) })
+    }
+
+    /// The newest traces that match. A limit above [`MAX_TRACES`] is refused.
+    fn search<'a>(&'a self, caller: &'a Caller, search: Search, read: ReadOptions)
+    -> Reply<'a, SearchResult>;
+
+    /// The time series of a TraceQL metrics query. It fails if it can't read all spans in time.
+    fn metrics<'a>(&'a self, _: &'a Caller, _: MetricsQuery, _: ReadOptions) -> Reply<'a, MetricsResult> {
+        refused()
+    }
+
+    /// The keys of attributes.
+    fn keys<'a>(
+        &'a self,
+        caller: &'a Caller,
+        spans: Selection,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<(Scope, Text)>>;
+
+    /// The values of any of these fields that are strings, booleans or numbers.
+    fn values<'a>(
+        &'a self,
+        caller: &'a Caller,
+        fields: Vec<Field>,
+        spans: Selection,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<Value>>;
+
+    /// The names and kinds of a service's spans.
+    fn operations<'a>(
+        &'a self,
+        caller: &'a Caller,
+        service: String,
+        window: Window,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<(Text, Kind)>>;
+
+    /// Deletes the spans that are stored now, and records who did it.
+    fn delete<'a>(&'a self, caller: &'a Caller, deletion: Deletion, change: Change) -> Reply<'a, ()>;
+}
+
+/// Refuses every call: for tests of frontends.
+#[derive(Debug)]
+pub struct NoTraces;
+
+fn refused<T: Send + 'static>() -> Reply<'static, T> {
+    Box::pin(async { Err(ApiError::new(ErrorCode::Disabled, "this node stores no spans")) })
+}
+
+impl TraceApi for NoTraces {
+    fn limits(&self, _: &str) -> SpanLimits {
+        SpanLimits::DEFAULT
+    }
+
+    fn store(&self, _: &'static str, _: &Caller, _: &DecodedSpans) -> Reply<'_, ()> {
+        refused()
+    }
+
+    fn trace(&self, _: &Caller, _: TraceId, _: ReadOptions) -> Reply<'_, Trace> {
+        refused()
+    }
+
+    fn search(&self, _: &Caller, _: Search, _: ReadOptions) -> Reply<'_, SearchResult> {
+        refused()
+    }
+
+    fn keys(&self, _: &Caller, _: Selection, _: ReadOptions) -> Reply<'_, Listed<(Scope, Text)>> {
+        refused()
+    }
+
+    fn values(&self, _: &Caller, _: Vec<Field>, _: Selection, _: ReadOptions) -> Reply<'_, Listed<Value>> {
+        refused()
+    }
+
+    fn operations(
+        &self,
+        _: &Caller,
+        _: String,
+        _: Window,
+        _: ReadOptions,
+    ) -> Reply<'_, Listed<(Text, Kind)>> {
+        refused()
+    }
+
+    fn delete(&self, _: &Caller, _: Deletion, _: Change) -> Reply<'_, ()> {
+        refused()
+    }
+}
