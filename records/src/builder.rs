@@ -15,6 +15,7 @@ use crate::rows::{Numbers, Rows};
 use crate::signal::{IdColumn, Signal};
 use crate::streams::put_stream;
 use crate::table::{NO_REFERENCE, OTHER_REFERENCE, Table};
+use crate::text::{Texts, encode_by_row, split};
 use crate::values;
 
 /// About what the numbers of a row take.
@@ -32,6 +33,8 @@ pub(crate) struct CopySource<'a> {
     codes: Vec<Option<u32>>,
     /// The builder's column for each attribute.
     columns: Vec<Option<u32>>,
+    /// With the code of each template.
+    texts: Option<(Texts<'a>, Vec<Option<u32>>)>,
     /// That of the last row, with its code.
     arrival: (Arrival, Option<u32>),
 }
@@ -48,6 +51,9 @@ impl<'a> CopySource<'a> {
             firsts: firsts.collect(),
             codes: vec![None; items],
             columns: vec![None; rows.attributes.len()],
+            texts: rows
+                .texts()?
+                .map(|texts| (texts, vec![None; texts.templates.dictionary.distinct()])),
             arrival: Default::default(),
             rows,
         })
@@ -59,17 +65,21 @@ impl<'a> CopySource<'a> {
         if self.arrival.1.take().is_some() {
             self.codes.fill(None);
             self.columns.fill(None);
+            self.texts.iter_mut().for_each(|(_, codes)| codes.fill(None));
         }
     }
 }
 
-/// Builds a table row by row. Each row needs its stream and an item of every other property, before it is ended.
+/// Builds a table row by row. Each row needs its stream, an item of every other property, and its text if the
+/// signal has texts, before it is ended.
 pub struct TableBuilder {
     pub(crate) signal: &'static Signal,
     numbers: Vec<Numbers>,
     ids: Vec<Vec<u64>>,
     /// The properties, the shapes and the arrivals.
     properties: Vec<DictionaryBuilder>,
+    templates: DictionaryBuilder,
+    variables: Vec<u64>,
     keys: Interner,
     /// Each with the last row that has it.
     attributes: Vec<(DictionaryBuilder, usize)>,
@@ -90,6 +100,8 @@ impl TableBuilder {
             properties: (0..=signal.arrival_column())
                 .map(|_| DictionaryBuilder::default())
                 .collect(),
+            templates: DictionaryBuilder::default(),
+            variables: Vec::new(),
             keys: Interner::default(),
             attributes: Vec::new(),
             shape: Vec::new(),
@@ -130,6 +142,23 @@ impl TableBuilder {
         self.item = item;
     }
 
+    /// Gives the next row an attribute that is a string.
+    pub fn push_text_attribute(&mut self, key: &str, text: &str) {
+        let (mut item, column) = (std::mem::take(&mut self.item), self.column_of(key));
+        item.clear();
+        values::put_last_text(&mut item, text);
+        self.push_attribute(column, |to| to.push(&item));
+        self.item = item;
+    }
+
+    /// Gives the next row its text.
+    pub fn push_text(&mut self, text: &str) {
+        let before = self.variables.len();
+        self.item.clear();
+        split(text, &mut self.item, &mut self.variables);
+        self.bytes += self.templates.push(&self.item) + size_of_val(&self.variables[before..]);
+    }
+
     /// Copies a row. After rows of `source` went to another builder, it has to [forget](CopySource::forget) their codes.
     pub(crate) fn push_row(&mut self, source: &mut CopySource<'_>, row: usize) {
         let CopySource {
@@ -137,6 +166,7 @@ impl TableBuilder {
             firsts,
             codes,
             columns,
+            texts,
             arrival,
         } = source;
         for ((to, from), first) in self.properties.iter_mut().zip(&rows.properties).zip(&*firsts) {
@@ -157,6 +187,12 @@ impl TableBuilder {
             let column = *columns[attribute as usize].get_or_insert_with(|| self.column_of(key));
             let known = &mut codes[firsts[rows.properties.len() + attribute as usize] + code as usize];
             self.push_attribute(column, |to| to.push_copy(known, || from.get(code)));
+        }
+        if let Some((texts, codes)) = texts {
+            let (from, variables) = (&texts.templates.dictionary, texts.variables.of_row(row));
+            let known = &mut codes[from.codes[row] as usize];
+            self.bytes += self.templates.push_copy(known, || from.of_row(row)) + size_of_val(variables);
+            self.variables.extend_from_slice(variables);
         }
         self.end_row(rows.numbers(row), rows.ids.iter().map(|ids| ids[row]));
     }
@@ -236,6 +272,10 @@ impl TableBuilder {
         }
         let durations = ints(self.numbers.iter().map(|row| row.duration_ns as i64).collect());
         columns.push((Vec::new(), [ints(self.start_differences()), durations]));
+        if self.signal.has_text {
+            columns.push((Vec::new(), self.templates.finish(&mut encoder)));
+            columns.push((Vec::new(), [encode_by_row(&self.variables), Vec::new()]));
+        }
         for (attribute, (column, _)) in self.attributes.iter().enumerate() {
             columns.push((
                 self.keys.get(attribute as u32).to_vec(),

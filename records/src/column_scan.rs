@@ -8,6 +8,7 @@ use crate::field::{
     EVERY_RECORD, Field, Filter, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SERVICE, duration_value,
     with_digits,
 };
+use crate::index::lookup_of;
 use crate::page::whole;
 use crate::reader::Reader;
 use crate::scan::Source;
@@ -71,9 +72,11 @@ impl Reader {
                 sources.push(source);
             }
         }
+        let lookup = lookup_of(scanner.signal, filter);
         for part in scanner.parts(&self.tenant) {
             if part.extent.start_ns.overlaps(window) {
-                matching.extend(part.extent.may_match(filter, window).then_some(sources.len()));
+                let may_match = part.extent.may_match(filter, window) && part.may_have(&lookup);
+                matching.extend(may_match.then_some(sources.len()));
                 sources.push(Source::Part(part.clone()));
             }
         }
@@ -157,6 +160,7 @@ impl Matches<'_> {
                 table.intact(of_items(items, rows.iter().map(|row| codes[*row]), decode))
             }
             Place::Duration => each(&|row| Ok(owned(duration_value(table.durations()?[row])))),
+            Place::Text => each(&|row| Ok(Some(table.texts()?.get(row, &mut Vec::new()).into()))),
             Place::RunKey => each(&|row| Ok(with_digits(&table.run_key(row)?.to_be_bytes(), owned))),
             Place::Id(number) => {
                 let (ids, has) = (table.ids(number)?, is_id(table, number));

@@ -45,14 +45,18 @@ pub(crate) struct Encoded {
 impl Encoded {
     /// The list with all pieces in it.
     pub(crate) fn inline(&self) -> Vec<u8> {
-        self.list(|_| None)
+        self.list(|_, _| None)
     }
 
-    /// The pages of the list and of the large pieces.
-    pub(crate) fn pages(&self, packer: &mut Packer) -> (Vec<u8>, Vec<u8>) {
+    /// The pages of the list and of the large pieces. `pack` gets the numbers of the column and of the piece.
+    pub(crate) fn pages(
+        &self,
+        packer: &mut Packer,
+        pack: impl Fn(&mut Packer, (usize, usize), &[u8]) -> Vec<u8>,
+    ) -> (Vec<u8>, Vec<u8>) {
         let mut pages = Vec::new();
-        let list = self.list(|piece| {
-            let page = (piece.len() > MAX_INLINE_BYTES).then(|| packer.pack(piece))?;
+        let list = self.list(|place, piece| {
+            let page = (piece.len() > MAX_INLINE_BYTES).then(|| pack(packer, place, piece))?;
             pages.extend_from_slice(&page);
             Some(page.len())
         });
@@ -60,15 +64,15 @@ impl Encoded {
     }
 
     /// `as_page` returns the length of the page that it made of a piece, if it made one.
-    fn list(&self, mut as_page: impl FnMut(&[u8]) -> Option<usize>) -> Vec<u8> {
+    fn list(&self, mut as_page: impl FnMut((usize, usize), &[u8]) -> Option<usize>) -> Vec<u8> {
         let mut out = Vec::new();
         put_u64(&mut out, self.rows as u64);
         put_u64(&mut out, self.columns.len() as u64);
         for (number, (key, pieces)) in self.columns.iter().enumerate() {
             out.push(number.min(self.fixed) as u8);
             put_bytes(&mut out, key);
-            for piece in pieces {
-                if let Some(length) = as_page(piece) {
+            for (which, piece) in pieces.iter().enumerate() {
+                if let Some(length) = as_page((number, which), piece) {
                     put_u64(&mut out, (length as u64) << 1 | 1);
                 } else {
                     put_u64(&mut out, (piece.len() as u64) << 1);

@@ -48,6 +48,14 @@ fn planes(distinct: usize) -> usize {
     (usize::BITS - distinct.leading_zeros()).div_ceil(8).max(1) as usize
 }
 
+/// Where the planes after the first begin in the codes of a column.
+pub(crate) fn plane_starts(codes: &[u8]) -> Vec<usize> {
+    let mut reader = Reader::new(codes);
+    let planes = reader.varint_usize().map_or(1, planes);
+    let start = |plane| reader.position() + reader.remaining() / planes * plane;
+    (1..planes).map(start).collect()
+}
+
 #[derive(Default)]
 pub(crate) struct DictionaryBuilder {
     items: Interner,

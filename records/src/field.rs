@@ -50,6 +50,8 @@ pub enum Place {
     RunKey,
     /// It is the id column with this number, as 16 digits.
     Id(usize),
+    /// It is the text.
+    Text,
 }
 
 /// A field of a signal. [`Signal::field`](crate::Signal::field) makes one.

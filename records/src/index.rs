@@ -17,6 +17,7 @@ use crate::keys::{FieldKeys, HASH_BITS, Lookup, run_keys};
 use crate::page::{CHECKSUM_BYTES, seal, unseal, whole};
 use crate::signal::Signal;
 use crate::table::Table;
+use crate::text;
 use crate::values::walk_attribute;
 
 /// A bucket has from this many to twice as many pairs, on average.
@@ -27,7 +28,7 @@ const POINTER_BYTES: usize = 8 + 4 + CHECKSUM_BYTES;
 /// A hash, and the number of a row group that has a key with it.
 pub(crate) type Pair = (u32, u32);
 
-/// The distinct keys of a row group.
+/// The keys of a table. Some come several times.
 pub(crate) fn keys_of(table: &Table) -> Result<Vec<u32>> {
     let signal = table.signal;
     let mut keys: Vec<u32> = table.runs()?.iter().flat_map(|run| run_keys(run.key)).collect();
@@ -47,8 +48,9 @@ pub(crate) fn keys_of(table: &Table) -> Result<Vec<u32>> {
             table.intact(walk_attribute(item, |value| keys.extend(of_field.value(value))))?;
         }
     }
-    keys.sort_unstable();
-    keys.dedup();
+    if signal.has_text {
+        text::put_keys(table.texts()?, &mut keys);
+    }
     Ok(keys)
 }
 
@@ -61,6 +63,7 @@ pub(crate) fn lookup_of(signal: &Signal, filter: &Filter) -> Lookup {
         Filter::Test(field, test) => match (field.place, test) {
             (Place::Property(STREAM) | Place::Attribute, _) => FieldKeys::of(field.borrowed()).lookup(test),
             (Place::Property(_), _) => signal.items.lookup(field.borrowed(), test),
+            (Place::Text, _) => text::lookup(test),
             (Place::RunKey, Test::Compare(Comparison::Equal, Value::Text(digits))) => {
                 u128::from_str_radix(digits, 16).map_or(Lookup::Any(Vec::new()), lookup_of_run)
             }

@@ -1,21 +1,26 @@
 //! Tells the consumers of a log when its records have arrived.
 
+use crate::scan::Scanner;
 use crate::store::Store;
 
-impl Store {
+impl Scanner {
     /// An index through which about `max_records` arrived after `after_index`, and at least one entry with records. It is the
     /// applied index if fewer arrived. Flushed entries are counted in steps of about a row group.
     pub fn arrivals(&self, after_index: u64, max_records: usize) -> u64 {
-        let (view, mut records) = (self.view(), 0);
-        let mut later = view
-            .intervals()
-            .filter(|interval| interval.last_index > after_index);
+        let (intervals, mut records) = (self.view.intervals(), 0);
+        let mut later = intervals.filter(|interval| interval.last_index > after_index);
         let enough = later.find(|interval| {
             records += interval.records;
             records >= max_records as u64
         });
-        let applied = view.position.map_or(0, |position| position.index);
-        enough.map_or(applied, |interval| interval.last_index)
+        enough.map_or(self.applied_index(), |interval| interval.last_index)
+    }
+}
+
+impl Store {
+    /// [`Scanner::arrivals`] of the records as they are now.
+    pub fn arrivals(&self, after_index: u64, max_records: usize) -> u64 {
+        self.scanner().arrivals(after_index, max_records)
     }
 
     /// The last entry that has brought records, or 0.

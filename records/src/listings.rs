@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use quorate_span::{Test, Text, Value, ValueRef, Window};
 
+use crate::by_time::Found;
 use crate::error::{Result, StoreError};
 use crate::extent::Services;
 use crate::field::{
@@ -24,6 +25,7 @@ pub struct Listing<T> {
     limit: usize,
     is_partial: bool,
     key: Vec<u8>,
+    key_bytes: usize,
 }
 
 impl<T> Listing<T> {
@@ -33,6 +35,7 @@ impl<T> Listing<T> {
             limit,
             is_partial: false,
             key: Vec::new(),
+            key_bytes: 0,
         }
     }
 
@@ -48,10 +51,16 @@ impl<T> Listing<T> {
             return;
         }
         if self.results.len() < self.limit {
+            self.key_bytes += self.key.len();
             self.results.insert(self.key.clone(), result());
         } else {
             self.is_partial = true;
         }
+    }
+
+    /// The size of the keys of its results.
+    pub fn key_bytes(&self) -> usize {
+        self.key_bytes
     }
 
     fn finish(self) -> (Vec<T>, bool) {
@@ -176,8 +185,8 @@ impl Reader {
     ) -> Result<(Vec<T>, bool)> {
         let mut walk = self.newest_first(filter.clone(), window);
         let mut found = Listing::new(limit);
-        while walk.latest_ns().is_some() && !self.has_ended(&mut found) {
-            if let Some((table, selection)) = walk.step()? {
+        while walk.next_ns().is_some() && !self.has_ended(&mut found) {
+            if let Some(Found { table, selection, .. }) = walk.step()? {
                 add(&table, &selection, &mut found)?;
             }
         }

@@ -82,12 +82,19 @@ impl Manifest {
         self.files().map(|file| file.id.bytes).sum()
     }
 
-    /// `masks` without what hides nothing in the blocks, and can't hide anything of later entries.
-    pub(crate) fn still_needed(&self, masks: &Masks) -> Arc<Masks> {
+    /// Whether a deletion may hide records in the blocks, or of later entries.
+    pub(crate) fn awaits(&self, deletion: &Deletion) -> bool {
+        deletion.index >= self.progress.next_index()
+            || self.blocks.iter().any(|listed| listed.awaits(deletion))
+    }
+
+    /// `masks` without what hides nothing in the blocks, and can't hide anything of later entries. The deletions from the entry
+    /// `kept_from` on stay.
+    pub(crate) fn still_needed(&self, masks: &Masks, kept_from: u64) -> Arc<Masks> {
         let (mut masks, next_index) = (masks.clone(), self.progress.next_index());
-        masks.deletions.retain(|deletion| {
-            deletion.index >= next_index || self.blocks.iter().any(|listed| listed.awaits(deletion))
-        });
+        masks
+            .deletions
+            .retain(|deletion| deletion.index >= kept_from || self.awaits(deletion));
         masks.first_index_of.retain(|tenant, first_index| {
             let holdings = self
                 .blocks

@@ -4,14 +4,15 @@ use std::cell::RefCell;
 
 use bytes::Bytes;
 use quorate_series::varint::{Reader, put_u64};
-use zstd_safe::{CCtx, DCtx};
+use zstd_safe::zstd_sys::ZSTD_EndDirective::{ZSTD_e_end, ZSTD_e_flush};
+use zstd_safe::{CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective, SafeResult};
 
 pub(crate) const CHECKSUM_BYTES: usize = 4;
 /// Four letters, the version and the signal.
 pub(crate) const HEADER_BYTES: usize = 6;
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
-const ZSTD_LEVEL: i32 = 1;
+pub(crate) const ZSTD_LEVEL: i32 = 1;
 /// No page is larger when it is unpacked.
 const MAX_UNPACKED_BYTES: usize = 1 << 30;
 
@@ -28,6 +29,14 @@ pub(crate) fn unseal(bytes: &[u8]) -> Option<&[u8]> {
     (!content.is_empty() && crc32c::crc32c(content) == u32::from_le_bytes(*checksum)).then_some(content)
 }
 
+/// Bytes whose statistics change at some places, so that zstd should begin a new entropy code there.
+#[derive(Default)]
+pub(crate) struct Sections {
+    pub(crate) bytes: Vec<u8>,
+    /// Where the sections after the first begin.
+    pub(crate) starts: Vec<usize>,
+}
+
 /// Compresses pages.
 pub(crate) struct Packer {
     context: CCtx<'static>,
@@ -42,11 +51,35 @@ impl Packer {
         }
     }
 
+    fn compress_sections(&mut self, plain: &[u8], starts: &[usize], level: i32) -> SafeResult {
+        self.context.reset(ResetDirective::SessionOnly)?;
+        self.context.set_parameter(CParameter::CompressionLevel(level))?;
+        self.context.set_pledged_src_size(Some(plain.len() as u64))?;
+        let (mut out, mut start) = (OutBuffer::around(&mut self.packed[..]), 0);
+        let ends = starts.iter().map(|end| (*end, ZSTD_e_flush));
+        for (end, directive) in ends.chain([(plain.len(), ZSTD_e_end)]) {
+            let mut section = InBuffer::around(&plain[std::mem::replace(&mut start, end)..end]);
+            if self.context.compress_stream2(&mut out, &mut section, directive)? > 0 {
+                // There is no room for the rest, so it takes more than without compression.
+                return Ok(plain.len());
+            }
+        }
+        Ok(out.pos())
+    }
+
     /// A page with its checksum. It is compressed if that makes it smaller.
     pub(crate) fn pack(&mut self, plain: &[u8]) -> Vec<u8> {
+        self.pack_with(plain, &[], ZSTD_LEVEL)
+    }
+
+    /// The same for [`Sections`], and with a level of zstd.
+    pub(crate) fn pack_with(&mut self, plain: &[u8], starts: &[usize], level: i32) -> Vec<u8> {
         let room = zstd_safe::compress_bound(plain.len());
         self.packed.resize(room.max(self.packed.len()), 0);
-        let packed = self.context.compress(&mut self.packed[..], plain, ZSTD_LEVEL);
+        let packed = match starts {
+            [] => self.context.compress(&mut self.packed[..], plain, level),
+            _ => self.compress_sections(plain, starts, level),
+        };
         let mut page = Vec::new();
         match packed {
             Ok(length) if length + 8 < plain.len() => {

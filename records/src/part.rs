@@ -11,6 +11,9 @@ use crate::builder::TableBuilder;
 use crate::columns::Arrival;
 use crate::error::{Result, StoreError};
 use crate::extent::{Extent, Services};
+use crate::index::keys_of;
+use crate::key_filter::KeyFilter;
+use crate::keys::Lookup;
 use crate::page::{rest, seal};
 use crate::rows::Rows;
 use crate::signal::Signal;
@@ -74,6 +77,8 @@ pub struct Part {
     pub(crate) services: Services,
     /// Sorted.
     pub(crate) short_keys: Box<[u32]>,
+    /// Only parts with texts have one, because searching these takes much longer than unpacking them.
+    keys: Option<KeyFilter>,
     /// About the memory that a flush needs for it, besides [`Part::memory_bytes`].
     pub(crate) decoded_bytes: u64,
     /// What [`Part::memory_bytes`] would be if it were unpacked.
@@ -105,6 +110,7 @@ impl Part {
         let mut short_keys: Vec<u32> = table.runs().ok()?.iter().map(|run| short_key(run.key)).collect();
         short_keys.sort_unstable();
         short_keys.dedup();
+        let keys = signal.has_text.then(|| keys_of(&table));
         let mut part = Part {
             tenant: tenant.into(),
             fingerprint,
@@ -112,7 +118,8 @@ impl Part {
             extent: Extent::of(&table).ok()?,
             services: Services::of(&table).ok()?,
             short_keys: short_keys.into(),
-            decoded_bytes: rows.decoded_bytes() + list.len() as u64,
+            keys: keys.transpose().ok()?.map(|keys| KeyFilter::new(&keys)),
+            decoded_bytes: rows.decoded_bytes().ok()? + list.len() as u64,
             plain_bytes: 0,
             signal,
             packed: packed.into(),
@@ -127,8 +134,14 @@ impl Part {
         Table::in_memory(self.signal, &list, Some(self.arrival))
     }
 
+    /// False only if it lacks the index keys of a lookup.
+    pub(crate) fn may_have(&self, lookup: &Lookup) -> bool {
+        self.keys.as_ref().is_none_or(|keys| keys.may_have(lookup))
+    }
+
     pub(crate) fn memory_bytes(&self) -> u64 {
-        let lists = self.services.memory_bytes() + size_of_val(&*self.short_keys);
+        let keys = self.keys.as_ref().map_or(0, KeyFilter::memory_bytes);
+        let lists = self.services.memory_bytes() + size_of_val(&*self.short_keys) + keys;
         (size_of::<Part>() + 128 + self.tenant.len() + lists + self.packed.len()) as u64
     }
 }

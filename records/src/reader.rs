@@ -8,10 +8,9 @@ use hashbrown::HashSet;
 use quorate_span::Window;
 
 use crate::error::{Result, StoreError};
-use crate::field::Filter;
 use crate::index::lookup_of_run;
 use crate::part::short_key;
-use crate::scan::{NewestFirst, Scanner, Source};
+use crate::scan::{Scanner, Source};
 
 /// Reading the run keys of a row group costs about as much as this many lookups in an index.
 const LOOKUPS_PER_ROW_GROUP: usize = 8;
@@ -63,11 +62,6 @@ impl Reader {
     pub fn must_stop(&self, bytes: usize) -> bool {
         let bytes = bytes + self.callers_bytes.load(Relaxed);
         (self.stop)() || !(self.reserve)((bytes + self.scanner.cached_bytes()) as u64)
-    }
-
-    /// Goes through the parts and row groups that may match, by their latest start.
-    pub fn newest_first(&self, filter: Filter, window: Window) -> NewestFirst<'_> {
-        NewestFirst::new(&self.scanner, &self.tenant, filter, window)
     }
 
     /// The parts and row groups that may have some of the runs, oldest first. Records that lie wholly outside of `around`

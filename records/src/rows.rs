@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use quorate_span::{Attribute, Stream, Text, Value};
+use quorate_span::{Attribute, Stream, Text, Value, ValueRef};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::columns::Arrival;
@@ -14,6 +14,7 @@ use crate::page::whole;
 use crate::select::selected;
 use crate::streams::{resource_with, stream};
 use crate::table::Table;
+use crate::text::Texts;
 use crate::values;
 
 /// Memory for this many attributes of each row is reserved at once.
@@ -49,6 +50,7 @@ pub struct Rows<'a> {
     pub(crate) arrivals: &'a [Arrival],
     /// The stream and the other properties.
     pub properties: Vec<&'a Dictionary>,
+    /// The key and the items of each attribute.
     pub(crate) attributes: Vec<(&'a str, &'a Dictionary)>,
     /// The attribute and the code of all values, row by row.
     cells: Vec<(u32, u32)>,
@@ -62,7 +64,7 @@ impl<'a> Rows<'a> {
     }
 
     /// With `only`, the attributes with other keys are not read.
-    pub(crate) fn new(table: &'a Table, only: Option<&[&str]>, range: Range<usize>) -> Result<Rows<'a>> {
+    pub fn new(table: &'a Table, only: Option<&[&str]>, range: Range<usize>) -> Result<Rows<'a>> {
         let (mut attributes, mut places) = (Vec::new(), vec![None; table.attributes()]);
         for (number, place) in places.iter_mut().enumerate() {
             let key = table.key(number);
@@ -124,7 +126,7 @@ impl<'a> Rows<'a> {
     }
 
     /// About the memory that copying all rows of the table takes.
-    pub(crate) fn decoded_bytes(&self) -> u64 {
+    pub(crate) fn decoded_bytes(&self) -> Result<u64> {
         let columns = self
             .properties
             .iter()
@@ -132,7 +134,8 @@ impl<'a> Rows<'a> {
         let contents =
             columns.map(|column| column.codes.len() * VALUE_BYTES + column.distinct() * ITEM_BYTES);
         let columns = (self.table.signal.fixed_columns() + self.attributes.len()) * COLUMN_BYTES;
-        (columns + self.table.rows * ROW_BYTES + contents.sum::<usize>()) as u64
+        let variables = self.texts()?.map_or(0, |texts| texts.memory_bytes());
+        Ok((columns + self.table.rows * ROW_BYTES + contents.sum::<usize>() + variables) as u64)
     }
 
     /// The numbers of a row.
@@ -146,9 +149,23 @@ impl<'a> Rows<'a> {
     }
 
     /// The attribute and the code of each value of a row.
-    pub(crate) fn cells(&self, row: usize) -> &[(u32, u32)] {
+    pub fn cells(&self, row: usize) -> &[(u32, u32)] {
         let at = row - self.first_row;
         &self.cells[self.cell_starts[at]..self.cell_starts[at + 1]]
+    }
+
+    /// The key and the value of a [cell](Rows::cells). `None` unless the value is a string.
+    pub fn text_of(&self, (attribute, code): (u32, u32)) -> Option<(&'a str, &'a str)> {
+        let (key, column) = self.attributes[attribute as usize];
+        match whole(column.get(code), |reader| values::value_ref(reader, 0))? {
+            ValueRef::Text(text) => Some((key, text)),
+            _ => None,
+        }
+    }
+
+    /// The texts, if the signal has any.
+    pub(crate) fn texts(&self) -> Result<Option<Texts<'a>>> {
+        self.table.signal.has_text.then(|| self.table.texts()).transpose()
     }
 
     /// The keys and items of a row's attributes.
@@ -160,7 +177,7 @@ impl<'a> Rows<'a> {
     }
 
     /// A hash of all that a row holds, which is the same in every table.
-    pub(crate) fn hash(&self, row: usize, tenant: &str, scratch: &mut Vec<u8>) -> u128 {
+    pub(crate) fn hash(&self, row: usize, tenant: &str, scratch: &mut Vec<u8>) -> Result<u128> {
         let (numbers, arrival) = (self.numbers(row), self.arrivals[row]);
         scratch.clear();
         scratch.extend(numbers.run_key.to_le_bytes());
@@ -185,7 +202,10 @@ impl<'a> Rows<'a> {
         {
             quorate_series::varint::put_bytes(scratch, item);
         }
-        xxh3_128(scratch)
+        if let Some(texts) = self.texts()? {
+            texts.write(row, scratch);
+        }
+        Ok(xxh3_128(scratch))
     }
 }
 

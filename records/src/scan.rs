@@ -1,7 +1,7 @@
 //! Finds the parts and row groups that a read has to look at, and the rows in them that it may see.
 
 use std::cell::RefCell;
-use std::collections::{BinaryHeap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use quorate_span::{Text, Window};
@@ -271,6 +271,11 @@ impl Scanner {
         parts.try_for_each(|part| visit(Source::Part(part.clone())))
     }
 
+    /// The last entry whose effect it shows, or 0.
+    pub fn applied_index(&self) -> u64 {
+        self.view.position.map_or(0, |position| position.index)
+    }
+
     /// The table of a source, with its hidden rows.
     pub fn table(&self, source: &Source) -> Result<Arc<Table>> {
         match source {
@@ -325,76 +330,5 @@ impl Scanner {
         }
         self.mask(source).keep_visible(&table, &mut selection)?;
         Ok(selection.contains(&true).then_some((table, selection)))
-    }
-}
-
-enum Pending {
-    Block(usize),
-    Source(Source),
-}
-
-/// Goes through the parts and row groups that may match, by their latest start. A block is opened when its turn comes.
-pub struct NewestFirst<'a> {
-    scanner: &'a Scanner,
-    tenant: &'a str,
-    filter: Filter,
-    window: Window,
-    /// The latest start in the window, and the place in `pending`.
-    order: BinaryHeap<(u64, usize)>,
-    pending: Vec<Option<Pending>>,
-}
-
-impl<'a> NewestFirst<'a> {
-    pub(crate) fn new(
-        scanner: &'a Scanner,
-        tenant: &'a str,
-        filter: Filter,
-        window: Window,
-    ) -> NewestFirst<'a> {
-        let mut walk = NewestFirst {
-            scanner,
-            tenant,
-            filter,
-            window,
-            order: BinaryHeap::new(),
-            pending: Vec::new(),
-        };
-        for (number, holding) in scanner.holdings(tenant) {
-            walk.push(holding.extent, Pending::Block(number));
-        }
-        for part in scanner.parts(tenant) {
-            walk.push(part.extent, Pending::Source(Source::Part(part.clone())));
-        }
-        walk
-    }
-
-    fn push(&mut self, extent: Extent, pending: Pending) {
-        if extent.may_match(&self.filter, self.window) {
-            self.order
-                .push((extent.start_ns.max.min(self.window.end_ns), self.pending.len()));
-            self.pending.push(Some(pending));
-        }
-    }
-
-    /// No record that is still to come starts later. `None` at the end.
-    pub fn latest_ns(&self) -> Option<u64> {
-        self.order.peek().map(|(latest_ns, _)| *latest_ns)
-    }
-
-    /// Opens one block, or reads one part or row group, and returns the rows if it has found any.
-    pub fn step(&mut self) -> Result<Option<(Arc<Table>, Selection)>> {
-        match self.order.pop().and_then(|(_, place)| self.pending[place].take()) {
-            Some(Pending::Source(source)) => self.scanner.select(&source, &self.filter, self.window),
-            Some(Pending::Block(number)) => {
-                for source in self
-                    .scanner
-                    .row_groups(number, self.tenant, &self.filter, self.window)?
-                {
-                    self.push(*source.extent(), Pending::Source(source));
-                }
-                Ok(None)
-            }
-            None => Ok(None),
-        }
     }
 }

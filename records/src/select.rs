@@ -7,6 +7,7 @@ use crate::field::{Field, Filter, Place, SERVICE, duration_value, with_digits};
 use crate::signal::IdColumn;
 use crate::streams::service_of;
 use crate::table::Table;
+use crate::text;
 use crate::values::walk_attribute;
 
 /// For each row of a table, whether it is selected.
@@ -95,6 +96,7 @@ fn keep_passing(table: &Table, field: &Field, test: &Test, selection: &mut [bool
             let (passes, has) = (id_test(test), is_id(table, number));
             keep(selection, table.ids(number)?, |id| has(*id) && passes(id));
         }
+        Place::Text => text::keep_passing(table.templates()?, || table.texts(), test, selection)?,
     }
     Ok(())
 }
@@ -182,12 +184,16 @@ pub(crate) fn visit_values(
             let ids = selected(selection).map(|row| ids[row]).filter(|id| has(*id));
             ids.for_each(|id| with_digits(&id.to_be_bytes(), &mut visit));
         }
+        Place::Text => {
+            let (texts, mut buffer) = (table.texts()?, Vec::new());
+            selected(selection).for_each(|row| visit(ValueRef::Text(texts.get(row, &mut buffer))));
+        }
     }
     Ok(())
 }
 
 /// Each of the codes once. They are below `count`.
-pub(crate) fn distinct(codes: impl Iterator<Item = u32>, count: usize) -> impl Iterator<Item = u32> {
+pub fn distinct(codes: impl Iterator<Item = u32>, count: usize) -> impl Iterator<Item = u32> {
     let mut is_new = vec![true; count];
     codes.filter(move |code| std::mem::take(&mut is_new[*code as usize]))
 }

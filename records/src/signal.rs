@@ -24,6 +24,8 @@ pub struct Signal {
     pub properties: &'static [&'static str],
     /// Its columns of 64-bit ids.
     pub ids: &'static [IdColumn],
+    /// Whether each record has a text, in which the index finds any substring.
+    pub has_text: bool,
     /// The order of its runs in a block. The records of a run are in the order of their starts, and then of their arrival.
     pub order: Order,
     /// The number and place of each field besides [those of every signal](crate::field).
@@ -125,9 +127,24 @@ impl Signal {
         self.id_column(self.ids.len())
     }
 
+    /// The templates of the texts, if it has texts.
+    pub(crate) fn template_column(&self) -> usize {
+        self.time_column() + 1
+    }
+
+    /// Their variables: the first piece has them in a part, and the second in a row group.
+    pub(crate) fn variable_column(&self) -> usize {
+        self.template_column() + 1
+    }
+
     /// The number of columns before those of attributes, and the tag of these.
     pub(crate) fn fixed_columns(&self) -> usize {
-        self.time_column() + 1
+        self.time_column() + if self.has_text { 3 } else { 1 }
+    }
+
+    /// Whether a column has codes and items.
+    pub(crate) fn is_dictionary(&self, column: usize) -> bool {
+        column <= self.arrival_column() || column == self.template_column() || column >= self.fixed_columns()
     }
 
     /// The beginning of a format.

@@ -46,6 +46,9 @@ pub struct Options {
     pub min_compacted_blocks: usize,
     /// The number of parts that are remembered, to detect their repeats. It must be the same on all replicas.
     pub max_fingerprints: usize,
+    /// Whether a deletion is remembered, also through restarts, until [`Store::release_deletions`] says that the log has none
+    /// of its records.
+    pub keeps_deletions: bool,
 }
 
 impl Default for Options {
@@ -56,6 +59,7 @@ impl Default for Options {
             max_block_bytes: 256 << 20,
             min_compacted_blocks: 4,
             max_fingerprints: 1_000_000,
+            keeps_deletions: false,
         }
     }
 }
@@ -103,6 +107,8 @@ pub(crate) struct State {
     pub(crate) masks: Arc<Masks>,
     pub(crate) fingerprints: Fingerprints,
     pub(crate) manifest: Arc<Manifest>,
+    /// The deletions from this entry on stay in the masks, although they may hide nothing any more.
+    pub(crate) kept_from: u64,
     /// Counts the installed snapshots. A flush or compaction that began before the last one is void.
     pub(crate) installs: u64,
 }
@@ -114,6 +120,7 @@ impl State {
             head: Head::default(),
             masks: manifest.masks.clone(),
             fingerprints: Fingerprints::load(&manifest.validity, &manifest.segments)?,
+            kept_from: 0,
             manifest: Arc::new(manifest),
             installs: 0,
         })
@@ -294,11 +301,6 @@ impl Store {
         self.state.lock().progress.now_ms
     }
 
-    /// How many deletions may still hide records that are not erased. Flushes and compaction bring it to 0.
-    pub fn pending_deletions(&self) -> usize {
-        self.state.lock().masks.deletions.len()
-    }
-
     /// How much it holds.
     pub fn stats(&self) -> Stats {
         let (head_bytes, plain_head_bytes, head_records, manifest) = {
@@ -363,9 +365,10 @@ impl Store {
             StoreError::unless(stop)?;
             if let Some((table, selection)) = scanner.select(&source, &EVERY_RECORD, Window::ALL)? {
                 let rows = Rows::of(&table)?;
-                let hashes = selected(&selection).map(|row| rows.hash(row, source.tenant(), &mut scratch));
-                sum = hashes.fold(sum, u128::wrapping_add);
-                records += selected(&selection).count() as u64;
+                for row in selected(&selection) {
+                    sum = sum.wrapping_add(rows.hash(row, source.tenant(), &mut scratch)?);
+                    records += 1;
+                }
             }
             Ok(())
         };
@@ -382,16 +385,16 @@ impl Store {
     pub(crate) fn commit(&self, installs: u64, change: impl FnOnce(&mut Manifest)) -> Result<bool> {
         let _committing = self.committing.lock();
         // The old manifest outlives the lock of the state, because dropping it may unlink files.
-        let old = {
+        let (old, kept_from) = {
             let state = self.state.lock();
             if state.installs != installs {
                 return Ok(false);
             }
-            state.manifest.clone()
+            (state.manifest.clone(), self.kept_from(&state))
         };
         let mut manifest = Manifest::clone(&old);
         change(&mut manifest);
-        manifest.masks = manifest.still_needed(&manifest.masks);
+        manifest.masks = manifest.still_needed(&manifest.masks, kept_from);
         self.directory
             .write_manifest(&manifest.encode(self.signal()), manifest.hashes())?;
         let mut state = self.state.lock();
@@ -400,7 +403,7 @@ impl Store {
         {
             state.head = state.head.after(position.index);
         }
-        state.masks = manifest.still_needed(&state.masks);
+        state.masks = manifest.still_needed(&state.masks, self.kept_from(&state));
         state.manifest = Arc::new(manifest);
         drop(state);
         Ok(true)

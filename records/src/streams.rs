@@ -24,7 +24,8 @@ pub(crate) fn service_of(stream: &[u8]) -> Option<&str> {
     Reader::new(stream).text()
 }
 
-pub(crate) fn stream(bytes: &[u8]) -> Option<Stream> {
+/// The stream in an item of the first property. `None` if it is malformed.
+pub fn stream(bytes: &[u8]) -> Option<Stream> {
     whole(bytes, |reader| {
         reader.text()?;
         Some(Stream {

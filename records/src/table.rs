@@ -13,6 +13,7 @@ use crate::error::{Result, StoreError};
 use crate::files::OpenFile;
 use crate::page::{list, unpack, whole};
 use crate::signal::{IdColumn, Signal};
+use crate::text::{Templates, Texts, Variables};
 use crate::values::small;
 
 /// In a column of references: the record has none.
@@ -49,6 +50,8 @@ pub struct Table {
     durations: OnceLock<Vec<u64>>,
     arrivals: OnceLock<Vec<Arrival>>,
     shapes: OnceLock<Vec<Vec<u32>>>,
+    templates: OnceLock<Templates>,
+    variables: OnceLock<Variables>,
 }
 
 fn damaged(origin: &Origin) -> StoreError {
@@ -102,6 +105,8 @@ impl Table {
             durations: OnceLock::new(),
             arrivals: OnceLock::new(),
             shapes: OnceLock::new(),
+            templates: OnceLock::new(),
+            variables: OnceLock::new(),
         })
     }
 
@@ -140,12 +145,36 @@ impl Table {
         Ok(numbers)
     }
 
+    fn decode_dictionary(&self, column: usize) -> Result<Option<Dictionary>> {
+        let decoded = Dictionary::decode(&self.piece(column, 0)?, &self.piece(column, 1)?);
+        Ok(decoded
+            .filter(|decoded| column >= self.signal.fixed_columns() || decoded.codes.len() == self.rows))
+    }
+
     fn dictionary(&self, column: usize) -> Result<&Dictionary> {
-        self.once(&self.dictionaries[column], || {
-            let decoded = Dictionary::decode(&self.piece(column, 0)?, &self.piece(column, 1)?);
-            Ok(decoded
-                .filter(|decoded| column >= self.signal.fixed_columns() || decoded.codes.len() == self.rows))
+        self.once(&self.dictionaries[column], || self.decode_dictionary(column))
+    }
+
+    pub(crate) fn templates(&self) -> Result<&Templates> {
+        assert!(self.signal.has_text, "{} have no text", self.signal.records);
+        self.once(&self.templates, || {
+            let dictionary = self.decode_dictionary(self.signal.template_column())?;
+            Ok(dictionary.and_then(Templates::new))
         })
+    }
+
+    /// The text of each row. The signal must have texts.
+    pub fn texts(&self) -> Result<Texts<'_>> {
+        let (templates, column) = (self.templates()?, self.signal.variable_column());
+        let variables = self.once(&self.variables, || {
+            Ok(match self.origin {
+                Origin::Memory(_) => Variables::decode_by_row(templates, &self.piece(column, 0)?),
+                Origin::File(..) => {
+                    Variables::decode_by_column(templates, self.starts()?, &self.piece(column, 1)?)
+                }
+            })
+        })?;
+        Ok(Texts { templates, variables })
     }
 
     /// A column that has a code for each row.

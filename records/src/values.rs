@@ -23,12 +23,14 @@ pub(crate) const MAX_DEPTH: usize = 64;
 /// Appends a value after which nothing follows.
 pub(crate) fn put_last_value(out: &mut Vec<u8>, value: &Value) {
     match value {
-        Value::Text(text) => {
-            out.push(LAST_TEXT);
-            out.extend_from_slice(text.as_bytes());
-        }
+        Value::Text(text) => put_last_text(out, text),
         value => put_value(out, value, 0),
     }
+}
+
+pub(crate) fn put_last_text(out: &mut Vec<u8>, text: &str) {
+    out.push(LAST_TEXT);
+    out.extend_from_slice(text.as_bytes());
 }
 
 pub(crate) fn put_value(out: &mut Vec<u8>, value: &Value, depth: usize) {

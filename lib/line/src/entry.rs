@@ -15,7 +15,7 @@ pub enum Direction {
 }
 
 /// A line after the stages of a query. Each list is sorted by name, and no name is in two of them.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Entry {
     /// Nanoseconds since the Unix epoch.
     pub time_ns: u64,

@@ -4,6 +4,7 @@
 //! The first write of a signal bootstraps its groups. A hash of the tenant and a key places a record, and a read runs at one
 //! replica of each group that it concerns.
 
+mod erasure;
 mod kind;
 mod maintenance;
 mod message;
@@ -20,7 +21,7 @@ pub use kind::store_of;
 pub use node::{NodeServices, blocking};
 pub use placement::Placement;
 pub use quorate_records::Verified;
-pub use read::read_error;
+pub use read::{mismatch, past_ms, read_error};
 pub use service::RecordGroups;
 pub use spec::{GroupSignal, Message, SignalConfig, SignalSpec};
-pub use write::split;
+pub use write::{Repeats, split};

@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 use quorate_api::ApiError;
 use quorate_cluster::groups::{Replica, flush_blocking};
 use quorate_cluster::{MAX_CLOCK_LAG_MS, level};
-use quorate_raft_log::{GroupId, ReplicaId};
+use quorate_raft_log::{GroupId, Lane, ReplicaId, run_in_lane};
 use quorate_records::{Command, Store};
 use quorate_replica::purge_after_flush;
 use quorate_runtime::{at_low_priority, next_tick};
 use tokio_util::sync::CancellationToken;
 
 use crate::kind::log_bytes;
-use crate::node::{Node, blocking};
+use crate::node::Node;
 use crate::spec::SignalSpec;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -137,7 +137,7 @@ async fn compact(node: &Node) {
             }
             store.set_max_block_bytes(block_bytes.min(MAX_BLOCK_BYTES));
             let stop = move || stopping.is_cancelled() || replica.is_closed();
-            let compacted = blocking(move || at_low_priority(|| store.compact(&stop)));
+            let compacted = run_in_lane(Lane::Low, move || store.compact(&stop));
             if let Ok(Err(error)) = compacted.await {
                 tracing::error!(group, %error, "a compaction of {} has failed; it is tried again in a minute", node.records());
                 node.metrics.compaction_failures.inc();

@@ -18,6 +18,8 @@ pub(crate) enum Request<D = (), Q = ()> {
     Read(Read<Q>),
     /// For the leader, from format level 7 on. It responds with the number of records that the group didn't have.
     Restore(Restore),
+    /// For any replica, from format level 7 on. It responds with the number of the tenant's deletions that it has not erased.
+    PendingErasures(String),
 }
 
 /// Records of which the leader stores those that the group doesn't have.

@@ -12,7 +12,8 @@ use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, Lane, run_in_lane};
 use quorate_read::{GroupRead, Holders, Target, TenantLimits};
 use quorate_records::{Signal, StoreError};
-use quorate_runtime::{FairQueue, QueueOptions};
+use quorate_runtime::{Clock as _, FairQueue, QueueOptions, SystemClock};
+use quorate_span::Window;
 use tokio_util::sync::CancellationToken;
 
 use crate::kind::store_of;
@@ -223,6 +224,33 @@ impl Reads {
         }
         answered
     }
+}
+
+/// The contents of the groups' responses, if all responses are of one variant. Otherwise the caller returns an error.
+#[macro_export]
+macro_rules! replies {
+    ($responses:expr, $variant:path) => {{
+        let content = |response| match response {
+            $variant(content) => Ok(content),
+            _ => Err($crate::mismatch()),
+        };
+        let contents = $responses.into_iter().map(content);
+        contents.collect::<Result<Vec<_>, _>>()?
+    }};
+}
+
+/// The error for a response that doesn't fit its request.
+pub fn mismatch() -> ApiError {
+    ApiError::new(
+        ErrorCode::Internal,
+        "a replica has answered another request than it was sent",
+    )
+}
+
+/// The length of the part of a window that has passed: a search without an end asks for everything until now.
+pub fn past_ms(window: Window) -> i64 {
+    let [start_ms, end_ms] = [window.start_ns, window.end_ns].map(|ns| (ns / 1_000_000) as i64);
+    end_ms.min(SystemClock.now_ms()) - start_ms
 }
 
 /// The error of a request whose read of a store has failed.

@@ -10,15 +10,15 @@ use quorate_cluster::level;
 use quorate_cluster::table::Blob;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
-use quorate_raft_log::GroupId;
+use quorate_raft_log::{GroupId, Lane, run_in_lane};
 use quorate_records::encode_message;
-use quorate_runtime::{at_low_priority, off_worker_at_low_priority};
+use quorate_runtime::off_worker_at_low_priority;
 use tokio::sync::Mutex;
 
 use crate::kind::store_of;
 use crate::maintenance::max_group_bytes;
 use crate::message::{Call, Request, Restore};
-use crate::node::blocking;
+use crate::node::stopping;
 use crate::placement::Placement;
 use crate::spec::GroupSignal;
 use crate::write::{PARTS_IN_FLIGHT, Writer, split};
@@ -28,6 +28,25 @@ use crate::write::{PARTS_IN_FLIGHT, Writer, split};
 pub(crate) struct Restorer {
     /// Held from the search for missing records until they are applied, so that two restores don't both add a record.
     restoring: Mutex<()>,
+}
+
+/// Like [`split`], but each copy of a record is in the part of the first. Copies add little to its size.
+fn split_with_copies<'a, S: GroupSignal>(
+    placement: Placement,
+    tenant: &str,
+    records: &'a [S::Record],
+) -> Vec<(GroupId, Vec<&'a S::Record>)> {
+    let (mut parts, firsts) = (split::<S>(placement, tenant, records), S::first_copies(records));
+    let mut part_of = vec![0; records.len()];
+    for (number, (_, part)) in parts.iter_mut().enumerate() {
+        let places = part.drain(..).filter_map(|record| records.element_offset(record));
+        places.for_each(|place| part_of[place] = number);
+    }
+    for (record, first) in records.iter().zip(firsts) {
+        parts[part_of[first]].1.push(record);
+    }
+    parts.retain(|(_, part)| !part.is_empty());
+    parts
 }
 
 impl Restorer {
@@ -52,11 +71,11 @@ impl Restorer {
             return Ok(records.len() as u64);
         }
         if !is_dry_run {
-            writer.admit(tenant, records.len())?;
+            writer.admit(tenant, S::rate_units(records))?;
         }
         let placement = writer.placement(caller.deadline).await?;
         let parts: Vec<(GroupId, Bytes)> = off_worker_at_low_priority(true, || {
-            let parts = split::<S>(placement, tenant, records).into_iter();
+            let parts = split_with_copies::<S>(placement, tenant, records).into_iter();
             parts
                 .map(|(group, records)| (group, encode_message(S::table(&records)).into()))
                 .collect()
@@ -106,10 +125,12 @@ impl Restorer {
             )
         })?;
         let stats = store.stats();
-        let (added, part) =
-            blocking(move || at_low_priority(|| S::missing(&store, &restore.tenant, &restore.records.0)))
-                .await?
-                .map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+        let (added, part) = run_in_lane(Lane::Low, move || {
+            S::missing(&store, &restore.tenant, &restore.records.0)
+        })
+        .await
+        .map_err(stopping)?
+        .map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
         if added > 0 && !is_dry_run {
             let max_bytes = max_group_bytes(node);
             if stats.disk_bytes + stats.head_bytes + part.len() as u64 > max_bytes

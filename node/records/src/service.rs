@@ -1,5 +1,6 @@
 //! What the service of a signal and other nodes call.
 
+use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -13,8 +14,8 @@ use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_records::{Checkpoint, Command};
+use quorate_replica::LogSpace;
 
-use crate::maintenance;
 use crate::message::{GroupChange, Request};
 use crate::metrics::GroupMetrics;
 use crate::node::{Node, NodeServices};
@@ -22,7 +23,8 @@ use crate::placement::Placement;
 use crate::read::Reads;
 use crate::restore::Restorer;
 use crate::spec::GroupSignal;
-use crate::write::Writer;
+use crate::write::{Repeats, Writer};
+use crate::{erasure, maintenance};
 
 /// The records of one signal in the cluster, as one node serves them.
 pub struct RecordGroups<S> {
@@ -60,6 +62,19 @@ impl<S: GroupSignal> RecordGroups<S> {
         maintenance::run(self.node.clone()).boxed()
     }
 
+    /// Erases deleted records from the node's logs. A signal whose stores keep their deletions has to run it. It never returns.
+    pub fn erase_deleted(&self, space: Arc<dyn LogSpace>) -> BoxFuture<'static, ()> {
+        erasure::run(self.node.clone(), space).boxed()
+    }
+
+    /// The nodes that have not erased all deletions of the tenant, each with their number, or `None` if it doesn't respond.
+    pub async fn pending_erasures(&self, caller: &Caller) -> Result<BTreeMap<u64, Option<u64>>, ApiError> {
+        match self.reads.placement(true, caller.deadline).await? {
+            Some(placement) => erasure::pending(&self.node, placement, &caller.tenant).await,
+            None => Ok(BTreeMap::new()),
+        }
+    }
+
     /// Waits until the cluster has stored records of the signal.
     pub async fn placement(&self) -> Placement {
         self.node.placement().await
@@ -71,8 +86,11 @@ impl<S: GroupSignal> RecordGroups<S> {
         caller: &Caller,
         records: &[S::Record],
         memory_bytes: usize,
+        repeats: Repeats,
     ) -> Result<(), ApiError> {
-        self.writer.store::<S>(caller, records, memory_bytes).await
+        self.writer
+            .store::<S>(caller, records, memory_bytes, repeats)
+            .await
     }
 
     /// Stores those of the records from a backup that the tenant lacks, and returns their number.
@@ -142,6 +160,9 @@ impl<S: GroupSignal> RecordGroups<S> {
                     .commit::<S>(&self.writer, leading()?, restore)
                     .await?,
             ),
+            Request::PendingErasures(tenant) => {
+                postcard::to_allocvec(&erasure::pending_here(&self.node, group, &tenant).await?)
+            }
             Request::Read(read) => postcard::to_allocvec(&self.reads.here::<S>(group, read).await?),
         };
         Ok(response.map_err(internal)?.into())

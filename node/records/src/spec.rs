@@ -9,7 +9,7 @@ use quorate_config::Config;
 use quorate_raft_log::GroupId;
 use quorate_read::ReadKind;
 use quorate_records::field::Filter;
-use quorate_records::{Reader, Signal, Store, StoreError, TableBuilder};
+use quorate_records::{Options, Reader, Signal, Store, StoreError, TableBuilder};
 use quorate_runtime::QueueOptions;
 use quorate_span::Window;
 use serde::Serialize;
@@ -19,6 +19,8 @@ use serde::de::DeserializeOwned;
 pub struct SignalSpec {
     /// Its columns, order and index keys.
     pub signal: &'static Signal,
+    /// The options of its stores.
+    pub options: fn() -> Options,
     /// What the names of metrics call one record: `span`.
     pub record: &'static str,
     /// What messages call a group: `span group`.
@@ -29,7 +31,7 @@ pub struct SignalSpec {
     pub level: u32,
     /// For how long a tenant's records are kept.
     pub retention: &'static Limit,
-    /// How many records a node accepts from a tenant in a second.
+    /// How many [units](GroupSignal::rate_units) a node accepts from a tenant in a second.
     pub rate: &'static Limit,
     /// The key of [`SignalConfig::max_disk_bytes`], for messages.
     pub disk_key: &'static str,
@@ -74,6 +76,11 @@ pub trait GroupSignal: 'static {
     /// The memory of a record, without what it shares with the one before it.
     fn memory_bytes(record: &Self::Record, previous: Option<&Self::Record>) -> usize;
 
+    /// What records count for [`SignalSpec::rate`].
+    fn rate_units(records: &[Self::Record]) -> u64 {
+        records.len() as u64
+    }
+
     /// The records as the rows of a table.
     fn table(records: &[&Self::Record]) -> TableBuilder;
 
@@ -85,6 +92,11 @@ pub trait GroupSignal: 'static {
 
     /// What a deletion matches at a format level.
     fn condition(deletion: &Self::Deletion, level: u32) -> Result<(Filter, Window), ApiError>;
+
+    /// For each of the records from a backup, the place of the first one that must be in the same message.
+    fn first_copies(records: &[Self::Record]) -> Vec<usize> {
+        (0..records.len()).collect()
+    }
 
     /// How many of the records in a [message](quorate_records::decode_message) from a backup the tenant lacks, and the part
     /// that adds them. It blocks.

@@ -38,6 +38,24 @@ const ENTRY_BYTES: usize = 512 << 10;
 const ENTRIES_IN_FLIGHT: usize = 2;
 const QUEUED_PARTS: usize = 256;
 
+/// Which parts are repeats of each other, and so are stored once.
+#[derive(Debug, Clone, Copy)]
+pub enum Repeats {
+    /// All that are equal, which suits records with ids.
+    EqualParts,
+    /// Only those that are equal and have the same place in requests with this fingerprint.
+    OfRequest(u64),
+}
+
+impl Repeats {
+    fn salt(self, place: u64) -> u64 {
+        match self {
+            Repeats::EqualParts => 0,
+            Repeats::OfRequest(fingerprint) => fingerprint.wrapping_add(place),
+        }
+    }
+}
+
 pub(crate) struct Writer {
     pub(crate) node: Arc<Node>,
     batchers: Batchers<WriteEntries>,
@@ -65,16 +83,21 @@ impl Writer {
         caller: &Caller,
         records: &[S::Record],
         memory_bytes: usize,
+        repeats: Repeats,
     ) -> Result<(), ApiError> {
         if records.is_empty() {
             return Ok(());
         }
-        self.admit(&caller.tenant, records.len())?;
+        self.admit(&caller.tenant, S::rate_units(records))?;
         let placement = self.placement(caller.deadline).await?;
         let parts = off_worker_at_low_priority(memory_bytes >= LONG_REQUEST_BYTES, || {
             let parts = split::<S>(placement, &caller.tenant, records).into_iter();
-            let encoded =
-                parts.map(|(group, records)| (group, encode_part(&caller.tenant, S::table(&records), 0)));
+            let encoded = parts.zip(0..).map(|((group, records), place)| {
+                (
+                    group,
+                    encode_part(&caller.tenant, S::table(&records), repeats.salt(place)),
+                )
+            });
             encoded.collect::<Vec<_>>()
         });
         let send = |(group, part)| self.change::<S>(group, GroupChange::Write(Blob(part)), caller.deadline);
@@ -85,12 +108,10 @@ impl Writer {
         sent.try_collect().await
     }
 
-    pub(crate) fn admit(&self, tenant: &str, records: usize) -> Result<(), ApiError> {
+    pub(crate) fn admit(&self, tenant: &str, units: u64) -> Result<(), ApiError> {
         let (rate, name) = (self.node.spec.rate, self.node.spec.rate.name);
         let per_second = self.node.services.view.known()?.limit(rate, tenant);
-        let taken = self
-            .rates
-            .take(tenant, records as u64, per_second, Instant::now());
+        let taken = self.rates.take(tenant, units, per_second, Instant::now());
         taken.map_err(|wait| {
             let what = format!(
                 "tenant {tenant} sends more than {name}={per_second} to this node; \

@@ -70,6 +70,10 @@ impl LogSpace for Leftovers {
         self.journal.close_segment();
     }
 
+    fn remove_closed_segments(&self) -> std::io::Result<bool> {
+        self.journal.remove_closed_segments()
+    }
+
     fn release(&self) -> std::io::Result<()> {
         // A write-ahead log goes only when every family with a row in it is flushed.
         let others = ["default", ENTRIES_CF, STATE_CF, meta::META_CF];

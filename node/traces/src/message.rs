@@ -1,8 +1,6 @@
 //! The reads of a span group. The variants are encoded by position, so they can only be appended to.
 
-use quorate_api::ApiError;
 use quorate_cluster::table::Blob;
-use quorate_proto::ErrorCode;
 use quorate_records_api::{Listed, SearchPosition, Selection, SpanPosition};
 use quorate_search::{MetricsQuery, PartialMetrics, Search, SearchResult};
 use quorate_span::{Field, Kind, Scope, Text, TraceId, Value, Window};
@@ -44,12 +42,4 @@ pub(crate) enum Response {
     TracePage(Blob, bool),
     /// A result and its [`SearchResult::outside_reach_ns`].
     SearchWithReach(SearchResult, Option<u64>),
-}
-
-/// The error for a response that belongs to another kind of request.
-pub(crate) fn mismatch() -> ApiError {
-    ApiError::new(
-        ErrorCode::Internal,
-        "a replica has answered another request than it was sent",
-    )
 }

@@ -14,7 +14,7 @@ use quorate_ingest::spans::{DecodedSpans, SpanLimits};
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{SetSpanMetricsSettingsRequest, SpanMetricsSettings};
-use quorate_record_groups::{NodeServices, RecordGroups, blocking};
+use quorate_record_groups::{NodeServices, RecordGroups, Repeats, blocking, mismatch, replies};
 use quorate_records_api::{
     Deletion, Listed, MAX_TRACES, Reply, Restored, SearchPosition, Selection, SpanPosition, Trace, TraceApi,
 };
@@ -24,10 +24,10 @@ use quorate_span::{Field, Kind, Scope, Span, Text, TraceId, Value, Window};
 use quorate_span_store::decode_spans;
 
 use crate::execute::{filter_of, metrics_error, plan};
-use crate::message::{ReadQuery, Response, mismatch};
+use crate::message::{ReadQuery, Response};
 use crate::metrics::TraceMetrics;
 use crate::node::Node;
-use crate::read::{merge_lists, order_values};
+use crate::read::order_values;
 use crate::span_metrics;
 
 /// The traces that are read together take at most this much memory.
@@ -36,20 +36,6 @@ const SMALL_TRACES_BYTES: usize = 16 << 20;
 /// The traces of the cluster, as one node serves them.
 pub struct Traces {
     node: Arc<Node>,
-}
-
-/// The contents of the groups' responses, if all responses are of one variant.
-macro_rules! replies {
-    ($responses:expr, $variant:path) => {{
-        let content = |response| match response {
-            $variant(content) => Ok(content),
-            _ => Err(mismatch()),
-        };
-        $responses
-            .into_iter()
-            .map(content)
-            .collect::<Result<Vec<_>, _>>()?
-    }};
 }
 
 impl Traces {
@@ -121,7 +107,7 @@ impl TraceApi for Traces {
         Box::pin(async move {
             self.node
                 .groups
-                .store(caller, &request.spans, request.memory_bytes)
+                .store(caller, &request.spans, request.memory_bytes, Repeats::EqualParts)
                 .await?;
             // A request that failed comes again, and is counted then.
             let (metrics, labels) = (&self.node.metrics, [("protocol", protocol)]);
@@ -326,7 +312,7 @@ impl TraceApi for Traces {
                 .node
                 .read_groups(caller, ReadQuery::Keys(spans), read)
                 .await?;
-            Ok(merge_lists(replies!(responses, Response::Keys), Ord::cmp))
+            Ok(Listed::merge(replies!(responses, Response::Keys), Ord::cmp))
         })
     }
 
@@ -343,7 +329,7 @@ impl TraceApi for Traces {
                 .node
                 .read_groups(caller, ReadQuery::Values(fields, spans), read)
                 .await?;
-            Ok(merge_lists(replies!(responses, Response::Values), order_values))
+            Ok(Listed::merge(replies!(responses, Response::Values), order_values))
         })
     }
 
@@ -359,7 +345,7 @@ impl TraceApi for Traces {
                 .node
                 .read_groups(caller, ReadQuery::Operations(service, window), read)
                 .await?;
-            Ok(merge_lists(replies!(responses, Response::Operations), Ord::cmp))
+            Ok(Listed::merge(replies!(responses, Response::Operations), Ord::cmp))
         })
     }
 

@@ -1,1 +1,12 @@
-//! Log lines in the store of records.
+//! Log lines in the store of records: their columns, and reads of them.
+
+mod batches;
+mod page;
+mod reader;
+mod restore;
+mod signal;
+
+pub use page::{Cursor, Page, PageRequest, Place, Stages, merge_pages};
+pub use reader::{Lines, Tail};
+pub use restore::{missing_part, unchanged, visit_tenant};
+pub use signal::{LINES, ROW_GROUP_LINES, line_table, stored_filter};

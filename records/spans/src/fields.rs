@@ -46,6 +46,7 @@ pub static SPANS: Signal = Signal {
     records: "spans",
     properties: &["name", "kind", "status", "details", "events", "links"],
     ids: &[IdColumn::Random, IdColumn::Reference],
+    has_text: false,
     order: Order::Start,
     fields: &[
         (NAME, Place::Property(property::NAME)),

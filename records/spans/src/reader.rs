@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use hashbrown::{HashMap, HashSet};
 use quorate_records::select::selected;
-use quorate_records::{NewestFirst, Result, Source, StoreError};
+use quorate_records::{ByTime, Found, Result, Source, StoreError};
 use quorate_span::{Filter, Kind, Span, SpanId, Status, Stream, TraceId, Window};
 
 use crate::fields::{SPAN_IDS, property, stored_filter};
@@ -229,7 +229,7 @@ impl Reader {
 }
 
 struct Candidates<'a> {
-    walk: NewestFirst<'a>,
+    walk: ByTime<'a>,
     found: BinaryHeap<(u64, TraceId)>,
     returned: HashSet<TraceId>,
 }
@@ -237,7 +237,7 @@ struct Candidates<'a> {
 impl Candidates<'_> {
     fn next(&mut self, stop: &dyn Fn(usize) -> bool) -> Result<Option<(u64, TraceId)>> {
         loop {
-            let unread_ns = self.walk.latest_ns();
+            let unread_ns = self.walk.next_ns();
             if let Some(&(start_ns, id)) = self.found.peek()
                 && unread_ns.is_none_or(|unread_ns| unread_ns < start_ns)
             {
@@ -252,7 +252,7 @@ impl Candidates<'_> {
             }
             let bytes = (self.found.len() + self.returned.len()) * size_of::<(u64, TraceId)>();
             StoreError::unless(&|| stop(bytes))?;
-            if let Some((table, selection)) = self.walk.step()? {
+            if let Some(Found { table, selection, .. }) = self.walk.step()? {
                 let starts = table.starts()?;
                 for run in table.runs()? {
                     let latest_ns = run

@@ -27,6 +27,7 @@ static NOTES: Signal = Signal {
     records: "notes",
     properties: &["body"],
     ids: &[],
+    has_text: false,
     order: Order::RunKey,
     fields: &[(BODY_FIELD, Place::Property(BODY_PROPERTY))],
     items: &Words,
@@ -35,6 +36,7 @@ static NOTES: Signal = Signal {
 /// A real signal would declare limits of its own.
 pub(crate) static NOTE_GROUPS: SignalSpec = SignalSpec {
     signal: &NOTES,
+    options: Default::default,
     record: "note",
     group_name: "note group",
     groups: 0x2_ff00..=0x2_ff0f,

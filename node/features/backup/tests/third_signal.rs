@@ -242,7 +242,10 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
     let (all, sent) = (Vec::from_iter(0..200), Vec::from_iter((0..200).rev().map(note)));
     // Each group lacks a replica on one node. The request is stored once, wherever it comes again.
     for node in &nodes {
-        node.notes.store(&caller(), &sent, 0).await.unwrap();
+        node.notes
+            .store(&caller(), &sent, 0, quorate_record_groups::Repeats::EqualParts)
+            .await
+            .unwrap();
         assert_eq!(scanned(node, None).await, all);
     }
 

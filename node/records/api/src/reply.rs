@@ -1,5 +1,7 @@
 //! What the calls of all signals return.
 
+use std::cmp::Ordering;
+
 use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
 use serde::{Deserialize, Serialize};
@@ -19,6 +21,22 @@ pub struct Listed<T> {
     pub is_incomplete: bool,
 }
 
+impl<T> Listed<T> {
+    /// The distinct entries of all lists.
+    pub fn merge(lists: Vec<Listed<T>>, order: impl Fn(&T, &T) -> Ordering) -> Listed<T> {
+        let is_incomplete = lists.iter().any(|list| list.is_incomplete);
+        let mut entries: Vec<T> = lists.into_iter().flat_map(|list| list.entries).collect();
+        entries.sort_by(&order);
+        entries.dedup_by(|left, right| order(left, right).is_eq());
+        let is_incomplete = is_incomplete || entries.len() > MAX_LISTED;
+        entries.truncate(MAX_LISTED);
+        Listed {
+            entries,
+            is_incomplete,
+        }
+    }
+}
+
 /// The outcome of restoring records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Restored {
@@ -26,4 +44,21 @@ pub struct Restored {
     pub added: u64,
     /// For how long the tenant keeps such records.
     pub retention_ms: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merged_lists_are_distinct_and_say_when_they_are_cut() {
+        let list = |from, to: usize| Listed {
+            entries: Vec::from_iter(from..to),
+            is_incomplete: false,
+        };
+        let whole = Listed::merge(vec![list(5, MAX_LISTED), list(0, 10)], Ord::cmp);
+        assert_eq!(whole, list(0, MAX_LISTED));
+        let cut = Listed::merge(vec![list(5, MAX_LISTED + 1), list(0, 10)], Ord::cmp);
+        assert_eq!((cut.entries, cut.is_incomplete), (whole.entries, true));
+    }
 }

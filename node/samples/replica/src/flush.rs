@@ -100,17 +100,20 @@ pub async fn purge_after_flush(group: &Group, flushed: Result<Option<u64>, impl 
     }
 }
 
-/// Purges also the entries that are kept otherwise, as they may hold deleted samples. A leader keeps those that a
-/// follower lacks.
+/// Purges also the entries that are kept otherwise, as they may hold deleted samples.
 pub(crate) async fn purge_flushed(replica: &ShardReplica) {
-    let group = replica.group();
     let flushed = replica.storage().durable().position.map_or(0, |at| at.index);
+    purge_through(replica.group(), flushed.saturating_sub(1)).await;
+}
+
+/// Purges the flushed entries through an index, and waits a moment for that. A leader keeps those that a follower lacks.
+pub async fn purge_through(group: &Group, index: u64) {
     let matched = group
         .status()
         .matched
         .into_values()
         .map(Option::unwrap_or_default);
-    if let Some(upto) = purge(group, matched.fold(flushed.saturating_sub(1), u64::min)).await {
+    if let Some(upto) = purge(group, matched.fold(index, u64::min)).await {
         let is_done = |status: &GroupStatus| status.purged.is_some_and(|purged| purged.index >= upto);
         // If it takes longer, the space comes back with the timer that reclaims it.
         let _ = group.wait_for("the purge", PURGE_WAIT, is_done).await;

@@ -13,7 +13,7 @@ mod schedule;
 mod shards;
 
 pub use cleanings::CleaningError;
-pub use flush::{KEEP_ENTRIES, flush, flush_replica, purge_after_flush, swap};
+pub use flush::{KEEP_ENTRIES, flush, flush_replica, purge_after_flush, purge_through, swap};
 pub use log::{Group, RaftLog};
 pub use machine::{Observer, ShardMachine, Unflushed};
 pub use merge::{CompactionStats, LogSpace};

@@ -58,6 +58,8 @@ impl CompactionStats {
 pub trait LogSpace: Send + Sync {
     /// Makes it possible to remove all that is written so far, once it is purged.
     fn close_segment(&self);
+    /// Removes the closed segments now, also those with entries that are not purged. False if it has to be called again. Blocks.
+    fn remove_closed_segments(&self) -> io::Result<bool>;
     /// Gives back what reclaiming the logs leaves. Blocks.
     fn release(&self) -> io::Result<()>;
 }

@@ -11,6 +11,7 @@ use quorate_cluster::{Ownership, WorkKey};
 use quorate_config::Config;
 use quorate_context::{Context, Spawner};
 use quorate_dashboards::Dashboards;
+use quorate_logs::Logs;
 use quorate_metrics::Metrics;
 use quorate_operator::{Operator, ReadOnlyCopies};
 use quorate_pushgateway::Pushgateway;
@@ -35,6 +36,7 @@ pub(super) struct Features {
     pub backups: Arc<Backups>,
     pub recovery: Arc<Recovery>,
     pub traces: Arc<Traces>,
+    pub logs: Arc<Logs>,
     pub analyzer: Arc<Analyzer>,
 }
 
@@ -49,7 +51,7 @@ impl Features {
     ) -> Features {
         let ownership = Arc::new(Ownership::new(groups.view.clone()));
         tasks.essential("ownership", ownership.clone().run(groups.log.clone()));
-        let traces = start_traces(config, groups, paths, metrics, tasks);
+        let (traces, logs) = start_records(config, groups, paths, metrics, tasks);
         let context = Context {
             config: config.clone(),
             clock: cells.gate.clone(),
@@ -112,19 +114,21 @@ impl Features {
             user_ruler: Arc::new(ReadOnlyCopies::new(ruler.clone(), &config.operator)),
             ruler,
             traces,
+            logs,
         }
     }
 }
 
-/// Spans have Raft groups of their own, and other features store spans through the context.
-fn start_traces(
+/// Spans and lines have Raft groups of their own, and other features store spans through the context.
+fn start_records(
     config: &Arc<Config>,
     groups: &Groups,
     paths: &Paths,
     metrics: &Metrics,
     tasks: &Tasks,
-) -> Arc<Traces> {
-    let parts = quorate_record_groups::NodeServices {
+) -> (Arc<Traces>, Arc<Logs>) {
+    let flushing = Arc::default();
+    let parts = || quorate_record_groups::NodeServices {
         config: config.clone(),
         view: groups.view.clone(),
         replicas: groups.replicas.clone(),
@@ -137,12 +141,15 @@ fn start_traces(
         max_waiting_per_tenant: settings::max_waiting_per_tenant(config),
         documents: groups.documents(),
         audit: groups.audit(),
-        flushing: Arc::default(),
+        flushing: Arc::clone(&flushing),
     };
-    let traces = Arc::new(Traces::new(parts, paths.write.clone(), metrics));
+    let traces = Arc::new(Traces::new(parts(), paths.write.clone(), metrics));
     tasks.essential("span groups", traces.maintain());
     tasks.essential("span metrics", traces.compute_metrics());
-    traces
+    let logs = Arc::new(Logs::new(parts(), metrics));
+    tasks.essential("line groups", logs.maintain());
+    tasks.essential("erasure of lines", logs.erase_deleted(groups.leftovers()));
+    (traces, logs)
 }
 
 /// The ruler has a Raft group of its own, so it needs more than the context.

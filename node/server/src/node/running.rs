@@ -118,6 +118,7 @@ impl Node {
                 self.features.ruler.clone(),
                 self.features.backups.handler(),
                 self.features.traces.handler(),
+                self.features.logs.handler(),
             ]),
             scraping: self.features.scraping.clone(),
             reports: self.reports.clone(),
@@ -182,7 +183,7 @@ impl Core for Node {
             dashboards: self.features.dashboards.clone(),
             scrape: self.features.scraping.clone(),
             traces: self.features.traces.clone(),
-            lines: Arc::new(quorate_records_api::NoLines),
+            lines: self.features.logs.clone(),
         }
     }
 

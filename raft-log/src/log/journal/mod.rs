@@ -129,6 +129,19 @@ impl JournalDevice {
         self.close_up_to.store(newest.unwrap_or(0), SeqCst);
     }
 
+    /// Removes the segments that [`Self::close_segment`] has closed, however many of their entries must move to the database for
+    /// it. It returns false if a later segment is not synced yet.
+    pub fn remove_closed_segments(&self) -> io::Result<bool> {
+        let last = self.close_up_to.load(SeqCst);
+        let closed = || Vec::from_iter(self.index.lock().sizes.range(..=last).map(|(number, _)| *number));
+        if self.end.lock().segment > last {
+            closed()
+                .into_iter()
+                .try_for_each(|segment| self.remove_up_to(segment))?;
+        }
+        Ok(closed().is_empty())
+    }
+
     /// Bytes in the journal, purged ones included.
     pub fn bytes(&self) -> u64 {
         self.index.lock().sizes.values().sum()

@@ -1,0 +1,148 @@
+//! Handles a request from the store of one replica. All of it blocks.
+
+use quorate_api::ApiError;
+use quorate_line::{LineBatch, LineFilter, LineStream};
+use quorate_line_store::{LINES, Lines, Page, PageRequest, Stages};
+use quorate_logql::{MetricPlan, Query, QueryError, Times, parse_lines};
+use quorate_proto::ErrorCode;
+use quorate_record_groups::read_error;
+use quorate_records::{Listing, Reader, StoreError};
+use quorate_records_api::{LineSelection, Listed, MAX_LISTED, Scanned};
+
+use crate::message::{Aggregated, Paged, ReadQuery, Response};
+
+/// A read also holds row groups, and its response is encoded.
+const QUERY_BYTES_PER_RESULT_BYTE: u64 = 4;
+
+pub(crate) fn query_error(error: QueryError) -> ApiError {
+    let code = match error {
+        QueryError::Invalid(_) => ErrorCode::BadData,
+        QueryError::TooLarge(_) => ErrorCode::QueryLimit,
+        QueryError::Aborted => ErrorCode::Timeout,
+    };
+    ApiError::new(code, error.to_string())
+}
+
+fn failed(error: StoreError) -> ApiError {
+    read_error(&LINES, &error)
+}
+
+pub(crate) fn metric_plan(query: &str, times: Times) -> Result<MetricPlan, ApiError> {
+    match quorate_logql::parse(query).map_err(query_error)? {
+        Query::Metrics(query) => query.plan(times).map_err(query_error),
+        Query::Lines(_) => Err(ApiError::new(
+            ErrorCode::BadData,
+            "the query returns lines, and this request needs samples; put it into a function such as count_over_time",
+        )),
+    }
+}
+
+pub(crate) fn list_filter(selection: &LineSelection) -> Result<LineFilter, ApiError> {
+    let query = parse_lines(&selection.query, true);
+    query.and_then(|query| query.exact_filter()).map_err(query_error)
+}
+
+fn count(scanned: &mut Scanned, batch: &LineBatch) {
+    scanned.lines += batch.times_ns.len() as u64;
+    scanned.bytes += batch.texts.len() as u64;
+}
+
+pub(crate) fn execute(reader: Reader, query: &ReadQuery, query_bytes: u64) -> Result<Response, ApiError> {
+    let (lines, max_bytes) = (
+        &Lines::new(reader),
+        (query_bytes / QUERY_BYTES_PER_RESULT_BYTE) as usize,
+    );
+    Ok(match query {
+        ReadQuery::Page(query, request) => {
+            let max_bytes = max_bytes.min(request.max_bytes);
+            let request = PageRequest {
+                max_bytes,
+                ..*request
+            };
+            let (page, scanned) = with_stages(query, |filter, stages| lines.page(filter, &request, stages))?;
+            let tail = lines.tail();
+            Response::Page(Paged { page, tail, scanned })
+        }
+        ReadQuery::Arrived { query, tail, limits } => {
+            let (mut tail, limits) = (*tail, (limits.0, limits.1.min(max_bytes)));
+            let (page, scanned) = with_stages(query, |filter, stages| {
+                lines.arrived(filter, &mut tail, limits, stages)
+            })?;
+            Response::Page(Paged { page, tail, scanned })
+        }
+        ReadQuery::Metrics(query, times) => Response::Metrics(aggregate(
+            lines,
+            &metric_plan(query, *times)?,
+            query_bytes as usize,
+        )?),
+        ReadQuery::LabelNames(selection) => Response::Texts(list(lines, selection, |stream, found| {
+            for (name, _) in stream.labels() {
+                found.add(&[name.as_bytes()], || name.clone());
+            }
+        })?),
+        ReadQuery::LabelValues(wanted, selection) => {
+            Response::Texts(list(lines, selection, |stream, found| {
+                for (_, value) in stream.labels().iter().filter(|(name, _)| **name == **wanted) {
+                    found.add(&[value.as_bytes()], || value.clone());
+                }
+            })?)
+        }
+        ReadQuery::Streams(selection) => Response::Streams(list(lines, selection, |stream, found| {
+            // No text has this byte.
+            let pieces = stream
+                .labels()
+                .iter()
+                .flat_map(|(name, value)| [name.as_bytes(), &[0xff], value.as_bytes(), &[0xff]]);
+            found.add(&Vec::from_iter(pieces), || stream.labels().to_vec());
+        })?),
+    })
+}
+
+/// Calls `read` with the filter and the stages of a query.
+fn with_stages(
+    query: &str,
+    read: impl FnOnce(&LineFilter, &mut Stages<'_>) -> Result<Page, StoreError>,
+) -> Result<(Page, Scanned), ApiError> {
+    let query = parse_lines(query, false).map_err(query_error)?;
+    let (mut pipeline, mut scanned) = (query.pipeline(), Scanned::default());
+    let page = read(&query.filter(), &mut |batch, visit| {
+        count(&mut scanned, batch);
+        pipeline.run(batch, visit);
+    });
+    Ok((page.map_err(failed)?, scanned))
+}
+
+fn aggregate(lines: &Lines, plan: &MetricPlan, max_bytes: usize) -> Result<Aggregated, ApiError> {
+    let mut all = Aggregated::default();
+    for range in plan.ranges() {
+        let (mut aggregator, mut added) = (
+            range.aggregator(max_bytes.saturating_sub(all.memory_bytes)),
+            Ok(()),
+        );
+        let read = lines.scan(&range.filter(), range.window(), &range.needs(), &mut |batch| {
+            count(&mut all.scanned, batch);
+            added = aggregator.add(batch);
+            added
+                .is_ok()
+                .then(|| all.memory_bytes + aggregator.memory_bytes())
+        });
+        added.map_err(query_error)?;
+        read.map_err(failed)?;
+        all.memory_bytes += aggregator.memory_bytes();
+        all.partials.push(aggregator.finish());
+    }
+    Ok(all)
+}
+
+fn list<T>(
+    lines: &Lines,
+    selection: &LineSelection,
+    add: impl Fn(&LineStream, &mut Listing<T>),
+) -> Result<Listed<T>, ApiError> {
+    let listed = lines.list(&list_filter(selection)?, selection.window, MAX_LISTED, add);
+    let (entries, is_incomplete) = listed.map_err(failed)?;
+    Ok(Listed {
+        entries,
+        is_incomplete,
+    })
+}

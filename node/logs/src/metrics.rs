@@ -1,0 +1,26 @@
+//! The node's own metrics about lines.
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use quorate_metrics::Metrics;
+
+type ByProtocol = Family<[(&'static str, &'static str); 1], Counter>;
+
+#[derive(Default)]
+pub(crate) struct LineMetrics {
+    pub(crate) accepted: ByProtocol,
+    pub(crate) truncated: ByProtocol,
+}
+
+impl LineMetrics {
+    pub(crate) fn new(of_node: &Metrics) -> LineMetrics {
+        let metrics = LineMetrics::default();
+        of_node.register(|registry| {
+            let help = "Log lines that this node has acknowledged";
+            registry.register("quorate_accepted_lines", help, metrics.accepted.clone());
+            let help = "Accepted log lines that exceeded a limit and were truncated";
+            registry.register("quorate_truncated_lines", help, metrics.truncated.clone());
+        });
+        metrics
+    }
+}

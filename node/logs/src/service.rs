@@ -1,0 +1,358 @@
+//! What frontends call.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use futures_util::future::BoxFuture;
+use quorate_api::limits::{LINE_RETENTION, MAX_LINE_BYTES, MAX_LINE_FIELDS};
+use quorate_api::{ApiError, Caller, Change, ReadOptions};
+use quorate_cluster::groups::GroupHandler;
+use quorate_fault::mutant;
+use quorate_ingest::lines::{DecodedLines, LineLimits};
+use quorate_line::{Direction, Label};
+use quorate_line_store::{Cursor, PageRequest, Tail, merge_pages};
+use quorate_logql::{Partial, Times, parse_lines};
+use quorate_metrics::Metrics;
+use quorate_promql::value::{Abort, EvalOptions, Value};
+use quorate_proto::ErrorCode;
+use quorate_read::TenantLimits;
+use quorate_record_groups::{
+    NodeServices, Placement, RecordGroups, Repeats, blocking, mismatch, past_ms, replies,
+};
+use quorate_records_api::{
+    Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, MAX_LINES, MAX_PAGE_BYTES, PendingErasure,
+    Reply, Restored, Scanned,
+};
+use quorate_replica::LogSpace;
+use quorate_span::{Text, Window};
+
+use crate::execute::{list_filter, metric_plan, query_error};
+use crate::message::{Aggregated, Paged, ReadQuery, Response};
+use crate::metrics::LineMetrics;
+use crate::signal::LineSignal;
+use crate::token::Token as _;
+
+/// The most lines, and their most bytes, that a follower gets at a time.
+const FOLLOWED: (usize, usize) = (5_000, 4 << 20);
+
+/// The lines of the cluster, as one node serves them.
+pub struct Logs {
+    groups: Arc<RecordGroups<LineSignal>>,
+    metrics: LineMetrics,
+}
+
+impl Logs {
+    /// Registers its metrics. The node has to run [`Logs::maintain`] and [`Logs::erase_deleted`].
+    pub fn new(services: NodeServices, metrics: &Metrics) -> Logs {
+        Logs {
+            groups: Arc::new(RecordGroups::new(services, metrics)),
+            metrics: LineMetrics::new(metrics),
+        }
+    }
+
+    /// Serves the requests of other nodes.
+    pub fn handler(&self) -> Arc<dyn GroupHandler> {
+        self.groups.clone()
+    }
+
+    /// Flushes, compacts and expires lines. It never returns.
+    pub fn maintain(&self) -> BoxFuture<'static, ()> {
+        self.groups.maintain()
+    }
+
+    /// Erases deleted lines from the node's logs. It never returns.
+    pub fn erase_deleted(&self, space: Arc<dyn LogSpace>) -> BoxFuture<'static, ()> {
+        self.groups.erase_deleted(space)
+    }
+
+    fn check_range(&self, caller: &Caller, window: Window) -> Result<(), ApiError> {
+        TenantLimits::of(&*self.groups.services().view.known()?, &caller.tenant)
+            .check_range(|| past_ms(window))
+    }
+
+    async fn read_all(
+        &self,
+        caller: &Caller,
+        query: ReadQuery,
+        read: ReadOptions,
+    ) -> Result<Vec<Response>, ApiError> {
+        let route = |placement: Placement| placement.groups().map(|group| (group, query.clone())).collect();
+        self.groups.read(caller, read, route).await
+    }
+
+    async fn list(
+        &self,
+        caller: &Caller,
+        selection: LineSelection,
+        query: impl FnOnce(LineSelection) -> ReadQuery,
+        read: ReadOptions,
+    ) -> Result<Vec<Response>, ApiError> {
+        list_filter(&selection)?;
+        self.check_range(caller, selection.window)?;
+        self.read_all(caller, query(selection), read).await
+    }
+}
+
+fn page_request(search: &LineSearch) -> Result<PageRequest, ApiError> {
+    let refuse = |what: String| Err(ApiError::new(ErrorCode::BadData, what));
+    if !(1..=MAX_LINES).contains(&search.limit) {
+        let limit = search.limit;
+        return refuse(format!(
+            "the limit must be from 1 to {MAX_LINES}, not {limit}; get further lines by the cursor"
+        ));
+    }
+    let cursor = search
+        .cursor
+        .as_deref()
+        .map(<(Direction, Cursor)>::from_text)
+        .transpose()?;
+    if cursor.is_some_and(|(direction, _)| direction != search.direction) {
+        return refuse("the cursor is from a search in the other direction".to_owned());
+    }
+    Ok(PageRequest {
+        window: search.window,
+        direction: search.direction,
+        after: cursor.map(|(_, cursor)| cursor),
+        limit: search.limit,
+        max_bytes: MAX_PAGE_BYTES,
+    })
+}
+
+fn total(each: impl Iterator<Item = Scanned>) -> Scanned {
+    each.fold(Scanned::default(), |sum, one| Scanned {
+        lines: sum.lines + one.lines,
+        bytes: sum.bytes + one.bytes,
+    })
+}
+
+fn position(groups: &[Paged]) -> String {
+    Vec::from_iter(groups.iter().map(|group| group.tail)).to_text()
+}
+
+impl LineApi for Logs {
+    fn limits(&self, tenant: &str) -> LineLimits {
+        // Without a view, the write is refused anyway.
+        self.groups
+            .services()
+            .view
+            .get()
+            .map_or(LineLimits::DEFAULT, |view| LineLimits {
+                line_bytes: view.limit(&MAX_LINE_BYTES, tenant) as usize,
+                fields: view.limit(&MAX_LINE_FIELDS, tenant) as usize,
+            })
+    }
+
+    fn store<'a>(
+        &'a self,
+        protocol: &'static str,
+        caller: &'a Caller,
+        request: &'a DecodedLines,
+    ) -> Reply<'a, ()> {
+        Box::pin(async move {
+            // Without a fingerprint, only this node's own retries are known as repeats.
+            let fingerprint = request.fingerprint.filter(|_| !mutant!("line_resend_doubled"));
+            let mut repeats = Repeats::OfRequest(fingerprint.unwrap_or_else(rand::random));
+            if mutant!("line_salt_ignored") {
+                repeats = Repeats::EqualParts;
+            }
+            self.groups
+                .store(caller, &request.lines, request.memory_bytes, repeats)
+                .await?;
+            // A request that failed comes again, and is counted then.
+            let (metrics, labels) = (&self.metrics, [("protocol", protocol)]);
+            metrics
+                .accepted
+                .get_or_create(&labels)
+                .inc_by(request.lines.len() as u64);
+            metrics.truncated.get_or_create(&labels).inc_by(request.truncated);
+            Ok(())
+        })
+    }
+
+    fn restore<'a>(
+        &'a self,
+        caller: &'a Caller,
+        request: &'a DecodedLines,
+        is_dry_run: bool,
+    ) -> Reply<'a, Restored> {
+        Box::pin(async move {
+            let view = self.groups.services().view.known()?;
+            Ok(Restored {
+                added: self.groups.restore(caller, &request.lines, is_dry_run).await?,
+                retention_ms: view.limit(&LINE_RETENTION, &caller.tenant),
+            })
+        })
+    }
+
+    fn search<'a>(
+        &'a self,
+        caller: &'a Caller,
+        search: LineSearch,
+        read: ReadOptions,
+    ) -> Reply<'a, LinePage> {
+        Box::pin(async move {
+            parse_lines(&search.query, false).map_err(query_error)?;
+            let request = page_request(&search)?;
+            self.check_range(caller, search.window)?;
+            let responses = self
+                .read_all(caller, ReadQuery::Page(search.query, request), read)
+                .await?;
+            let groups: Vec<Paged> = replies!(responses, Response::Page);
+            let (position, scanned) = (position(&groups), total(groups.iter().map(|group| group.scanned)));
+            let page = merge_pages(&request, groups.into_iter().map(|group| group.page).collect());
+            Ok(LinePage {
+                next: request
+                    .next(&page)
+                    .map(|cursor| (request.direction, cursor).to_text()),
+                entries: page.lines.into_iter().map(|(_, entry)| entry).collect(),
+                position,
+                scanned,
+            })
+        })
+    }
+
+    fn follow<'a>(
+        &'a self,
+        caller: &'a Caller,
+        query: String,
+        after: String,
+        read: ReadOptions,
+    ) -> Reply<'a, Arrived> {
+        Box::pin(async move {
+            parse_lines(&query, false).map_err(query_error)?;
+            let tails = Vec::<Tail>::from_text(&after)?;
+            let route = |placement: Placement| {
+                let count = placement.count as usize;
+                let of_group = |(number, group)| {
+                    let (query, tail) = (query.clone(), tails.get(number).copied().unwrap_or_default());
+                    let limits = (FOLLOWED.0 / count, FOLLOWED.1 / count);
+                    (group, ReadQuery::Arrived { query, tail, limits })
+                };
+                placement.groups().enumerate().map(of_group).collect()
+            };
+            let groups: Vec<Paged> = replies!(self.groups.read(caller, read, route).await?, Response::Page);
+            let has_more = groups.iter().any(|group| group.page.is_cut);
+            // A node that doesn't know the groups yet must not send the follower back to their beginning.
+            let position = if groups.is_empty() {
+                after
+            } else {
+                position(&groups)
+            };
+            let mut lines: Vec<_> = groups.into_iter().flat_map(|group| group.page.lines).collect();
+            lines.sort_by_key(|(place, _)| *place);
+            Ok(Arrived {
+                entries: lines.into_iter().map(|(_, entry)| entry).collect(),
+                position,
+                has_more,
+            })
+        })
+    }
+
+    fn metrics<'a>(
+        &'a self,
+        caller: &'a Caller,
+        query: String,
+        times: Times,
+        read: ReadOptions,
+    ) -> Reply<'a, (Value, Scanned)> {
+        Box::pin(async move {
+            let plan = metric_plan(&query, times)?;
+            plan.ranges()
+                .iter()
+                .try_for_each(|range| self.check_range(caller, range.window()))?;
+            let responses = match plan.ranges() {
+                [] => Vec::new(),
+                _ => {
+                    self.read_all(caller, ReadQuery::Metrics(query, times), read)
+                        .await?
+                }
+            };
+            let groups: Vec<Aggregated> = replies!(responses, Response::Metrics);
+            let scanned = total(groups.iter().map(|group| group.scanned));
+            let held_bytes: usize = groups.iter().map(|group| group.memory_bytes).sum();
+            let mut partials: Vec<Vec<Partial>> = plan.ranges().iter().map(|_| Vec::new()).collect();
+            for Aggregated {
+                partials: of_group, ..
+            } in groups
+            {
+                (of_group.len() == partials.len())
+                    .then_some(())
+                    .ok_or_else(mismatch)?;
+                partials
+                    .iter_mut()
+                    .zip(of_group)
+                    .for_each(|(all, partial)| all.push(partial));
+            }
+            let (services, deadline) = (self.groups.services(), caller.deadline);
+            let max_memory_bytes = services
+                .config
+                .read
+                .memory_bytes_per_query(services.memory.bytes());
+            let lease = services.query_memory.lease_for_part(&caller.tenant, deadline);
+            let _ends_wait_when_dropped = lease.cancel_on_drop();
+            blocking(move || {
+                let options = EvalOptions {
+                    max_memory_bytes,
+                    abort: &|| (Instant::now() >= deadline).then_some(Abort::Timeout),
+                    ..EvalOptions::default()
+                };
+                // The series that are made of the partial results take about as much as these.
+                lease.grow_to(2 * held_bytes as u64)?;
+                Ok((plan.evaluate(partials, &options).map_err(query_error)?, scanned))
+            })
+            .await?
+        })
+    }
+
+    fn label_names<'a>(
+        &'a self,
+        caller: &'a Caller,
+        lines: LineSelection,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<Text>> {
+        Box::pin(async move {
+            let responses = self.list(caller, lines, ReadQuery::LabelNames, read).await?;
+            Ok(Listed::merge(replies!(responses, Response::Texts), Ord::cmp))
+        })
+    }
+
+    fn label_values<'a>(
+        &'a self,
+        caller: &'a Caller,
+        name: String,
+        lines: LineSelection,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<Text>> {
+        Box::pin(async move {
+            let responses = self
+                .list(caller, lines, |lines| ReadQuery::LabelValues(name, lines), read)
+                .await?;
+            Ok(Listed::merge(replies!(responses, Response::Texts), Ord::cmp))
+        })
+    }
+
+    fn streams<'a>(
+        &'a self,
+        caller: &'a Caller,
+        lines: LineSelection,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<Vec<Label>>> {
+        Box::pin(async move {
+            let responses = self.list(caller, lines, ReadQuery::Streams, read).await?;
+            Ok(Listed::merge(replies!(responses, Response::Streams), Ord::cmp))
+        })
+    }
+
+    fn delete<'a>(&'a self, caller: &'a Caller, lines: LineSelection, change: Change) -> Reply<'a, ()> {
+        Box::pin(self.groups.delete(caller, lines, change))
+    }
+
+    fn pending_erasures<'a>(&'a self, caller: &'a Caller) -> Reply<'a, Vec<PendingErasure>> {
+        Box::pin(async move {
+            let nodes = self.groups.pending_erasures(caller).await?.into_iter();
+            Ok(nodes
+                .map(|(node, deletions)| PendingErasure { node, deletions })
+                .collect())
+        })
+    }
+}

@@ -1,0 +1,122 @@
+//! Lines as a signal of record groups.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_api::ApiError;
+use quorate_api::limits::{LINE_RETENTION, MAX_LINE_BYTES_PER_SECOND};
+use quorate_cluster::level;
+use quorate_config::Config;
+use quorate_line::Line;
+use quorate_line_store::{LINES, ROW_GROUP_LINES, line_table, missing_part, stored_filter};
+use quorate_read::ReadKind;
+use quorate_record_groups::{GroupSignal, SignalConfig, SignalSpec};
+use quorate_records::field::Filter;
+use quorate_records::{Options, Reader, Store, StoreError, TableBuilder};
+use quorate_records_api::LineSelection;
+use quorate_runtime::{Bound, QueueOptions};
+use quorate_span::Window;
+
+use crate::execute::{execute, query_error};
+use crate::message::{ReadQuery, Response};
+
+const MINUTE_NS: u64 = 60_000_000_000;
+
+/// The groups that store lines.
+pub static LINE_GROUPS: SignalSpec = SignalSpec {
+    signal: &LINES,
+    options: || Options {
+        row_group_records: ROW_GROUP_LINES,
+        keeps_deletions: true,
+        ..Options::default()
+    },
+    record: "line",
+    group_name: "line group",
+    groups: 0x2_0040..=0x2_007f,
+    level: level::LINES,
+    retention: &LINE_RETENTION,
+    rate: &MAX_LINE_BYTES_PER_SECOND,
+    disk_key: "logs.max_disk_bytes",
+    config,
+};
+
+fn config(config: &Config) -> SignalConfig {
+    let permits = config.logs.max_concurrent_reads as usize;
+    SignalConfig {
+        groups: config.logs.groups,
+        max_disk_bytes: config.logs.max_disk_bytes.0,
+        requests: QueueOptions::new("log_requests", "requests for lines"),
+        replica_reads: QueueOptions {
+            max_running: Bound::set_by("logs.max_concurrent_reads", permits),
+            max_running_per_tenant: Bound::set_by("half of logs.max_concurrent_reads", permits.div_ceil(2)),
+            ..QueueOptions::new("line_reads", "reads of lines")
+        },
+    }
+}
+
+pub(crate) struct LineSignal;
+
+impl GroupSignal for LineSignal {
+    const SPEC: &'static SignalSpec = &LINE_GROUPS;
+
+    type Record = Line;
+    type Query = ReadQuery;
+    type Response = Response;
+    type Deletion = LineSelection;
+
+    /// A stream moves to another group each minute, so that a large one doesn't fill one group.
+    fn placement_key(line: &Line) -> u128 {
+        u128::from(line.stream.key()) << 64 | u128::from(line.time_ns / MINUTE_NS)
+    }
+
+    fn memory_bytes(line: &Line, previous: Option<&Line>) -> usize {
+        let is_shared = previous.is_some_and(|previous| Arc::ptr_eq(&previous.stream, &line.stream));
+        line.memory_bytes() + if is_shared { 0 } else { line.stream.memory_bytes() }
+    }
+
+    fn rate_units(lines: &[Line]) -> u64 {
+        let metadata = lines.iter().flat_map(|line| &line.metadata);
+        let metadata = metadata.map(|(name, value)| name.len() + value.len());
+        // An empty line counts too.
+        lines
+            .iter()
+            .map(|line| 1 + line.text.len())
+            .chain(metadata)
+            .sum::<usize>() as u64
+    }
+
+    fn table(lines: &[&Line]) -> TableBuilder {
+        line_table(lines)
+    }
+
+    fn read_kind(query: &ReadQuery) -> ReadKind {
+        match query {
+            ReadQuery::Arrived { .. } => ReadKind::Trace,
+            _ => ReadKind::Search,
+        }
+    }
+
+    fn execute(reader: Reader, query: &ReadQuery, query_bytes: u64) -> Result<Response, ApiError> {
+        execute(reader, query, query_bytes)
+    }
+
+    fn condition(deletion: &LineSelection, _: u32) -> Result<(Filter, Window), ApiError> {
+        let query = quorate_logql::parse_lines(&deletion.query, false).map_err(query_error)?;
+        let filter = query.exact_filter().map_err(query_error)?;
+        Ok((stored_filter(&filter), deletion.window))
+    }
+
+    /// The leader counts equal lines, so it has to see them together.
+    fn first_copies(lines: &[Line]) -> Vec<usize> {
+        let mut firsts = HashMap::with_capacity(lines.len());
+        let places = lines.iter().enumerate();
+        places
+            .map(|(place, line)| *firsts.entry(line).or_insert(place))
+            .collect()
+    }
+
+    fn missing(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes), StoreError> {
+        missing_part(store, tenant, message)
+    }
+}

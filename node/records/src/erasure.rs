@@ -1,0 +1,121 @@
+//! Erases deleted records from a node's logs. Compaction erases them from the blocks.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use quorate_api::ApiError;
+use quorate_cluster::groups::Replica;
+use quorate_raft_log::{GroupId, Lane, ReplicaId, run_in_lane};
+use quorate_records::Store;
+use quorate_replica::{LogSpace, purge_through};
+use quorate_runtime::next_tick;
+
+use crate::message::{Call, Request};
+use crate::node::Node;
+use crate::placement::Placement;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// An erasure moves the live entries of the journal to the database, so the next one waits this many times as long as it took.
+const PAUSE_PER_ERASURE: u32 = 20;
+/// A node that takes longer is reported as not responding.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Never returns. It has no timer until the cluster stores records of the signal.
+pub(crate) async fn run(node: Arc<Node>, space: Arc<dyn LogSpace>) {
+    node.placement().await;
+    // The deletion of each replica after which the journal's segment was last closed.
+    let mut closed_after: HashMap<ReplicaId, u64> = HashMap::new();
+    loop {
+        next_tick(CHECK_INTERVAL).await;
+        let (stores, mut purged) = (node.stores(), Vec::new());
+        closed_after.retain(|id, _| stores.iter().any(|(replica, _)| replica.replica() == *id));
+        for (replica, store) in stores {
+            let Some(index) = store.last_flushed_deletion() else {
+                continue;
+            };
+            if closed_after.insert(replica.replica(), index) != Some(index) {
+                space.close_segment();
+            }
+            if is_purged(&replica, index).await {
+                purged.push((store, index));
+            }
+        }
+        if purged.is_empty() {
+            continue;
+        }
+        let (began, space) = (Instant::now(), space.clone());
+        let released = run_in_lane(Lane::Low, move || {
+            space
+                .remove_closed_segments()?
+                .then(|| space.release())
+                .transpose()
+        });
+        match released.await.flatten() {
+            Ok(Some(())) => purged
+                .drain(..)
+                .for_each(|(store, index)| store.release_deletions(index)),
+            // The journal has not begun its next segment yet.
+            Ok(None) => purged.clear(),
+            Err(error) => {
+                purged.clear();
+                tracing::warn!(%error, "deleted {} are still in this node's log; it tries again", node.records());
+            }
+        }
+        tokio::time::sleep(began.elapsed() * PAUSE_PER_ERASURE).await;
+    }
+}
+
+/// Purges the entries before a deletion, and returns whether they are gone.
+async fn is_purged(replica: &Replica, deletion_index: u64) -> bool {
+    let (group, last) = (replica.group(), deletion_index.saturating_sub(1));
+    purge_through(group, last).await;
+    group.status().purged.is_some_and(|purged| purged.index >= last)
+}
+
+/// How many deletions of a tenant this node's replica of a group has not erased. It first applies what is committed.
+pub(crate) async fn pending_here(node: &Node, group: GroupId, tenant: &str) -> Result<u64, ApiError> {
+    let mut stores: Vec<(Arc<Replica>, Arc<Store>)> = node.stores();
+    stores.retain(|(replica, _)| replica.id() == group);
+    let mut pending = 0;
+    for (replica, store) in stores {
+        replica.catch_up(RESPONSE_TIMEOUT).await?;
+        pending = pending.max(store.unerased_deletions(tenant) as u64);
+    }
+    Ok(pending)
+}
+
+/// The nodes that have not erased all deletions of a tenant, each with their number, or `None` if it doesn't respond.
+pub(crate) async fn pending(
+    node: &Node,
+    placement: Placement,
+    tenant: &str,
+) -> Result<BTreeMap<u64, Option<u64>>, ApiError> {
+    let view = node.services.view.known()?;
+    let groups = placement
+        .groups()
+        .filter_map(|group| Some((group, view.groups.get(&group)?)));
+    let replicas =
+        groups.flat_map(|(group, info)| info.members().map(move |(replica, _)| (group, replica.node)));
+    let ask = |(group, holder): (GroupId, u64)| async move {
+        if holder == node.services.peers.own() {
+            return (holder, pending_here(node, group, tenant).await.ok());
+        }
+        let request = Call::<u64>::new(Request::PendingErasures(tenant.to_owned()));
+        let deadline = Instant::now() + RESPONSE_TIMEOUT;
+        let response = node
+            .client(group)
+            .call_node(holder, &request, deadline.into())
+            .await;
+        (holder, response.ok())
+    };
+    let mut nodes = BTreeMap::new();
+    for (holder, count) in join_all(Vec::from_iter(replicas).into_iter().map(ask)).await {
+        // Each group has every deletion.
+        let most = nodes.entry(holder).or_insert(count);
+        *most = most.zip(count).map(|(most, count): (u64, u64)| most.max(count));
+    }
+    nodes.retain(|_, count| *count != Some(0));
+    Ok(nodes)
+}

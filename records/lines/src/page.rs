@@ -1,0 +1,247 @@
+//! Pages of lines. Lines are ordered by their [`Place`] and then by their arrival, which is the same on every replica, before
+//! and after flushes and compactions. So a [`Cursor`] loses and repeats no line, wherever the next page is read.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use quorate_fault::mutant;
+use quorate_line::{Direction, Entry, LineBatch, Needs};
+use quorate_records::field::Filter;
+use quorate_records::{Found, Reader, Result, StoreError};
+use quorate_span::Window;
+use serde::{Deserialize, Serialize};
+
+use crate::batches::{Batches, StreamCache};
+
+/// The first batch of a table has this many rows, and each further one twice as many as the one before.
+const FIRST_ROWS: usize = 128;
+
+/// Runs the stages of a query: it visits the lines of a batch that pass, with their rows, until the visitor returns false.
+pub type Stages<'a> = dyn FnMut(&LineBatch, &mut dyn FnMut(usize, Entry) -> bool) + 'a;
+
+/// Where a line is among the lines of a tenant. Lines of one stream and time are in one group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Place {
+    /// Its time.
+    pub time_ns: u64,
+    /// The key of its stream.
+    pub stream: u64,
+    /// The entry that has brought it.
+    pub index: u64,
+}
+
+/// The end of a page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cursor {
+    place: Place,
+    /// How many lines of this place the pages so far have had.
+    returned: u64,
+}
+
+/// Which lines a page has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PageRequest {
+    /// Their times.
+    pub window: Window,
+    /// Their order.
+    pub direction: Direction,
+    /// The end of the page before.
+    pub after: Option<Cursor>,
+    /// The most lines; at least 1.
+    pub limit: usize,
+    /// The most memory that they take, unless the first alone takes more.
+    pub max_bytes: usize,
+}
+
+/// The first lines after a cursor.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Page {
+    /// The lines, in the order of the request.
+    pub lines: Vec<(Place, Entry)>,
+    /// Whether more may follow. Such a page is not empty.
+    pub is_cut: bool,
+}
+
+/// A place, the number of a table and a row. Ranks ascend in both directions.
+type Rank = [u64; 5];
+
+impl PageRequest {
+    /// Going backward, all bits are flipped, which reverses the order.
+    fn flip(&self) -> u64 {
+        match self.direction {
+            Direction::Forward => 0,
+            Direction::Backward => u64::MAX,
+        }
+    }
+
+    fn rank(&self, place: Place) -> [u64; 3] {
+        [place.time_ns, place.stream, place.index].map(|number| number ^ self.flip())
+    }
+
+    /// The cursor after a page of this request, if more lines may follow.
+    pub fn next(&self, page: &Page) -> Option<Cursor> {
+        let place = page.lines.last().filter(|_| page.is_cut)?.0;
+        let here = page.lines.iter().rev().take_while(|(other, _)| *other == place);
+        let before = self.after.filter(|after| after.place == place);
+        let returned = before
+            .map_or(0, |after| after.returned)
+            .saturating_add(here.count() as u64);
+        Some(Cursor { place, returned })
+    }
+}
+
+/// The page of the cluster, from those of its groups.
+pub fn merge_pages(request: &PageRequest, pages: Vec<Page>) -> Page {
+    let cut = pages.iter().filter(|page| page.is_cut);
+    // A group whose page is cut may have lines between those that others have after it.
+    let last = cut
+        .filter_map(|page| Some(request.rank(page.lines.last()?.0)))
+        .min();
+    let mut lines: Vec<_> = pages.into_iter().flat_map(|page| page.lines).collect();
+    lines.sort_by_key(|(place, _)| request.rank(*place));
+    let mut bytes = 0;
+    let fitting = lines.iter().take(request.limit).take_while(|(place, entry)| {
+        let is_first = bytes == 0;
+        bytes += entry.memory_bytes();
+        last.is_none_or(|last| request.rank(*place) <= last) && (is_first || bytes <= request.max_bytes)
+    });
+    let count = fitting.count();
+    let is_cut = last.is_some() || count < lines.len();
+    lines.truncate(count);
+    Page { lines, is_cut }
+}
+
+/// Keeps the first lines of those that it is given.
+struct First<'a> {
+    request: &'a PageRequest,
+    lines: BTreeMap<Rank, Entry>,
+    bytes: usize,
+    /// No line from here on fits into the page.
+    end: Option<Rank>,
+    /// The lines at the place of the cursor that are still to be left out. They come in their order.
+    skipped: u64,
+}
+
+impl First<'_> {
+    fn has_room(&self, rank: &Rank) -> bool {
+        self.end.is_none_or(|end| *rank < end)
+    }
+
+    /// Returns whether a later line may still fit.
+    fn add(&mut self, rank: Rank, entry: Entry) -> bool {
+        if !self.has_room(&rank) {
+            return false;
+        }
+        let is_at_cursor = self
+            .request
+            .after
+            .is_some_and(|after| self.request.rank(after.place) == rank[..3]);
+        if is_at_cursor && (self.skipped > 0 || mutant!("line_cursor_skips_ties")) {
+            self.skipped = self.skipped.saturating_sub(1);
+            return true;
+        }
+        self.bytes += entry.memory_bytes();
+        self.lines.insert(rank, entry);
+        while self.lines.len() > 1
+            && (self.lines.len() > self.request.limit || self.bytes > self.request.max_bytes)
+            && let Some((last, entry)) = self.lines.pop_last()
+        {
+            (self.end, self.bytes) = (Some(last), self.bytes - entry.memory_bytes());
+        }
+        if self.lines.len() == self.request.limit {
+            self.end = self.lines.keys().next_back().copied();
+        }
+        true
+    }
+
+    /// The ranks of the rows that may be in the page, in ascending order.
+    fn ranks(&self, found: &Found) -> Result<Vec<Rank>> {
+        let (table, request) = (&found.table, self.request);
+        let (starts, arrivals, flip) = (table.starts()?, table.arrivals()?, request.flip());
+        let from = request.after.map(|after| request.rank(after.place));
+        let mut ranks = Vec::new();
+        for run in table.runs()? {
+            for row in run.rows.clone().filter(|row| found.selection[*row]) {
+                let numbers = [
+                    starts[row],
+                    run.key as u64,
+                    arrivals[row].index,
+                    found.number as u64,
+                    row as u64,
+                ];
+                let rank = numbers.map(|number| number ^ flip);
+                if from.is_none_or(|from| from[..] <= rank[..3]) && self.has_room(&rank) {
+                    ranks.push(rank);
+                }
+            }
+        }
+        // Runs are sorted already, and this sort merges them.
+        ranks.sort();
+        Ok(ranks)
+    }
+
+    fn finish(self) -> Page {
+        let flip = self.request.flip();
+        let line = |(rank, entry): (Rank, Entry)| {
+            let [time_ns, stream, index, ..] = rank.map(|number| number ^ flip);
+            (
+                Place {
+                    time_ns,
+                    stream,
+                    index,
+                },
+                entry,
+            )
+        };
+        Page {
+            lines: self.lines.into_iter().map(line).collect(),
+            is_cut: self.end.is_some(),
+        }
+    }
+}
+
+/// Reads a page of the lines that some entries of the log have brought.
+pub(crate) fn read_page(
+    reader: &Reader,
+    filter: Filter,
+    entries: RangeInclusive<u64>,
+    request: &PageRequest,
+    stages: &mut Stages<'_>,
+) -> Result<Page> {
+    let (mut window, flip, mut streams) = (request.window, request.flip(), StreamCache::default());
+    match (request.after, request.direction) {
+        (Some(after), Direction::Forward) => window.start_ns = window.start_ns.max(after.place.time_ns),
+        (Some(after), Direction::Backward) => window.end_ns = window.end_ns.min(after.place.time_ns),
+        (None, _) => {}
+    }
+    let mut first = First {
+        request,
+        lines: BTreeMap::new(),
+        bytes: 0,
+        end: None,
+        skipped: request.after.map_or(0, |after| after.returned),
+    };
+    let mut walk = reader.by_time(filter, window, entries, request.direction == Direction::Forward);
+    while walk
+        .next_ns()
+        .is_some_and(|next_ns| first.has_room(&[next_ns ^ flip, 0, 0, 0, 0]))
+    {
+        StoreError::unless(&|| reader.must_stop(first.bytes + streams.bytes))?;
+        let Some(found) = walk.step()? else { continue };
+        let ranks = first.ranks(&found)?;
+        if ranks.is_empty() {
+            continue;
+        }
+        let rows: Vec<usize> = ranks.iter().map(|rank| (rank[4] ^ flip) as usize).collect();
+        let (mut batches, mut done) = (Batches::new(&found.table, &Needs::ALL)?, 0);
+        while ranks.get(done).is_some_and(|rank| first.has_room(rank)) {
+            StoreError::unless(&|| reader.must_stop(first.bytes + streams.bytes))?;
+            let count = batches.fill(&rows[done..rows.len().min(2 * done + FIRST_ROWS)], &mut streams)?;
+            stages(&batches.batch, &mut |row, entry| {
+                first.add(ranks[done + row], entry)
+            });
+            done += count;
+        }
+    }
+    Ok(first.finish())
+}

@@ -1,0 +1,130 @@
+//! Reads the lines of one tenant.
+
+use quorate_fault::mutant;
+use quorate_line::{Direction, LineBatch, LineFilter, LineStream, Needs};
+use quorate_records::field::STREAM;
+use quorate_records::select::{distinct, selected};
+use quorate_records::{Listing, Reader, Result, StoreError};
+use quorate_span::Window;
+use serde::{Deserialize, Serialize};
+
+use crate::batches::{Batches, StreamCache};
+use crate::page::{Cursor, Page, PageRequest, Stages, read_page};
+use crate::signal::stored_filter;
+
+/// A follower that is behind reads about this many lines of all tenants at a time.
+const FOLLOWED_LINES: usize = 100_000;
+
+/// How far a follower has read the log of a group.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tail {
+    /// It has the lines of all entries through this one.
+    index: u64,
+    /// It has those of the next entries, through this one, up to a cursor.
+    begun: Option<(u64, Cursor)>,
+}
+
+/// The lines of one tenant, as they were when the reader was made.
+pub struct Lines(Reader);
+
+impl Lines {
+    /// `reader` must be that of a store of lines.
+    pub fn new(reader: Reader) -> Lines {
+        Lines(reader)
+    }
+
+    /// The first lines that match a filter and pass the stages.
+    pub fn page(&self, filter: &LineFilter, request: &PageRequest, stages: &mut Stages<'_>) -> Result<Page> {
+        read_page(&self.0, stored_filter(filter), 0..=u64::MAX, request, stages)
+    }
+
+    /// What follows this is what the reader doesn't see.
+    pub fn tail(&self) -> Tail {
+        Tail {
+            index: self.0.scanner.applied_index(),
+            begun: None,
+        }
+    }
+
+    /// Some of the lines that have arrived after `tail`, which it moves past them. The page is cut if more have arrived.
+    pub fn arrived(
+        &self,
+        filter: &LineFilter,
+        tail: &mut Tail,
+        (limit, max_bytes): (usize, usize),
+        stages: &mut Stages<'_>,
+    ) -> Result<Page> {
+        let (scanner, after) = (&self.0.scanner, tail.begun.map(|(_, cursor)| cursor));
+        let through = tail.begun.map_or_else(
+            || scanner.arrivals(tail.index, FOLLOWED_LINES),
+            |(index, _)| index,
+        );
+        // This replica may be behind the one that was read last.
+        if through <= tail.index || through > scanner.applied_index() {
+            return Ok(Page::default());
+        }
+        let request = PageRequest {
+            window: Window::ALL,
+            direction: Direction::Forward,
+            after,
+            limit,
+            max_bytes,
+        };
+        let first = tail.index + 1 + u64::from(mutant!("line_follow_skips_entry"));
+        let mut page = read_page(&self.0, stored_filter(filter), first..=through, &request, stages)?;
+        tail.begun = request.next(&page).map(|cursor| (through, cursor));
+        if tail.begun.is_none() {
+            tail.index = through;
+        }
+        page.is_cut |= through < scanner.applied_index();
+        Ok(page)
+    }
+
+    /// Visits each matching line once. `visit` returns how much memory it holds, or `None` to stop the scan.
+    pub fn scan(
+        &self,
+        filter: &LineFilter,
+        window: Window,
+        needs: &Needs,
+        visit: &mut dyn FnMut(&LineBatch) -> Option<usize>,
+    ) -> Result<()> {
+        let (filter, mut streams) = (stored_filter(filter), StreamCache::default());
+        self.0.scan(&filter, window)?.run(&mut |matches| {
+            let (mut batches, mut rows) = (Batches::new(matches.table, needs)?, &matches.rows[..]);
+            while !rows.is_empty() {
+                rows = &rows[batches.fill(rows, &mut streams)?..];
+                let held = visit(&batches.batch).ok_or(StoreError::Stopped)?;
+                self.0.note_held(held + streams.bytes);
+                StoreError::unless(&|| self.0.must_stop(0))?;
+            }
+            Ok(())
+        })
+    }
+
+    /// The results that `add` finds in the streams of matching lines, and whether the limit or the time ended the list early.
+    pub fn list<T>(
+        &self,
+        filter: &LineFilter,
+        window: Window,
+        limit: usize,
+        add: impl Fn(&LineStream, &mut Listing<T>),
+    ) -> Result<(Vec<T>, bool)> {
+        let mut streams = StreamCache::default();
+        self.0.list(
+            &stored_filter(filter),
+            window,
+            limit,
+            |table, selection, found| {
+                let column = table.property(STREAM)?;
+                for code in distinct(
+                    selected(selection).map(|row| column.codes[row]),
+                    column.distinct(),
+                ) {
+                    add(&*streams.get(table, code)?, found);
+                }
+                self.0.note_held(streams.bytes + found.key_bytes());
+                Ok(())
+            },
+        )
+    }
+}

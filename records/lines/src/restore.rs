@@ -1,0 +1,182 @@
+//! The two ends of restoring a tenant's lines: reading them from a store, and finding those that another store lacks.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hashbrown::{HashMap, HashSet};
+use quorate_line::{Direction, Entry, Label, Line, LineBatch, LineStream, Needs};
+use quorate_records::field::EVERY_RECORD;
+use quorate_records::select::selected;
+use quorate_records::{Omitted, Result, Store, StoreError, Table, decode_message, encode_part};
+use quorate_span::Window;
+
+use crate::batches::{Batches, StreamCache};
+use crate::page::{PageRequest, read_page};
+use crate::signal::{LINES, line_table};
+
+/// The lines and the bytes that are read at a time. Each page decodes the row groups that it touches again.
+const PAGE: (usize, usize) = (100_000, 64 << 20);
+
+/// A row of a batch. A restore doesn't keep shared metadata apart, so this has all metadata, by name.
+fn whole_line(batch: &LineBatch, row: usize) -> (&Arc<LineStream>, Vec<Label>) {
+    let stream = &batch.streams[batch.stream_codes[row] as usize];
+    let own = batch
+        .metadata_of(row)
+        .iter()
+        .map(|code| &batch.metadata[*code as usize]);
+    (stream, by_name(own.chain(stream.metadata())))
+}
+
+fn by_name<'a>(labels: impl Iterator<Item = &'a Label>) -> Vec<Label> {
+    let mut labels: Vec<Label> = labels.cloned().collect();
+    labels.sort_by(|one, other| one.0.cmp(&other.0));
+    labels.dedup_by(|later, earlier| later.0 == earlier.0);
+    labels
+}
+
+fn entry(batch: &LineBatch, row: usize) -> Entry {
+    let (stream, metadata) = whole_line(batch, row);
+    Entry {
+        time_ns: batch.times_ns[row],
+        text: batch.text(row).to_owned(),
+        labels: stream.labels().to_vec(),
+        metadata,
+        parsed: Vec::new(),
+    }
+}
+
+/// The stages of a query that has none.
+pub fn unchanged(batch: &LineBatch, visit: &mut dyn FnMut(usize, Entry) -> bool) {
+    for row in 0..batch.times_ns.len() {
+        if !visit(row, entry(batch, row)) {
+            return;
+        }
+    }
+}
+
+/// Equal streams are shared, so that a table or a request has each once.
+fn to_line(entry: Entry, streams: &mut HashMap<Vec<Label>, Arc<LineStream>>) -> Line {
+    let new = |labels: &Vec<Label>| Arc::new(LineStream::new(labels.clone(), Vec::new()));
+    Line {
+        stream: streams.entry(entry.labels).or_insert_with_key(new).clone(),
+        time_ns: entry.time_ns,
+        text: entry.text,
+        metadata: entry.metadata,
+    }
+}
+
+/// Visits the lines of a tenant that arrived from `from_ms` on, by time. Each call has the lines of one stream and time. If
+/// `visit` returns false, it fails with [`StoreError::Stopped`].
+pub fn visit_tenant(
+    store: &Store,
+    tenant: &str,
+    from_ms: i64,
+    visit: &mut dyn FnMut(Vec<Line>) -> bool,
+) -> Result<Omitted> {
+    let mut first_index = u64::MAX;
+    let omitted = store.visit_tenant(tenant, from_ms, &mut |table, selection| {
+        let arrivals = table.arrivals()?;
+        first_index = selected(selection)
+            .map(|row| arrivals[row].index)
+            .fold(first_index, u64::min);
+        Ok(())
+    })?;
+    let (reader, mut together) = (store.reader(tenant, Arc::new(|| false)), Vec::<Line>::new());
+    let mut request = PageRequest {
+        window: Window::ALL,
+        direction: Direction::Forward,
+        after: None,
+        limit: PAGE.0,
+        max_bytes: PAGE.1,
+    };
+    let mut give = |lines: Vec<Line>| {
+        (lines.is_empty() || visit(lines))
+            .then_some(())
+            .ok_or(StoreError::Stopped)
+    };
+    loop {
+        let page = read_page(
+            &reader,
+            EVERY_RECORD,
+            first_index..=u64::MAX,
+            &request,
+            &mut unchanged,
+        )?;
+        let mut streams = HashMap::new();
+        request.after = request.next(&page);
+        for (place, entry) in page.lines {
+            if together
+                .last()
+                .is_some_and(|last| (last.time_ns, last.stream.key()) != (place.time_ns, place.stream))
+            {
+                give(std::mem::take(&mut together))?;
+            }
+            together.push(to_line(entry, &mut streams));
+        }
+        if request.after.is_none() {
+            return give(together).map(|()| omitted);
+        }
+    }
+}
+
+fn each_entry(
+    table: &Table,
+    mut rows: &[usize],
+    streams: &mut StreamCache,
+    mut visit: impl FnMut(Entry),
+) -> Result<()> {
+    if rows.is_empty() {
+        return Ok(());
+    }
+    let mut batches = Batches::new(table, &Needs::ALL)?;
+    while !rows.is_empty() {
+        let count = batches.fill(rows, streams)?;
+        (0..count).for_each(|row| visit(entry(&batches.batch, row)));
+        rows = &rows[count..];
+    }
+    Ok(())
+}
+
+/// How many of the lines in a [message](decode_message) the tenant lacks, and the part that adds them. Of equal lines, it lacks
+/// as many as the message has more.
+pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes)> {
+    let (sent, mut cache) = (decode_message(&LINES, message)?, StreamCache::default());
+    let (mut entries, mut places, starts) = (Vec::new(), HashSet::new(), sent.starts()?);
+    each_entry(&sent, &Vec::from_iter(0..sent.rows), &mut cache, |entry| {
+        entries.push(entry)
+    })?;
+    for run in sent.runs()? {
+        places.extend(run.rows.clone().map(|row| (run.key, starts[row])));
+    }
+    let window = Window {
+        start_ns: starts.iter().copied().min().unwrap_or(0),
+        end_ns: starts.iter().copied().max().unwrap_or(0),
+    };
+    let mut stored: HashMap<&Entry, u64> = entries.iter().map(|entry| (entry, 0)).collect();
+    let reader = store.reader(tenant, Arc::new(|| false));
+    reader.scan(&EVERY_RECORD, window)?.run(&mut |matches| {
+        let (table, mut rows) = (matches.table, Vec::new());
+        for &row in &matches.rows {
+            rows.extend(
+                places
+                    .contains(&(table.run_key(row)?, table.starts()?[row]))
+                    .then_some(row),
+            );
+        }
+        each_entry(table, &rows, &mut cache, |entry| {
+            stored.get_mut(&entry).into_iter().for_each(|count| *count += 1);
+        })
+    })?;
+    let mut is_stored = |entry: &Entry| {
+        let count = stored.get_mut(entry).filter(|count| **count > 0);
+        count.map(|count| *count -= 1).is_some()
+    };
+    let (missing, mut streams) = (entries.iter().filter(|entry| !is_stored(entry)), HashMap::new());
+    let lines: Vec<Line> = missing
+        .map(|entry| to_line(entry.clone(), &mut streams))
+        .collect();
+    // These lines are missing now, so they are no repeat of any part so far.
+    let salt = reader.scanner.applied_index();
+    let part = encode_part(tenant, line_table(&Vec::from_iter(&lines)), salt);
+    Ok((lines.len() as u64, part))
+}

@@ -1,0 +1,140 @@
+//! Goes through the parts and row groups that may match, in the order of their times. A block is opened when its turn comes.
+
+use std::collections::BinaryHeap;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use quorate_span::Window;
+
+use crate::error::Result;
+use crate::extent::Extent;
+use crate::field::Filter;
+use crate::index::lookup_of;
+use crate::reader::Reader;
+use crate::scan::Source;
+use crate::select::{Selection, keep};
+use crate::table::Table;
+
+enum Pending {
+    Block(usize),
+    Source(Source),
+}
+
+/// The matching rows of a part or row group.
+pub struct Found {
+    /// The part or row group.
+    pub table: Arc<Table>,
+    /// Its matching rows, of which there may be none.
+    pub selection: Selection,
+    /// Among tables with records of one entry, those with the earlier records have the lower numbers.
+    pub number: usize,
+}
+
+/// Tables that reach equally far into the window come by their [numbers](Found::number), in the same direction as times.
+pub struct ByTime<'a> {
+    reader: &'a Reader,
+    filter: Filter,
+    window: Window,
+    entries: RangeInclusive<u64>,
+    /// All ones to go forward, which reverses the order of the heap.
+    flip: u64,
+    /// The first start in the window that it meets, and the place in `pending`.
+    order: BinaryHeap<(u64, u64)>,
+    pending: Vec<Option<Pending>>,
+}
+
+impl Reader {
+    /// Goes through the parts and row groups that may match, by their latest start.
+    pub fn newest_first(&self, filter: Filter, window: Window) -> ByTime<'_> {
+        self.by_time(filter, window, 0..=u64::MAX, false)
+    }
+
+    /// The same for the records of some entries of the log, and by the earliest start if `is_forward`.
+    pub fn by_time(
+        &self,
+        filter: Filter,
+        window: Window,
+        entries: RangeInclusive<u64>,
+        is_forward: bool,
+    ) -> ByTime<'_> {
+        let lookup = lookup_of(self.scanner.signal, &filter);
+        let mut walk = ByTime {
+            reader: self,
+            filter,
+            window,
+            entries,
+            flip: if is_forward { u64::MAX } else { 0 },
+            order: BinaryHeap::new(),
+            pending: Vec::new(),
+        };
+        for (number, holding) in self.scanner.holdings(&self.tenant) {
+            if walk.wants(&holding.extent) {
+                walk.push(Pending::Block(number), holding.extent);
+            }
+        }
+        for part in self.scanner.parts(&self.tenant) {
+            if walk.wants(&part.extent) && part.may_have(&lookup) {
+                walk.push(Pending::Source(Source::Part(part.clone())), part.extent);
+            }
+        }
+        walk
+    }
+}
+
+impl ByTime<'_> {
+    fn wants(&self, extent: &Extent) -> bool {
+        extent.index.min.max(*self.entries.start()) <= extent.index.max.min(*self.entries.end())
+            && extent.may_match(&self.filter, self.window)
+    }
+
+    fn push(&mut self, pending: Pending, extent: Extent) {
+        let first_ns = match self.flip {
+            0 => extent.start_ns.max.min(self.window.end_ns),
+            _ => extent.start_ns.min.max(self.window.start_ns),
+        };
+        self.order
+            .push((first_ns ^ self.flip, self.pending.len() as u64 ^ self.flip));
+        self.pending.push(Some(pending));
+    }
+
+    /// No record that is still to come precedes this time. `None` at the end.
+    pub fn next_ns(&self) -> Option<u64> {
+        self.order.peek().map(|(first_ns, _)| first_ns ^ self.flip)
+    }
+
+    /// Opens one block, or reads one part or row group, and returns the rows if it has found any.
+    pub fn step(&mut self) -> Result<Option<Found>> {
+        let Some(number) = self.order.pop().map(|(_, place)| (place ^ self.flip) as usize) else {
+            return Ok(None);
+        };
+        let scanner = &self.reader.scanner;
+        match self.pending[number].take() {
+            Some(Pending::Source(source)) => {
+                let Some((table, mut selection)) = scanner.select(&source, &self.filter, self.window)? else {
+                    return Ok(None);
+                };
+                let index = source.extent().index;
+                if !self.entries.contains(&index.min) || !self.entries.contains(&index.max) {
+                    keep(&mut selection, table.arrivals()?, |arrival| {
+                        self.entries.contains(&arrival.index)
+                    });
+                }
+                Ok(Some(Found {
+                    table,
+                    selection,
+                    number,
+                }))
+            }
+            Some(Pending::Block(block)) => {
+                for source in scanner.row_groups(block, &self.reader.tenant, &self.filter, self.window)? {
+                    let extent = *source.extent();
+                    if self.wants(&extent) {
+                        self.push(Pending::Source(source), extent);
+                    }
+                }
+                Ok(None)
+            }
+            None => Ok(None),
+        }
+    }
+}

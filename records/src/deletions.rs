@@ -1,0 +1,47 @@
+//! Says how far deleted records are erased.
+
+use crate::store::{State, Store};
+
+impl Store {
+    /// How many deletions may still hide records that are not erased. Flushes and compaction bring it to 0.
+    pub fn pending_deletions(&self) -> usize {
+        let view = self.view();
+        let deletions = view.masks.deletions.iter();
+        deletions
+            .filter(|deletion| view.manifest.awaits(deletion))
+            .count()
+    }
+
+    /// How many deletions of a tenant are pending, or [kept](crate::Options::keeps_deletions).
+    pub fn unerased_deletions(&self, tenant: &str) -> usize {
+        let masks = self.state.lock().masks.clone();
+        masks
+            .deletions
+            .iter()
+            .filter(|deletion| deletion.tenant == tenant)
+            .count()
+    }
+
+    /// The entry of the last deletion that is kept and flushed, so that the log before it can be purged.
+    pub fn last_flushed_deletion(&self) -> Option<u64> {
+        let state = self.state.lock();
+        let flushed = self.kept_from(&state)..state.manifest.progress.next_index();
+        let indexes = state.masks.deletions.iter().map(|deletion| deletion.index);
+        indexes.filter(|index| flushed.contains(index)).max()
+    }
+
+    /// Notes that the log has no entry before this one. The next manifest forgets the deletions through it that are erased.
+    pub fn release_deletions(&self, through_index: u64) {
+        let mut state = self.state.lock();
+        state.kept_from = state.kept_from.max(through_index.saturating_add(1));
+        state.masks = state.manifest.still_needed(&state.masks, self.kept_from(&state));
+    }
+
+    pub(crate) fn kept_from(&self, state: &State) -> u64 {
+        if self.options.keeps_deletions {
+            state.kept_from
+        } else {
+            u64::MAX
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! A Bloom filter of the index keys of a part, so that a search unpacks few parts of the head.
+
+use crate::keys::{HASH_BITS, Lookup};
+
+/// With two bits set for each key, at most one in twenty missing keys is taken for present.
+const MIN_BITS_PER_KEY: usize = 8;
+
+pub(crate) struct KeyFilter(Box<[u64]>);
+
+impl KeyFilter {
+    pub(crate) fn new(keys: &[u32]) -> KeyFilter {
+        let words = (keys.len() * MIN_BITS_PER_KEY).div_ceil(64).next_power_of_two();
+        let mut filter = KeyFilter(vec![0; words].into());
+        for key in keys {
+            let (word, bits) = filter.place(*key);
+            filter.0[word] |= bits;
+        }
+        filter
+    }
+
+    fn place(&self, key: u32) -> (usize, u64) {
+        let bit = |number: u32| 1 << (key >> (HASH_BITS - 6 * number) & 63);
+        (key as usize & (self.0.len() - 1), bit(1) | bit(2))
+    }
+
+    /// False only if the keys don't satisfy the lookup.
+    pub(crate) fn may_have(&self, lookup: &Lookup) -> bool {
+        match lookup {
+            Lookup::Key(key) => {
+                let (word, bits) = self.place(*key);
+                self.0[word] & bits == bits
+            }
+            Lookup::All(lookups) => lookups.iter().all(|lookup| self.may_have(lookup)),
+            Lookup::Any(lookups) => lookups.iter().any(|lookup| self.may_have(lookup)),
+        }
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        size_of_val(&*self.0)
+    }
+}

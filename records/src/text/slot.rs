@@ -1,0 +1,180 @@
+//! The kinds of slots, and the text that each makes of a variable. Every variable has a text, so none is malformed.
+
+/// In a template, this byte and the code of a slot stand for a variable. UTF-8 never has it.
+pub(super) const MARKER: u8 = 0xff;
+/// The most digits of a number in one slot.
+pub(super) const MAX_DIGITS: usize = 19;
+/// The most digits of a fraction of a second.
+pub(super) const MAX_FRACTION_DIGITS: usize = 9;
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+
+pub(super) const POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
+    let (mut powers, mut at) = ([1; MAX_DIGITS + 1], 1);
+    while at <= MAX_DIGITS {
+        powers[at] = powers[at - 1] * 10;
+        at += 1;
+    }
+    powers
+};
+
+/// How many strings of digits are shorter than a length. Added to a number, it keeps its leading zeros.
+pub(super) const SHORTER: [u64; MAX_DIGITS + 1] = {
+    let (mut counts, mut at) = ([0; MAX_DIGITS + 1], 2);
+    while at <= MAX_DIGITS {
+        counts[at] = counts[at - 1] + POWERS_OF_TEN[at - 1];
+        at += 1;
+    }
+    counts
+};
+
+/// What a variable stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Slot {
+    /// Digits, as their number plus [`SHORTER`].
+    Decimal,
+    /// An IPv4 address without leading zeros.
+    Address,
+    /// The first three groups of a UUID.
+    UuidStart { is_upper: bool },
+    /// Its last two groups.
+    UuidEnd { is_upper: bool },
+    /// From 1 to 16 hexadecimal digits.
+    Hex { digits: u8, is_upper: bool },
+    /// `HH:MM:SS` with up to nine digits of a fraction, in units of the last digit since midnight.
+    Clock { digits: u8, has_comma: bool },
+}
+
+impl Slot {
+    /// Codes are continuation bytes of UTF-8, so a search for a text can't begin at one.
+    pub(super) fn code(self) -> u8 {
+        match self {
+            Slot::Decimal => 0x80,
+            Slot::Address => 0x81,
+            Slot::UuidStart { is_upper } => 0x82 + u8::from(is_upper),
+            Slot::UuidEnd { is_upper } => 0x84 + u8::from(is_upper),
+            Slot::Clock { digits, has_comma } => 0x8c + 2 * digits + u8::from(has_comma),
+            Slot::Hex { digits, is_upper } => 0xa0 + 2 * (digits - 1) + u8::from(is_upper),
+        }
+    }
+
+    pub(super) fn of(code: u8) -> Option<Slot> {
+        let is_odd = code & 1 == 1;
+        Some(match code {
+            0x80 => Slot::Decimal,
+            0x81 => Slot::Address,
+            0x82..=0x83 => Slot::UuidStart { is_upper: is_odd },
+            0x84..=0x85 => Slot::UuidEnd { is_upper: is_odd },
+            0x8c..=0x9f => Slot::Clock {
+                digits: (code - 0x8c) / 2,
+                has_comma: is_odd,
+            },
+            0xa0..=0xbf => Slot::Hex {
+                digits: (code - 0xa0) / 2 + 1,
+                is_upper: is_odd,
+            },
+            _ => return None,
+        })
+    }
+
+    /// The variable that a clock in UTC has at a time; 0 for other slots.
+    #[inline]
+    pub(super) fn predicted(self, time_ns: u64) -> u64 {
+        match self {
+            Slot::Clock { digits, .. } => {
+                time_ns % (DAY_SECONDS * POWERS_OF_TEN[MAX_FRACTION_DIGITS])
+                    / POWERS_OF_TEN[MAX_FRACTION_DIGITS - usize::from(digits)]
+            }
+            _ => 0,
+        }
+    }
+
+    /// Appends the text of a variable.
+    #[inline]
+    pub(super) fn write(self, variable: u64, out: &mut Vec<u8>) {
+        match self {
+            Slot::Decimal if variable < SHORTER[2] => out.push(b'0' + variable as u8),
+            Slot::Decimal if variable < SHORTER[3] => out.extend_from_slice(&pair(variable - SHORTER[2])),
+            Slot::Decimal => {
+                let longer = SHORTER[4..].iter().take_while(|shorter| **shorter <= variable);
+                let digits = 3 + longer.count();
+                write_digits(variable - SHORTER[digits], digits, out);
+            }
+            Slot::Address => {
+                for byte in (variable as u32).to_be_bytes() {
+                    write_digits(
+                        byte.into(),
+                        1 + usize::from(byte > 9) + usize::from(byte > 99),
+                        out,
+                    );
+                    out.push(b'.');
+                }
+                out.pop();
+            }
+            Slot::UuidStart { is_upper } => {
+                let hex = hex(variable, is_upper);
+                out.extend_from_slice(&hex[..8]);
+                out.push(b'-');
+                out.extend_from_slice(&hex[8..12]);
+                out.push(b'-');
+                out.extend_from_slice(&hex[12..]);
+            }
+            Slot::UuidEnd { is_upper } => {
+                let hex = hex(variable, is_upper);
+                out.extend_from_slice(&hex[..4]);
+                out.push(b'-');
+                out.extend_from_slice(&hex[4..]);
+            }
+            Slot::Hex { digits, is_upper } => {
+                out.extend_from_slice(&hex(variable, is_upper)[16 - usize::from(digits)..]);
+            }
+            Slot::Clock { digits, has_comma } => {
+                let unit = POWERS_OF_TEN[usize::from(digits)];
+                let seconds = variable / unit;
+                let [hours, minutes, seconds] = [seconds / 3_600, seconds / 60 % 60, seconds % 60].map(pair);
+                out.extend_from_slice(&[
+                    hours[0], hours[1], b':', minutes[0], minutes[1], b':', seconds[0], seconds[1],
+                ]);
+                if digits > 0 {
+                    out.push(if has_comma { b',' } else { b'.' });
+                    write_digits(variable % unit, digits.into(), out);
+                }
+            }
+        }
+    }
+}
+
+/// The last two digits of a number.
+#[inline]
+fn pair(number: u64) -> [u8; 2] {
+    let number = (number % 100) as u8;
+    [b'0' + number / 10, b'0' + number % 10]
+}
+
+/// Appends the last digits of a number.
+#[inline]
+fn write_digits(mut number: u64, digits: usize, out: &mut Vec<u8>) {
+    // A copy of a fixed length needs no call.
+    let end = out.len() + digits;
+    out.extend_from_slice(&[0; MAX_DIGITS]);
+    out.truncate(end);
+    for digit in out[end - digits..].iter_mut().rev() {
+        *digit = b'0' + (number % 10) as u8;
+        number /= 10;
+    }
+}
+
+#[inline]
+fn hex(variable: u64, is_upper: bool) -> [u8; 16] {
+    const ONES: u64 = u64::from_ne_bytes([1; 8]);
+    let past_nine = u64::from(if is_upper { b'A' } else { b'a' } - b'0' - 10);
+    // Each four bits get a byte, and all eight bytes become digits at once.
+    let digits = |half: u32| {
+        let spread = u64::from(half);
+        let spread = (spread | spread << 16) & 0x0000_ffff_0000_ffff;
+        let spread = (spread | spread << 8) & 0x00ff_00ff_00ff_00ff;
+        let spread = (spread | spread << 4) & (0x0f * ONES);
+        let is_letter = ((spread + 6 * ONES) >> 4) & ONES;
+        u128::from(spread + u64::from(b'0') * ONES + is_letter * past_nine)
+    };
+    (digits((variable >> 32) as u32) << 64 | digits(variable as u32)).to_be_bytes()
+}

@@ -1,0 +1,62 @@
+//! The templates of a table, with the places of their slots.
+
+use super::slot::{MARKER, Slot};
+use crate::dictionary::Dictionary;
+
+/// The checked templates of a table.
+pub(crate) struct Templates {
+    pub(crate) dictionary: Dictionary,
+    /// The slots of all templates, each with the place of its marker in its template.
+    pub(super) slots: Vec<(u32, Slot)>,
+    /// Where the slots of each template begin, and where the last ones end.
+    pub(super) slot_starts: Vec<usize>,
+}
+
+impl Templates {
+    /// `None` if a template is malformed.
+    pub(crate) fn new(dictionary: Dictionary) -> Option<Templates> {
+        let (mut slots, mut slot_starts) = (Vec::new(), Vec::with_capacity(dictionary.distinct() + 1));
+        for template in dictionary.items() {
+            slot_starts.push(slots.len());
+            let mut at = 0;
+            loop {
+                // A marker is invalid UTF-8, so one pass finds it and checks the text before it.
+                let literal = template[at..].utf8_chunks().next();
+                at += literal.map_or(0, |chunk| chunk.valid().len());
+                match template[at..] {
+                    [] => break,
+                    [MARKER, code, ..] => slots.push((u32::try_from(at).ok()?, Slot::of(code)?)),
+                    _ => return None,
+                }
+                at += 2;
+            }
+        }
+        slot_starts.push(slots.len());
+        Some(Templates {
+            dictionary,
+            slots,
+            slot_starts,
+        })
+    }
+
+    /// The numbers of a template's slots in `slots`.
+    #[inline]
+    pub(super) fn slot_numbers(&self, code: u32) -> std::ops::Range<usize> {
+        self.slot_starts[code as usize]..self.slot_starts[code as usize + 1]
+    }
+
+    /// Appends the text of a template with its variables.
+    #[inline]
+    pub(super) fn write(&self, code: u32, variables: &[u64], out: &mut Vec<u8>) {
+        let (template, mut done) = (self.dictionary.get(code), 0);
+        for (&(at, slot), variable) in self.slots[self.slot_numbers(code)].iter().zip(variables) {
+            match template[done..at as usize] {
+                [byte] => out.push(byte),
+                ref literal => out.extend_from_slice(literal),
+            }
+            slot.write(*variable, out);
+            done = at as usize + 2;
+        }
+        out.extend_from_slice(&template[done..]);
+    }
+}

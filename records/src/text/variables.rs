@@ -1,0 +1,190 @@
+//! The variables of a table. A part has them row by row, which is quick. A row group has them in columns, which is small:
+//! the slots that follow the same bytes in their templates share a column.
+
+use hashbrown::HashMap;
+use quorate_series::varint::{Reader, put_u64};
+
+use super::columns::{ColumnReader, ColumnWriter};
+use super::slot::Slot;
+use super::templates::Templates;
+use crate::page::{Sections, whole};
+
+/// A row group ends long before this, so a damaged one can't take more memory.
+const MAX_VARIABLES: usize = 1 << 25;
+
+/// The variables of all rows.
+pub(crate) struct Variables {
+    pub(crate) values: Vec<u64>,
+    /// Where those of each row begin, and where the last ones end.
+    starts: Vec<u32>,
+}
+
+/// The form that parts have.
+pub(crate) fn encode_by_row(values: &[u64]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(3 * values.len());
+    values.iter().for_each(|value| put_u64(&mut out, *value));
+    out
+}
+
+/// Which column each slot has.
+struct Layout {
+    /// For each slot of the templates.
+    columns: Vec<u32>,
+    /// The slot of each column, and where its variables begin among those of all columns.
+    starts: Vec<(Slot, usize)>,
+    variables: usize,
+}
+
+impl Layout {
+    fn of(templates: &Templates) -> Layout {
+        let mut uses = vec![0; templates.dictionary.distinct()];
+        for code in &templates.dictionary.codes {
+            uses[*code as usize] += 1;
+        }
+        let (mut known, mut starts) = (HashMap::new(), Vec::new());
+        let mut columns = Vec::with_capacity(templates.slots.len());
+        for (code, template) in (0..).zip(templates.dictionary.items()) {
+            for &(at, slot) in &templates.slots[templates.slot_numbers(code)] {
+                let end = at as usize + 2;
+                let before = template[end.saturating_sub(size_of::<u128>())..end].iter();
+                let context = before.fold(0u128, |context, byte| context << 8 | u128::from(*byte));
+                let column = *known.entry(context).or_insert_with(|| {
+                    starts.push((slot, 0));
+                    starts.len() as u32 - 1
+                });
+                starts[column as usize].1 += uses[code as usize];
+                columns.push(column);
+            }
+        }
+        let mut variables = 0;
+        for (_, start) in &mut starts {
+            variables += std::mem::replace(start, variables);
+        }
+        Layout {
+            columns,
+            starts,
+            variables,
+        }
+    }
+
+    fn ranges(&self) -> impl Iterator<Item = (Slot, std::ops::Range<usize>)> {
+        let ends = self.starts.iter().skip(1).map(|(_, start)| *start);
+        let ranges = self.starts.iter().zip(ends.chain([self.variables]));
+        ranges.map(|((slot, start), end)| (*slot, *start..end))
+    }
+
+    /// Visits the row, the column and the place among all columns of each variable, row by row.
+    #[inline]
+    fn each(&self, templates: &Templates, mut visit: impl FnMut(usize, usize, usize)) {
+        let mut next: Vec<usize> = self.starts.iter().map(|(_, start)| *start).collect();
+        for (row, code) in templates.dictionary.codes.iter().enumerate() {
+            for column in &self.columns[templates.slot_numbers(*code)] {
+                let place = &mut next[*column as usize];
+                visit(row, *column as usize, *place);
+                *place += 1;
+            }
+        }
+    }
+}
+
+impl Variables {
+    fn starts(templates: &Templates) -> Option<Vec<u32>> {
+        let (mut starts, mut end) = (Vec::with_capacity(templates.dictionary.codes.len() + 1), 0);
+        starts.push(0);
+        for code in &templates.dictionary.codes {
+            end += templates.slot_numbers(*code).len();
+            starts.push((end <= MAX_VARIABLES).then_some(end as u32)?);
+        }
+        Some(starts)
+    }
+
+    /// The reverse of [`encode_by_row`].
+    pub(crate) fn decode_by_row(templates: &Templates, bytes: &[u8]) -> Option<Variables> {
+        let starts = Variables::starts(templates)?;
+        let count = Some(*starts.last()? as usize).filter(|count| *count <= bytes.len())?;
+        let mut values = vec![0; count];
+        whole(bytes, |reader| {
+            let mut values = values.iter_mut();
+            values.try_for_each(|value| reader.varint_of_column().map(|read| *value = read))
+        })?;
+        Some(Variables { values, starts })
+    }
+
+    /// The form that row groups have. The times of the rows predict their clocks.
+    pub(crate) fn encode_by_column(&self, templates: &Templates, times_ns: &[u64]) -> Sections {
+        let layout = Layout::of(templates);
+        let (mut values, mut errors) = (vec![0; layout.variables], vec![0; layout.variables]);
+        let mut next = 0;
+        layout.each(templates, |row, column, place| {
+            values[place] = self.values[next];
+            if let slot @ Slot::Clock { .. } = layout.starts[column].0 {
+                errors[place] = values[place].wrapping_sub(slot.predicted(times_ns[row]));
+            }
+            next += 1;
+        });
+        let mut writer = ColumnWriter::default();
+        for (slot, range) in layout.ranges() {
+            let errors = matches!(slot, Slot::Clock { .. }).then(|| &errors[range.clone()]);
+            writer.put(&values[range], errors);
+        }
+        writer.finish()
+    }
+
+    /// The reverse of [`Variables::encode_by_column`].
+    pub(crate) fn decode_by_column(
+        templates: &Templates,
+        times_ns: &[u64],
+        bytes: &[u8],
+    ) -> Option<Variables> {
+        let (starts, layout) = (Variables::starts(templates)?, Layout::of(templates));
+        let (mut reader, mut columns) = (ColumnReader::new(Reader::new(bytes))?, vec![0; layout.variables]);
+        let are_errors = layout.ranges().map(|(_, range)| reader.read(&mut columns[range]));
+        let are_errors: Vec<bool> = are_errors.collect::<Option<_>>()?;
+        let mut values = Vec::with_capacity(layout.variables);
+        layout.each(templates, |row, column, place| {
+            values.push(if are_errors[column] {
+                columns[place].wrapping_add(layout.starts[column].0.predicted(times_ns[row]))
+            } else {
+                columns[place]
+            });
+        });
+        reader.is_empty().then_some(Variables { values, starts })
+    }
+
+    #[inline]
+    pub(crate) fn of_row(&self, row: usize) -> &[u64] {
+        &self.values[self.starts[row] as usize..self.starts[row + 1] as usize]
+    }
+}
+
+/// The texts of a table.
+#[derive(Clone, Copy)]
+pub struct Texts<'a> {
+    pub(crate) templates: &'a Templates,
+    pub(crate) variables: &'a Variables,
+}
+
+impl Texts<'_> {
+    /// About the memory of what was decoded for them.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let lists = [
+            size_of_val(&*self.variables.values),
+            size_of_val(&*self.templates.slots),
+        ];
+        lists.iter().sum::<usize>() + 2 * size_of_val(&*self.variables.starts)
+    }
+
+    /// Appends the text of a row, which is UTF-8.
+    #[inline]
+    pub fn write(&self, row: usize, out: &mut Vec<u8>) {
+        let code = self.templates.dictionary.codes[row];
+        self.templates.write(code, self.variables.of_row(row), out);
+    }
+
+    /// The text of a row, in a buffer.
+    pub fn get<'a>(&self, row: usize, buffer: &'a mut Vec<u8>) -> &'a str {
+        buffer.clear();
+        self.write(row, buffer);
+        str::from_utf8(buffer).expect("templates are checked, and variables are ASCII")
+    }
+}
