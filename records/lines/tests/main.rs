@@ -1,0 +1,9 @@
+//! Tests of the store of lines.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod formats;
+mod reads;
+mod replica;
+mod restore;
+mod texts;

@@ -1,0 +1,188 @@
+//! Pages, followers and deletions, compared with a list of lines.
+
+use std::sync::Arc;
+
+use proptest::prelude::*;
+use quorate_line::{Direction, Line, LineField, LineFilter, LineStream, Needs};
+use quorate_line_store::{PageRequest, Tail, merge_pages, unchanged};
+use quorate_span::Window;
+
+use crate::replica::{ALL, Replica, contains, labels, line, request, texts};
+
+/// Entries, their parts, and the stream and time of their lines. Most lines share both with others.
+fn entries() -> impl Strategy<Value = Vec<Vec<Vec<(u8, u64)>>>> {
+    let part = prop::collection::vec((0..3u8, 0..4u64), 1..9);
+    prop::collection::vec(prop::collection::vec(part, 1..4), 1..7)
+}
+
+/// The lines of an entry, whose texts go on counting from `all`.
+fn numbered(entry: &[Vec<(u8, u64)>], all: &mut Vec<Line>) -> Vec<Vec<Line>> {
+    let mut next = |(stream, time_ns): &(u8, u64)| {
+        all.push(line(
+            &stream.to_string(),
+            *time_ns,
+            &format!("line {}", all.len()),
+        ));
+        all[all.len() - 1].clone()
+    };
+    entry
+        .iter()
+        .map(|part| part.iter().map(&mut next).collect())
+        .collect()
+}
+
+fn slices(parts: &[Vec<Line>]) -> Vec<&[Line]> {
+    parts.iter().map(Vec::as_slice).collect()
+}
+
+/// Replicas of one group: one never flushes, one flushes, and one compacts too.
+fn write_to_all(replicas: &[Replica; 3], parts: &[Vec<Line>]) {
+    replicas.iter().for_each(|replica| replica.write(&slices(parts)));
+    replicas[1..].iter().for_each(Replica::flush);
+    replicas[2].compact();
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(96))]
+
+    #[test]
+    fn pages_lose_and_repeat_no_line_whichever_replicas_are_read(
+        entries in entries(),
+        limit in 1..9usize,
+        max_bytes in prop_oneof![Just(usize::MAX), 1..900usize],
+        is_forward in any::<bool>(),
+    ) {
+        let (groups, mut all) = ([(); 2].map(|()| [1, 2, 7].map(Replica::new)), Vec::new());
+        for entry in &entries {
+            let parts = numbered(entry, &mut all);
+            for (number, replicas) in (0..).zip(&groups) {
+                let of_group = |part: &Vec<Line>| part.iter().filter(|line| line.time_ns % 2 == number).cloned().collect();
+                write_to_all(replicas, &Vec::from_iter(parts.iter().map(of_group)));
+            }
+        }
+        let direction = if is_forward { Direction::Forward } else { Direction::Backward };
+        let (mut request, mut found) = (PageRequest { max_bytes, ..request(direction, limit) }, Vec::new());
+        for turn in 0.. {
+            let pages = groups.iter().map(|replicas| replicas[turn % 3].lines().page(&ALL, &request, &mut unchanged).unwrap());
+            let page = merge_pages(&request, pages.collect());
+            assert!(page.lines.len() == limit || !page.is_cut || max_bytes < usize::MAX);
+            request.after = request.next(&page);
+            found.extend(page.lines.into_iter().map(|(_, entry)| entry.text));
+            if request.after.is_none() {
+                break;
+            }
+        }
+        all.sort_by_key(|line| (line.time_ns, line.stream.key()));
+        if !is_forward {
+            all.reverse();
+        }
+        assert_eq!(found, Vec::from_iter(all.into_iter().map(|line| line.text)));
+    }
+
+    #[test]
+    fn a_follower_gets_each_later_line_once_also_from_a_replica_that_is_behind(entries in entries(), limit in 1..9usize) {
+        let (replicas, behind, mut all) = ([1, 2, 7].map(Replica::new), Replica::new(1), Vec::new());
+        write_to_all(&replicas, &[vec![line("0", 9, "before")]]);
+        let (mut tail, mut found, mut turns) = (replicas[0].lines().tail(), Vec::new(), 0..);
+        let mut follow = |tail: &mut Tail| {
+            let before = *tail;
+            let page = behind.lines().arrived(&ALL, tail, (limit, usize::MAX), &mut unchanged).unwrap();
+            assert_eq!((page.lines.len(), *tail), (0, before));
+            let replica = &replicas[turns.next().unwrap() % 3];
+            let page = replica.lines().arrived(&ALL, tail, (limit, usize::MAX), &mut unchanged).unwrap();
+            found.extend(page.lines.into_iter().map(|(_, entry)| entry.text));
+            page.is_cut
+        };
+        for entry in &entries {
+            write_to_all(&replicas, &numbered(entry, &mut all));
+            follow(&mut tail);
+        }
+        while follow(&mut tail) | follow(&mut tail) {}
+        let mut expected = Vec::from_iter(all.into_iter().map(|line| line.text));
+        found.sort();
+        expected.sort();
+        assert_eq!(found, expected);
+    }
+}
+
+#[test]
+fn labels_and_both_kinds_of_metadata_are_filtered_and_read_as_needed() {
+    let with = |shared: &str, own: &[(&str, &str)], text| Line {
+        stream: Arc::new(LineStream::new(
+            labels(&[("app", "x")]),
+            labels(&[("host", shared)]),
+        )),
+        metadata: labels(own),
+        ..line("x", 1, text)
+    };
+    let replica = Replica::new(10);
+    replica.write(&[&[
+        with("h", &[("id", "7"), ("level", "info")], "one"),
+        with("i", &[("host", "h")], "two"),
+        line("y", 2, "three"),
+    ]]);
+    for _ in 0..2 {
+        let found = |field, value: &str| texts(replica.find(&LineFilter::equal(field, value)));
+        assert_eq!(found(LineField::Metadata("host".into()), "h"), ["one", "two"]);
+        assert_eq!(found(LineField::Metadata("id".into()), "7"), ["one"]);
+        assert_eq!(found(LineField::Label("app".into()), "y"), ["three"]);
+        assert_eq!(found(LineField::Label("host".into()), "h"), [""; 0]);
+        let needs = Needs {
+            text: false,
+            metadata: Some(vec!["level".into()]),
+        };
+        let mut seen = Vec::new();
+        let mut visit = |batch: &quorate_line::LineBatch| {
+            seen.push((batch.times_ns.len(), batch.texts.clone(), batch.metadata.clone()));
+            Some(0)
+        };
+        replica
+            .lines()
+            .scan(&ALL, Window::ALL, &needs, &mut visit)
+            .unwrap();
+        assert_eq!(seen, [(3, String::new(), labels(&[("level", "info")]))]);
+        replica.flush();
+    }
+}
+
+#[test]
+fn a_deletion_hides_at_once_and_is_unerased_until_blocks_and_log_are_clean() {
+    let (replica, unerased) = (Replica::new(10), |replica: &Replica| {
+        replica.store.unerased_deletions("a")
+    });
+    replica.write(&[&[line("x", 1, "user secret 17"), line("x", 2, "user secret 18")]]);
+    replica.flush();
+    replica.delete(&contains("secret 17"));
+    replica.write(&[&[line("x", 3, "later secret 17")]]);
+    let left = ["user secret 18", "later secret 17"];
+    assert_eq!(texts(replica.find(&ALL)), left);
+    assert_eq!(
+        (unerased(&replica), replica.store.last_flushed_deletion()),
+        (1, None)
+    );
+    replica.flush();
+    replica.compact();
+    let replica = replica.reopen();
+    assert_eq!(
+        (replica.store.stats().records, replica.store.pending_deletions()),
+        (2, 0)
+    );
+    assert_eq!(
+        (unerased(&replica), replica.store.last_flushed_deletion()),
+        (1, Some(2))
+    );
+    replica.store.release_deletions(2);
+    assert_eq!(
+        (unerased(&replica), replica.store.last_flushed_deletion()),
+        (0, None)
+    );
+    assert_eq!(texts(replica.find(&ALL)), left);
+
+    // The log may be clean before the blocks are.
+    replica.delete(&contains("18"));
+    replica.flush();
+    replica.store.release_deletions(4);
+    assert_eq!(unerased(&replica), 1);
+    replica.compact();
+    assert_eq!((unerased(&replica), replica.store.stats().records), (0, 1));
+}
