@@ -3,7 +3,7 @@
 //! Only frontends and the server import this crate. A feature with large dependencies declares its trait in a crate of
 //! its own, as the ruler does, so that a change to it doesn't rebuild everything that imports `quorate_api`.
 
-mod spans;
+mod deletions;
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -14,7 +14,7 @@ use quorate_api::{
     PushgatewayApi, QueryApi, RecoveryApi, ScrapeApi, WriteApi,
 };
 use quorate_dashboards_api::DashboardApi;
-use quorate_records_api::{Deletion, LineApi, TraceApi};
+use quorate_records_api::{Deletion, LineApi, LineSelection, TraceApi};
 use quorate_ruler_api::RulerApi;
 
 /// What the node offers to frontends.
@@ -66,13 +66,34 @@ impl Apis {
         no_backup: bool,
     ) -> Result<(), ApiError> {
         self.admin.check()?;
-        let what = spans::in_words(&deletion, &caller.tenant)?;
+        let what = deletions::spans_in_words(&deletion, &caller.tenant)?;
         if !no_backup {
-            // The backup has a limit of its own.
-            let began = Instant::now();
-            self.backups.before(what.clone()).await?;
-            caller.deadline += began.elapsed();
+            self.back_up_before(&what, &mut caller).await?;
         }
         self.traces.delete(&caller, deletion, grant.asks(what)).await
+    }
+
+    /// Like [`Apis::delete_spans`], for log lines.
+    pub async fn delete_lines(
+        &self,
+        mut caller: Caller,
+        grant: &Grant,
+        selection: LineSelection,
+        no_backup: bool,
+    ) -> Result<(), ApiError> {
+        self.admin.check()?;
+        let what = deletions::lines_in_words(&selection, &caller.tenant)?;
+        if !no_backup {
+            self.back_up_before(&what, &mut caller).await?;
+        }
+        self.lines.delete(&caller, selection, grant.asks(what)).await
+    }
+
+    /// The backup has a limit of its own, so its time doesn't count against the caller's deadline.
+    async fn back_up_before(&self, what: &str, caller: &mut Caller) -> Result<(), ApiError> {
+        let began = Instant::now();
+        self.backups.before(what.to_owned()).await?;
+        caller.deadline += began.elapsed();
+        Ok(())
     }
 }
