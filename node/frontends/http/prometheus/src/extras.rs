@@ -7,13 +7,13 @@ use axum::response::Response;
 use quorate_api::parsing::parse_for_selectors;
 use quorate_api::{ApiError, ExemplarParams, MetadataParams};
 use quorate_http_server::app::App;
+use quorate_http_server::json::{Data, push_comma, push_labels, push_string};
 use quorate_http_server::params::{MAX_TIME_MS, MIN_TIME_MS, Params};
 use quorate_http_server::query_call::QueryCall;
 use quorate_proto::ErrorCode;
 use quorate_series::number::{push_timestamp, push_value};
 use quorate_series::{Metadata, SeriesExemplars};
 
-use super::json::{Data, push_comma, push_labels, push_string};
 use super::query::{self, Reply};
 
 pub(super) async fn exemplars(State(app): State<App>, request: Request) -> Response {

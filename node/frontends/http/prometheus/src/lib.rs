@@ -4,7 +4,6 @@ mod ast;
 mod expressions;
 mod extras;
 mod federate;
-mod json;
 mod query;
 mod remote_read;
 mod routes;

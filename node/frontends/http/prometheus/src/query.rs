@@ -12,14 +12,13 @@ use quorate_api::{
 use quorate_http_server::app::App;
 use quorate_http_server::body;
 use quorate_http_server::escape::unescape_label_name;
+use quorate_http_server::json::{self, Data, Success};
 use quorate_http_server::params::{MAX_TIME_MS, MIN_TIME_MS, Params};
 use quorate_http_server::query_call::{QueryCall, about, read_call};
 use quorate_http_server::response::{failure, write_json};
 use quorate_promql::value::Value;
 use quorate_proto::ErrorCode;
 use quorate_series::Matcher;
-
-use super::json::{self, Data, Success};
 
 const TRUNCATED: &str = "results truncated due to limit";
 /// Response header: `limit` has cut the result, and the last warning says so.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::Extensions;
 use quorate_access::{AccessControl, Descriptors, WebConfig};
-use quorate_api::{ApiError, BytesInFlight, Grant};
+use quorate_api::{ApiError, Grant};
 use quorate_config::{Config, effective};
 use quorate_ingest::push::Naming;
 use quorate_metrics::Metrics;
@@ -18,9 +18,7 @@ use crate::body::BodyLimits;
 use crate::long_uri::HeadLimits;
 use crate::origins::Origins;
 use crate::proxy::Proxy;
-
-/// The most memory that spans may take while they are sent to clients.
-pub const SPAN_RESPONSE_BYTES: u64 = 256 << 20;
+use crate::success::ResponseBudget;
 
 /// The limits and settings of this frontend.
 #[derive(Debug, Clone)]
@@ -94,8 +92,8 @@ pub struct App {
     pub(crate) web: Option<Arc<WebConfig>>,
     /// When the frontend started, in Unix milliseconds.
     pub started_ms: i64,
-    /// The memory of spans that are being sent.
-    pub span_responses: BytesInFlight,
+    /// The memory of spans and lines that are being sent.
+    pub responses: ResponseBudget,
 }
 
 impl App {
@@ -115,7 +113,7 @@ impl App {
             clock,
             access,
             web: None,
-            span_responses: BytesInFlight::new(SPAN_RESPONSE_BYTES),
+            responses: ResponseBudget::default(),
         }
     }
 

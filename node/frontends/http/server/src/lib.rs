@@ -9,6 +9,7 @@ pub mod body;
 pub mod escape;
 mod fallback;
 pub mod formats;
+pub mod json;
 pub mod long_uri;
 pub mod operation;
 mod origins;
@@ -21,6 +22,7 @@ pub mod response;
 mod router;
 pub mod routes;
 mod server;
+pub mod success;
 mod tenant_links;
 pub mod ui;
 

@@ -46,6 +46,19 @@ pub async fn read_call(app: &App, request: Request) -> Result<(QueryCall, Durati
     ))
 }
 
+/// Ends `work` at the deadline of a request with this timeout.
+pub async fn within<T>(
+    deadline: Instant,
+    timeout: Duration,
+    work: impl Future<Output = Result<T, ApiError>>,
+) -> Result<T, ApiError> {
+    let finished = tokio::time::timeout_at(deadline.into(), work).await;
+    finished.unwrap_or_else(|_| {
+        let message = format!("the request timed out after {} ms", timeout.as_millis());
+        Err(ApiError::new(ErrorCode::Timeout, message))
+    })
+}
+
 /// The parameters of a request that needs nothing else of the node.
 pub async fn params(app: &App, request: Request) -> Result<Params, ApiError> {
     let (parts, body) = request.into_parts();

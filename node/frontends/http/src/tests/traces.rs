@@ -364,8 +364,8 @@ fn a_response_holds_a_bounded_amount_of_spans() {
     let (server, _) = serve_traces(false);
     let others = server
         .app
-        .span_responses
-        .charge(quorate_http_server::app::SPAN_RESPONSE_BYTES)
+        .responses
+        .charge(quorate_http_server::success::RESPONSE_BYTES)
         .unwrap();
     let refused = server.get("/tempo/api/traces/ab");
     assert_eq!(

@@ -7,19 +7,20 @@ use std::time::Instant;
 use axum::extract::Request;
 use axum::response::Response;
 use futures_util::{StreamExt as _, stream};
-use quorate_api::{ApiError, BytesInFlight, Caller, Charge, ReadOptions};
+use quorate_api::{ApiError, Caller, Charge, ReadOptions};
 use quorate_backend::Apis;
 use quorate_http_server::admission::PAGE_HEADER;
-use quorate_http_server::app::{App, SPAN_RESPONSE_BYTES};
+use quorate_http_server::app::App;
 use quorate_http_server::body;
 use quorate_http_server::params::{Params, invalid};
-use quorate_http_server::query_call::{QueryCall, read_call};
+use quorate_http_server::query_call::{QueryCall, read_call, within};
+use quorate_http_server::success::{RESPONSE_BYTES, ResponseBudget, Success, busy};
 use quorate_proto::ErrorCode;
 use quorate_records_api::{Listed, MAX_LISTED, Selection, Trace};
 use quorate_search::{MAX_RESULT_BYTES, Search, SearchResult};
 use quorate_span::{Field, Kind, Span, Text, TraceId, Window, separate_shared_ids};
 
-use super::response::{JSON, Protocol, Success};
+use super::response::Protocol;
 
 /// A response with several traces ends before their spans take more memory.
 const MAX_FETCHED_BYTES: u64 = 64 << 20;
@@ -33,7 +34,7 @@ pub(super) struct Call {
     pub(super) params: Params,
     pub(super) read: ReadOptions,
     is_of_web_ui: bool,
-    budget: BytesInFlight,
+    budget: ResponseBudget,
 }
 
 /// Whole traces for one response.
@@ -59,17 +60,13 @@ pub(super) async fn respond<R: Future<Output = Result<Success, ApiError>>>(
         let deadline = caller.deadline;
         let call = Call {
             read: params.read_options()?,
-            budget: app.span_responses.clone(),
+            budget: app.responses.clone(),
             is_of_web_ui,
             apis,
             caller,
             params,
         };
-        let finished = tokio::time::timeout_at(deadline.into(), run(call)).await;
-        finished.unwrap_or_else(|_| {
-            let message = format!("the request timed out after {} ms", timeout.as_millis());
-            Err(ApiError::new(ErrorCode::Timeout, message))
-        })
+        within(deadline, timeout, run(call)).await
     };
     match outcome.await {
         Ok(success) => success.respond(gzip),
@@ -103,8 +100,8 @@ impl Call {
     /// One trace, which is empty if it is unknown, and the charge for its memory.
     pub(super) async fn trace(&self, id: TraceId) -> Result<(Trace, Charge), ApiError> {
         let trace = self.adjusted(self.apis.traces.trace(&self.caller, id, self.read).await?)?;
-        let charge = self.budget.charge(charged_bytes(&trace.spans));
-        Ok((trace, charge.map_err(busy)?))
+        let charge = self.budget.charge(charged_bytes(&trace.spans))?;
+        Ok((trace, charge))
     }
 
     /// These traces in their order, as far as they fit into one response.
@@ -158,13 +155,7 @@ impl Call {
 
     /// The JSON of a large response, which is charged to the node until it is sent.
     pub(super) fn charged_json(&self, body: &impl serde::Serialize) -> Result<Success, ApiError> {
-        let body = serde_json::to_vec(body)
-            .map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
-        let charge = self
-            .budget
-            .charge((body.len() as u64).min(SPAN_RESPONSE_BYTES))
-            .map_err(busy)?;
-        Ok(Success::bytes(JSON, body).holding(charge))
+        Success::charged_json(body, &self.budget)
     }
 
     /// The whole traces that a search finds.
@@ -232,15 +223,7 @@ fn charged_bytes(spans: &[Span]) -> u64 {
             span.memory_bytes()
         }
     });
-    (bytes.sum::<usize>() as u64).min(SPAN_RESPONSE_BYTES)
-}
-
-fn busy(mut error: ApiError) -> ApiError {
-    error.message = format!(
-        "this node is already sending {} MiB of spans to clients; retry, or use another node",
-        SPAN_RESPONSE_BYTES >> 20
-    );
-    error
+    (bytes.sum::<usize>() as u64).min(RESPONSE_BYTES)
 }
 
 pub(super) fn not_found(id: TraceId) -> ApiError {

@@ -10,6 +10,7 @@ use quorate_api::{ApiError, InstantParams};
 use quorate_http_server::app::App;
 use quorate_http_server::body;
 use quorate_http_server::params::{Params, invalid};
+use quorate_http_server::success::Success;
 use quorate_promql::value::Value as PromqlValue;
 use quorate_proto::ErrorCode;
 use quorate_records_api::MAX_TRACES;
@@ -22,7 +23,7 @@ use super::jaeger_model;
 use super::parameters::{
     MICROSECONDS, durations, json_tags, required, trace_id, trace_ids, trace_limit, window,
 };
-use super::response::{Protocol, Success, comma};
+use super::response::{Protocol, comma};
 
 /// Jaeger's default for the number of traces.
 pub(super) const DEFAULT_TRACES: usize = 100;

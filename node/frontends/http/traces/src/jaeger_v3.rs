@@ -7,6 +7,7 @@ use axum::response::Response;
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::Params;
+use quorate_http_server::success::Success;
 use quorate_proto::ErrorCode;
 use quorate_search::{Query, Search, ServiceSummary, SimpleQuery, TraceSummary};
 use quorate_span::Kind;
@@ -16,7 +17,7 @@ use super::call::{Call, Fetched, not_found, respond, search_warnings, trace_warn
 use super::jaeger::DEFAULT_TRACES;
 use super::otlp::resource_spans;
 use super::parameters::{TimeFormat, durations, json_tags, refuse, required, trace_id, trace_limit, window};
-use super::response::{Protocol, Success, enclosed, warnings_field};
+use super::response::{Protocol, enclosed, warnings_field};
 
 /// The spelling of a parameter that the request uses. Jaeger has renamed them, and its clients use all names.
 fn spelling<'a>(params: &Params, names: &[&'a str]) -> &'a str {

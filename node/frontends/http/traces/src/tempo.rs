@@ -11,6 +11,7 @@ use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::{Params, invalid};
 use quorate_http_server::query_call::about;
+use quorate_http_server::success::Success;
 use quorate_ingest::spans::encode_protobuf;
 use quorate_proto::ErrorCode;
 use quorate_runtime::off_worker;
@@ -21,7 +22,7 @@ use serde_json::{Map, Value, json};
 use super::call::{Call, not_found, reach_warning, respond, search_warnings, trace_warning};
 use super::otlp::{in_protobuf_json, resource_spans};
 use super::parameters::{SECONDS, durations, refuse, trace_id, trace_limit, window};
-use super::response::{PROTOBUF, Protocol, Success, enclosed, warnings_field};
+use super::response::{PROTOBUF, Protocol, enclosed, warnings_field};
 use super::result_attributes::ResultAttributes;
 use super::tag_query;
 
@@ -105,7 +106,7 @@ pub(crate) async fn trace(State(app): State<App>, Path(id): Path<String>, reques
         name_unknown_services(&mut trace.spans);
         let warnings = Vec::from_iter(trace_warning(&trace));
         let success = if is_protobuf {
-            Success::protobuf(protobuf(&trace.spans))
+            Success::bytes(PROTOBUF, protobuf(&trace.spans))
         } else {
             let close = format!("]{}}}", warnings_field(call.tempo_body_warnings(&warnings)));
             json("{\"batches\":[", trace.spans, close)
@@ -133,7 +134,7 @@ pub(crate) async fn trace_v2(State(app): State<App>, Path(id): Path<String>, req
                 is_partial: warning.is_some(),
                 message: warning.unwrap_or_default(),
             };
-            Success::protobuf(response.encode_to_vec())
+            Success::bytes(PROTOBUF, response.encode_to_vec())
         } else {
             let status =
                 warning.map(|message| format!(",\"status\":\"PARTIAL\",\"message\":{}", json!(message)));

@@ -6,13 +6,14 @@ use http::StatusCode;
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::{Params, invalid};
+use quorate_http_server::success::Success;
 use quorate_runtime::{Clock as _, SystemClock, off_worker};
 use quorate_search::{MAX_EXEMPLARS, MetricsQuery, MetricsResult, Step};
 use serde::Serialize;
 
 use super::call::{Call, respond};
 use super::parameters::{refuse, required};
-use super::response::{Protocol, Success};
+use super::response::Protocol;
 use super::tempo_series;
 
 /// Tempo's default of `since`.

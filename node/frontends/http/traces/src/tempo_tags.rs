@@ -8,6 +8,7 @@ use percent_encoding::percent_decode_str;
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
+use quorate_http_server::success::Success;
 use quorate_proto::ErrorCode;
 use quorate_records_api::{Listed, Reply, Selection};
 use quorate_search::{INTRINSICS, parse_field};
@@ -16,7 +17,7 @@ use serde_json::json;
 
 use super::call::{Call, list_warning, respond};
 use super::parameters::{SECONDS, window};
-use super::response::{Protocol, Success};
+use super::response::Protocol;
 use super::unfinished_query::without_open_comparisons;
 
 /// Tempo's scope of the fields that are no attributes.

@@ -14,7 +14,7 @@ const PIECE_BYTES: usize = 64 << 10;
 
 /// What stands under `data`.
 #[derive(Debug)]
-pub(super) enum Data {
+pub enum Data {
     /// The result of `query` or `query_range`.
     Value(Value),
     /// The result of `series`.
@@ -29,7 +29,7 @@ pub(super) enum Data {
 
 /// A successful response, as an iterator over pieces of its text.
 #[derive(Debug)]
-pub(super) struct Success {
+pub struct Success {
     data: Data,
     /// JSON beside a query's result.
     stats: Option<String>,
@@ -50,7 +50,8 @@ enum State {
 }
 
 impl Success {
-    pub(super) fn new(data: Data, warnings: &[String], infos: &[String]) -> Success {
+    /// `warnings` and `infos` are written only if there are any.
+    pub fn new(data: Data, warnings: &[String], infos: &[String]) -> Success {
         let mut tail = String::new();
         for (key, texts) in [("warnings", warnings), ("infos", infos)] {
             if texts.is_empty() {
@@ -73,7 +74,7 @@ impl Success {
     }
 
     /// The same with what the query cost, as JSON.
-    pub(super) fn with_stats(self, stats: Option<String>) -> Success {
+    pub fn with_stats(self, stats: Option<String>) -> Success {
         Success { stats, ..self }
     }
 
@@ -249,7 +250,7 @@ impl Iterator for Success {
 }
 
 /// A read report on one line, for a response header.
-pub(super) fn report(report: &ReadReport) -> String {
+pub fn report(report: &ReadReport) -> String {
     let mut out = format!("{{\"level\":\"{}\",\"shards\":[", report.level.as_str());
     for (position, shard) in report.shards.iter().enumerate() {
         push_comma(&mut out, position);
@@ -267,7 +268,8 @@ pub(super) fn report(report: &ReadReport) -> String {
     out
 }
 
-pub(super) fn push_comma(out: &mut String, position: usize) {
+/// What precedes the item at this position of a list.
+pub fn push_comma(out: &mut String, position: usize) {
     if position > 0 {
         out.push(',');
     }
@@ -281,7 +283,8 @@ fn push_point(out: &mut String, timestamp_ms: i64, value: f64) {
     out.push_str("\"]");
 }
 
-pub(super) fn push_labels(out: &mut String, labels: &Labels) {
+/// Labels as a JSON object.
+pub fn push_labels(out: &mut String, labels: &Labels) {
     out.push('{');
     for (position, (name, value)) in labels.iter().enumerate() {
         push_comma(out, position);
@@ -293,7 +296,7 @@ pub(super) fn push_labels(out: &mut String, labels: &Labels) {
 }
 
 /// A JSON string, escaping only what JSON demands.
-pub(super) fn push_string(out: &mut String, text: &str) {
+pub fn push_string(out: &mut String, text: &str) {
     out.push('"');
     let mut plain_from = 0;
     for (position, byte) in text.bytes().enumerate() {

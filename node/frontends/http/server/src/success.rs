@@ -1,0 +1,150 @@
+//! The responses of the APIs of traces and lines, and the memory that they hold while they are sent.
+
+use std::iter;
+
+use axum::response::Response;
+use http::HeaderValue;
+use http::header::{CONTENT_ENCODING, CONTENT_TYPE, VARY};
+use quorate_api::{ApiError, BytesInFlight, Charge};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::body;
+use crate::response::to_json;
+
+/// The most memory that spans and lines may take while they are sent to clients.
+pub const RESPONSE_BYTES: u64 = 256 << 20;
+/// The media type of JSON.
+pub const JSON: &str = "application/json";
+/// The size from which a piece of a body is sent.
+const PIECE_BYTES: usize = 64 << 10;
+/// Carries the warning of a body that has no field for it.
+const WARNING_HEADER: &str = "quorate-warning";
+
+/// The memory of spans and lines that are being sent. Clones share it.
+#[derive(Debug, Clone)]
+pub struct ResponseBudget(BytesInFlight);
+
+impl Default for ResponseBudget {
+    fn default() -> ResponseBudget {
+        ResponseBudget(BytesInFlight::new(RESPONSE_BYTES))
+    }
+}
+
+impl ResponseBudget {
+    /// The charge is capped, so that even the largest response can be sent when no other is.
+    pub fn charge(&self, bytes: u64) -> Result<Charge, ApiError> {
+        self.0.charge(bytes.min(RESPONSE_BYTES)).map_err(busy)
+    }
+}
+
+/// Explains why a charge of a [`ResponseBudget`] has failed.
+pub fn busy(mut error: ApiError) -> ApiError {
+    error.message = format!(
+        "this node is already sending {} MiB of spans and lines to clients; retry, or use another node",
+        RESPONSE_BYTES >> 20
+    );
+    error
+}
+
+/// A successful response. Its body is produced while the client reads it.
+pub struct Success {
+    media: &'static str,
+    pieces: Box<dyn Iterator<Item = Vec<u8>> + Send>,
+    warnings: Vec<String>,
+}
+
+impl Success {
+    /// A JSON object. It gets the field `warnings` only if there are any, because strict decoders refuse unknown fields.
+    pub fn object(mut object: Value, warnings: impl IntoIterator<Item = String>) -> Success {
+        let warnings = Vec::from_iter(warnings);
+        if !warnings.is_empty() {
+            object["warnings"] = warnings.into();
+        }
+        Success::json(iter::once(object.to_string()))
+    }
+
+    /// The JSON text that `parts` make together.
+    pub fn json(parts: impl Iterator<Item = String> + Send + 'static) -> Success {
+        let mut parts = parts.fuse();
+        let pieces = iter::from_fn(move || {
+            let mut piece = parts.next()?;
+            while piece.len() < PIECE_BYTES
+                && let Some(part) = parts.next()
+            {
+                piece.push_str(&part);
+            }
+            Some(piece.into_bytes())
+        });
+        Success {
+            media: JSON,
+            pieces: Box::new(pieces),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// A body of this media type.
+    pub fn bytes(media: &'static str, message: Vec<u8>) -> Success {
+        // Each piece is compressed in one go, on the thread of the connection.
+        let starts = (0..message.len()).step_by(PIECE_BYTES);
+        let pieces = starts.map(move |start| message[start..message.len().min(start + PIECE_BYTES)].to_vec());
+        Success {
+            media,
+            pieces: Box::new(pieces),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// The JSON of a large response, which is charged to `budget` until it is sent.
+    pub fn charged_json(body: &impl Serialize, budget: &ResponseBudget) -> Result<Success, ApiError> {
+        let body = to_json(body)?.into_bytes();
+        let charge = budget.charge(body.len() as u64)?;
+        Ok(Success::bytes(JSON, body).holding(charge))
+    }
+
+    /// Sends `warnings` in a header.
+    pub fn warning_of(self, warnings: Vec<String>) -> Success {
+        Success { warnings, ..self }
+    }
+
+    /// Holds `charge` until the body is sent or the client is gone.
+    pub fn holding(self, charge: Charge) -> Success {
+        let pieces = self.pieces.inspect(move |_| {
+            let _held = &charge;
+        });
+        Success {
+            pieces: Box::new(pieces),
+            ..self
+        }
+    }
+
+    /// The response, which is compressed if `gzip` and if it is not short.
+    pub fn respond(self, gzip: bool) -> Response {
+        let (body, compressed) = body::write(self.pieces, gzip);
+        let mut response = Response::new(body);
+        let headers = response.headers_mut();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(self.media));
+        headers.insert(
+            VARY,
+            HeaderValue::from_static("Accept, Accept-Encoding, Quorate-Page"),
+        );
+        if compressed {
+            headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+        }
+        if !self.warnings.is_empty()
+            && let Ok(warning) = HeaderValue::try_from(printable(&self.warnings.join("; ")))
+        {
+            headers.insert(WARNING_HEADER, warning);
+        }
+        response
+    }
+}
+
+/// A warning may quote a query, and a header can hold only printable ASCII.
+fn printable(text: &str) -> String {
+    let escaped = |sign: char| match sign {
+        ' '..='~' => sign.to_string(),
+        _ => sign.escape_default().to_string(),
+    };
+    text.chars().map(escaped).collect()
+}
