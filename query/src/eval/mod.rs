@@ -49,6 +49,7 @@ use context::{Context, Repeats};
 use grid::Grid;
 use memory::Charge;
 pub use part::eval_part;
+pub use quantile::quantile;
 use quorate_series::Labels;
 use range::RangeVector;
 use validate::check;

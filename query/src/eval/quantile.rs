@@ -11,7 +11,7 @@ fn nan_first(a: &f64, b: &f64) -> Ordering {
 }
 
 /// The φ-quantile, interpolated between the two nearest values. Reorders `values`.
-pub(super) fn quantile(phi: f64, values: &mut [f64]) -> f64 {
+pub fn quantile(phi: f64, values: &mut [f64]) -> f64 {
     match Rank::of(phi, values.len()) {
         Err(value) => value,
         Ok(rank) => {

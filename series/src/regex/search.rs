@@ -1,6 +1,7 @@
-//! Expressions that are looked for within a text, as Go's own functions do: for templates.
+//! Expressions that are looked for within a text, as Go's own functions do: for templates and LogQL.
 
 use regex_automata::meta;
+use regex_syntax::hir::Hir;
 
 use super::{GoRegexError, compile_part, expand, parse_hir};
 
@@ -15,13 +16,24 @@ pub struct Search {
 impl Search {
     /// Compiles `pattern`.
     pub fn new(pattern: &str) -> Result<Search, GoRegexError> {
+        Search::with_syntax(pattern).map(|(search, _)| search)
+    }
+
+    /// Compiles `pattern`, and also returns its syntax tree.
+    pub fn with_syntax(pattern: &str) -> Result<(Search, Hir), GoRegexError> {
         // Checked alone first, so that the error shows what was written.
         parse_hir(pattern)?;
         let parsed = parse_hir(&format!("(?-s:{pattern})"))?;
-        Ok(Search {
+        let search = Search {
             regex: compile_part(&parsed.piece)?,
             group_names: parsed.group_names,
-        })
+        };
+        Ok((search, parsed.piece))
+    }
+
+    /// The compiled expression, which also finds groups.
+    pub fn automaton(&self) -> &meta::Regex {
+        &self.regex
     }
 
     /// Whether any part of `text` matches.
