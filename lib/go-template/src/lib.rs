@@ -23,6 +23,7 @@ mod template;
 mod times;
 mod tree;
 mod url;
+mod usage;
 mod value;
 
 pub use budget::{Bounds, Budget};
@@ -30,5 +31,7 @@ pub use error::{ExecError, TemplateError, cut};
 pub use escaper::escape_query;
 pub use functions::{Functions, count_texts};
 pub use lexer::words_before_fields;
+pub use regex::Searches;
 pub use template::{Template, Templates};
+pub use usage::Usage;
 pub use value::{List, ListKind, Map, MapKind, Value};

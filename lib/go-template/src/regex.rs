@@ -46,9 +46,9 @@ struct Compiled {
     search: Search,
 }
 
-/// The expressions that a run has used, the last one first.
+/// The expressions that templates have used, the last one first. A caller may keep them from one run to the next.
 #[derive(Default)]
-pub(crate) struct Searches(VecDeque<Compiled>);
+pub struct Searches(VecDeque<Compiled>);
 
 impl Searches {
     pub(crate) fn is_match(
@@ -62,7 +62,8 @@ impl Searches {
         Ok(Value::Bool(compiled.search.is_match(text)))
     }
 
-    pub(crate) fn replace_all(
+    /// Replaces every match of `pattern` in `text`, as Go's `ReplaceAllString` does.
+    pub fn replace_all(
         &mut self,
         pattern: &Arc<str>,
         replacement: &str,

@@ -10,6 +10,7 @@ use crate::html::Html;
 use crate::parser::Parser;
 use crate::run::{Format, Run};
 use crate::tree::{Block, Definitions};
+use crate::usage::Usage;
 use crate::value::Value;
 
 /// Templates by name.
@@ -52,6 +53,14 @@ impl Template {
             block,
             defined,
         })
+    }
+
+    /// What it may read and call.
+    pub fn usage(&self) -> Usage {
+        let mut usage = Usage::default();
+        let blocks = self.defined.values().chain([&self.block]);
+        blocks.for_each(|block| usage.add_block(block));
+        usage
     }
 
     /// Writes text. `variables` are the values of those that it was parsed with.
