@@ -1,0 +1,39 @@
+//! Why a query fails.
+
+use quorate_promql::value::{EvalError, LimitKind};
+
+/// Why a query has failed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum QueryError {
+    /// The query is wrong, or a metric query has met a line with `__error__`.
+    #[error("{0}")]
+    Invalid(String),
+    /// It exceeds a limit, which the message names.
+    #[error("{0}")]
+    TooLarge(String),
+    /// [`EvalOptions::abort`](quorate_promql::value::EvalOptions::abort) has ended it.
+    #[error("the query was canceled, or has timed out")]
+    Aborted,
+}
+
+impl QueryError {
+    pub(crate) fn out_of_memory(max_bytes: u64) -> QueryError {
+        QueryError::TooLarge(format!(
+            "the query needs more than {max_bytes} bytes of memory, which follows from \
+             read.max_memory_bytes_per_query; group by fewer labels, or use a longer step or a shorter time range"
+        ))
+    }
+
+    /// `max_bytes` is the limit of the whole query, of which an operator gets only what is left.
+    pub(crate) fn of_engine(error: EvalError, max_bytes: u64) -> QueryError {
+        match error {
+            EvalError::Limit {
+                limit: LimitKind::MemoryBytes,
+                ..
+            } => QueryError::out_of_memory(max_bytes),
+            EvalError::Limit { .. } => QueryError::TooLarge(error.to_string()),
+            EvalError::Aborted(_) => QueryError::Aborted,
+            _ => QueryError::Invalid(error.to_string()),
+        }
+    }
+}

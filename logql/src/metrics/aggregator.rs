@@ -1,0 +1,197 @@
+//! Aggregates the lines of one group by series and slice of time.
+
+use std::sync::Arc;
+
+use hashbrown::HashMap;
+use hashbrown::hash_map::Entry;
+use quorate_line::LineBatch;
+
+use super::partial::{Cell, Partial, Sample, Summary};
+use super::sampling::Sampling;
+use super::times::Slices;
+use crate::error::QueryError;
+use crate::stages::Runner;
+use crate::syntax::tree::RangeOp;
+
+/// The cache of a batch's series has at most this many entries. It is a power of two.
+const MAX_KNOWN: usize = 4096;
+/// What the allocator adds to the labels of a series.
+const ALLOCATION_BYTES: usize = 16;
+
+/// The series and the value of a line, if it passes the stages.
+type Outcome = Option<(u32, f64)>;
+
+/// Aggregates the lines of one group.
+pub struct Aggregator {
+    sampling: Arc<Sampling>,
+    op: RangeOp,
+    slices: Slices,
+    max_bytes: usize,
+    runner: Runner,
+    labels: Vec<u8>,
+    series: HashMap<Vec<u8>, u32>,
+    label_bytes: usize,
+    /// For each series, the slice and the place of the cell that it has used last.
+    recent: Vec<Option<(u64, u32)>>,
+    places: HashMap<(u32, u64), u32>,
+    cells: Vec<Cell>,
+    samples: Vec<Sample>,
+    /// Earlier lines of the batch and their outcomes, by a hash of their stream and metadata.
+    known: Vec<Option<(usize, Outcome)>>,
+}
+
+impl Aggregator {
+    pub(super) fn new(sampling: Arc<Sampling>, op: RangeOp, slices: Slices, max_bytes: usize) -> Aggregator {
+        Aggregator {
+            runner: Runner::new(sampling.wanted.clone()),
+            sampling,
+            op,
+            slices,
+            // Series and cells are numbered with 32 bits.
+            max_bytes: max_bytes.min((u32::MAX as usize).saturating_mul(size_of::<Cell>())),
+            labels: Vec::new(),
+            series: HashMap::new(),
+            label_bytes: 0,
+            recent: Vec::new(),
+            places: HashMap::new(),
+            cells: Vec::new(),
+            samples: Vec::new(),
+            known: Vec::new(),
+        }
+    }
+
+    /// Adds lines that are in the window and match the filter.
+    pub fn add(&mut self, batch: &LineBatch) -> Result<(), QueryError> {
+        let caches = self.sampling.depends_only_on_labels();
+        self.known.clear();
+        self.known.resize(
+            if caches {
+                batch.times_ns.len().next_power_of_two().min(MAX_KNOWN)
+            } else {
+                0
+            },
+            None,
+        );
+        let (mut slice, mut positions) = (0, 0..0);
+        for (line, time_ns) in batch.times_ns.iter().enumerate() {
+            let Some(position) = self.slices.position(*time_ns) else {
+                continue;
+            };
+            if !positions.contains(&position) {
+                (slice, positions) = self.slices.slice(position);
+            }
+            if !self.slices.is_in_a_range(slice) {
+                continue;
+            }
+            let outcome = if caches {
+                self.cached_outcome(batch, line)
+            } else {
+                self.outcome(batch, line)
+            };
+            let Some((series, value)) = outcome? else {
+                continue;
+            };
+            match self.recent[series as usize] {
+                Some((recent, place)) if recent == slice => {
+                    self.cells[place as usize]
+                        .summary
+                        .add(Summary::of(position, value), self.op);
+                }
+                _ => self.add_elsewhere(
+                    slice,
+                    Sample {
+                        series,
+                        position,
+                        value,
+                    },
+                )?,
+            }
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn cached_outcome(&mut self, batch: &LineBatch, line: usize) -> Result<Outcome, QueryError> {
+        let (stream, metadata) = (batch.stream_codes[line], batch.metadata_of(line));
+        let hash = metadata
+            .iter()
+            .fold(stream, |hash, code| hash.wrapping_mul(31).wrapping_add(*code));
+        let at = hash as usize & (self.known.len() - 1);
+        if let Some((earlier, outcome)) = self.known[at]
+            && batch.stream_codes[earlier] == stream
+            && batch.metadata_of(earlier).iter().eq(metadata)
+        {
+            let bytes = self.sampling.counts_bytes.then(|| batch.text(line).len() as f64);
+            return Ok(outcome.map(|(series, value)| (series, bytes.unwrap_or(value))));
+        }
+        let outcome = self.outcome(batch, line)?;
+        self.known[at] = Some((line, outcome));
+        Ok(outcome)
+    }
+
+    #[inline(never)]
+    fn outcome(&mut self, batch: &LineBatch, line: usize) -> Result<Outcome, QueryError> {
+        let Some(value) = self
+            .sampling
+            .sample(&mut self.runner, (batch, line), &mut self.labels)?
+        else {
+            return Ok(None);
+        };
+        if let Some(series) = self.series.get(&self.labels) {
+            return Ok(Some((*series, value)));
+        }
+        let series = self.series.len() as u32;
+        self.series.insert(self.labels.clone(), series);
+        self.label_bytes += self.labels.len() + ALLOCATION_BYTES;
+        self.recent.push(None);
+        Ok(Some((series, value)))
+    }
+
+    /// Adds a value that doesn't belong to the last cell of its series. The first value of a series comes here too.
+    fn add_elsewhere(&mut self, slice: u64, sample: Sample) -> Result<(), QueryError> {
+        let (series, summary) = (sample.series, Summary::of(sample.position, sample.value));
+        if matches!(self.op, RangeOp::Quantile | RangeOp::RateCounter) {
+            self.samples.push(sample);
+        } else {
+            match self.places.entry((series, slice)) {
+                Entry::Occupied(place) => {
+                    self.cells[*place.get() as usize].summary.add(summary, self.op);
+                    self.recent[series as usize] = Some((slice, *place.get()));
+                    return Ok(());
+                }
+                Entry::Vacant(place) => {
+                    self.recent[series as usize] = Some((slice, *place.insert(self.cells.len() as u32)));
+                    self.cells.push(Cell {
+                        series,
+                        slice,
+                        summary,
+                    });
+                }
+            }
+        }
+        if self.memory_bytes() > self.max_bytes {
+            return Err(QueryError::out_of_memory(self.max_bytes as u64));
+        }
+        Ok(())
+    }
+
+    /// About how much memory it holds.
+    pub fn memory_bytes(&self) -> usize {
+        let tables = self.series.allocation_size() + self.places.allocation_size();
+        let lists = size_of_val(&*self.recent) + size_of_val(&*self.cells) + size_of_val(&*self.samples);
+        tables + lists + self.label_bytes
+    }
+
+    /// What the group responds.
+    pub fn finish(self) -> Partial {
+        let mut series = vec![Vec::new(); self.series.len()];
+        for (labels, number) in self.series {
+            series[number as usize] = labels;
+        }
+        Partial {
+            series,
+            cells: self.cells,
+            samples: self.samples,
+        }
+    }
+}

@@ -1,0 +1,16 @@
+//! Queries that return samples.
+
+mod aggregator;
+mod operators;
+mod partial;
+mod plan;
+mod range;
+mod sampling;
+mod times;
+mod windows;
+
+pub use aggregator::Aggregator;
+pub use partial::Partial;
+pub use plan::{MetricPlan, MetricQuery};
+pub use range::RangePlan;
+pub use times::Times;

@@ -1,0 +1,217 @@
+//! Splits a query into range aggregations, and evaluates the rest from their results.
+
+use std::fmt;
+use std::sync::Arc;
+
+use quorate_promql::value::{EvalError, EvalOptions, LimitKind, MatrixSeries, Value, VectorSample};
+use quorate_series::Labels;
+
+use super::operators::{Evaluation, Matrix, series_bytes};
+use super::partial::Partial;
+use super::range::RangePlan;
+use super::times::{Steps, Times};
+use crate::error::QueryError;
+use crate::syntax::tree::{Aggregation, Expr, Range};
+
+/// A query that returns samples.
+#[derive(Debug, Clone)]
+pub struct MetricQuery(Arc<Expr>);
+
+impl MetricQuery {
+    pub(crate) fn new(expr: Expr) -> MetricQuery {
+        MetricQuery(Arc::new(expr))
+    }
+
+    /// Every node makes the same plan of the same query.
+    pub fn plan(&self, times: Times) -> Result<MetricPlan, QueryError> {
+        let mut plan = MetricPlan {
+            expr: self.0.clone(),
+            steps: Steps::of(times)?,
+            ranges: Vec::new(),
+            sorts: false,
+        };
+        plan.add(&self.0)?;
+        Ok(plan)
+    }
+}
+
+impl fmt::Display for MetricQuery {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.0.pretty(0))
+    }
+}
+
+/// The range aggregations of a query, and what is done with their results.
+#[derive(Debug)]
+pub struct MetricPlan {
+    expr: Arc<Expr>,
+    steps: Steps,
+    ranges: Vec<RangePlan>,
+    /// Whether the query orders its result itself.
+    sorts: bool,
+}
+
+/// The range aggregation that computes this sum too, so that groups hold only the series of the sum.
+fn summed_range(aggregation: &Aggregation) -> Option<&Arc<Range>> {
+    match &aggregation.inner {
+        Expr::Range(range) if aggregation.name == "sum" && range.op.is_additive() => Some(range),
+        _ => None,
+    }
+}
+
+impl MetricPlan {
+    fn add(&mut self, expr: &Expr) -> Result<(), QueryError> {
+        match expr {
+            Expr::Number(_) | Expr::Vector(_) => {}
+            Expr::Range(range) => self.ranges.push(RangePlan::new(range, None, self.steps)?),
+            Expr::Aggregation(it) => match summed_range(it) {
+                Some(range) => self
+                    .ranges
+                    .push(RangePlan::new(range, Some(&it.grouping), self.steps)?),
+                None => {
+                    self.sorts |= it.is_sort();
+                    self.add(&it.inner)?;
+                }
+            },
+            Expr::Binary(it) => self.add(&it.left).and_then(|()| self.add(&it.right))?,
+            Expr::LabelReplace(it) => self.add(&it.inner)?,
+        }
+        Ok(())
+    }
+
+    /// Each group computes a [`Partial`] of each of these.
+    pub fn ranges(&self) -> &[RangePlan] {
+        &self.ranges
+    }
+
+    /// `partials` has, for each range, those of all groups.
+    pub fn evaluate(
+        &self,
+        mut partials: Vec<Vec<Partial>>,
+        options: &EvalOptions<'_>,
+    ) -> Result<Value, QueryError> {
+        if self.steps.count > options.max_steps {
+            let (limit, max) = (LimitKind::Steps, options.max_steps);
+            return Err(QueryError::TooLarge(format!(
+                "{}; use a longer step",
+                EvalError::Limit { limit, max }
+            )));
+        }
+        if partials.len() != self.ranges.len() {
+            return Err(QueryError::Invalid(
+                "the responses of the groups don't fit the query".to_owned(),
+            ));
+        }
+        let timestamp_ms = self.steps.start_ms;
+        if let Some(value) = self.expr.constant().filter(|_| self.steps.is_instant) {
+            return Ok(Value::Scalar { timestamp_ms, value });
+        }
+        let evaluation = Evaluation {
+            steps: self.steps,
+            options,
+        };
+        let mut matrix = self.matrix(&self.expr, &mut partials, &evaluation, 0)?;
+        if !(self.sorts && self.steps.is_instant) {
+            matrix.sort_by(|one, other| one.labels.cmp(&other.labels));
+        }
+        if !self.steps.is_instant {
+            return join_equal_series(matrix).map(Value::Matrix);
+        }
+        let samples = matrix.into_iter().filter_map(|series| {
+            let (value, labels) = (*series.values.first()?, series.labels);
+            Some(VectorSample {
+                labels,
+                timestamp_ms,
+                value,
+                histogram: None,
+            })
+        });
+        Ok(Value::Vector(samples.collect()))
+    }
+
+    /// `held_bytes` are those of the left operands that wait for this result.
+    fn matrix(
+        &self,
+        expr: &Expr,
+        partials: &mut [Vec<Partial>],
+        evaluation: &Evaluation<'_>,
+        held_bytes: usize,
+    ) -> Result<Matrix, QueryError> {
+        let constant = |value| {
+            Ok(vec![evaluation.constant(
+                Labels::empty(),
+                value,
+                |_| true,
+                held_bytes,
+            )?])
+        };
+        let mut of_range = |range: &Range| {
+            let own = std::mem::take(&mut partials[range.number]);
+            let waiting_bytes: usize = partials.iter().flatten().map(Partial::memory_bytes).sum();
+            self.ranges[range.number].evaluate(own, evaluation, held_bytes + waiting_bytes)
+        };
+        match expr {
+            Expr::Number(value) | Expr::Vector(value) => constant(*value),
+            Expr::Range(range) => of_range(range),
+            Expr::Aggregation(it) => match summed_range(it) {
+                Some(range) => of_range(range),
+                None => evaluation.aggregate(
+                    it,
+                    self.matrix(&it.inner, partials, evaluation, held_bytes)?,
+                    held_bytes,
+                ),
+            },
+            Expr::LabelReplace(it) => evaluation.replace_label(
+                it,
+                self.matrix(&it.inner, partials, evaluation, held_bytes)?,
+                held_bytes,
+            ),
+            Expr::Binary(it) => {
+                if let Some(value) = expr.constant() {
+                    return constant(value);
+                }
+                let mut operands = [Vec::new(), Vec::new()];
+                for (place, side) in [&it.left, &it.right].into_iter().enumerate() {
+                    if side.constant().is_none() {
+                        operands[place] = self.matrix(
+                            side,
+                            partials,
+                            evaluation,
+                            held_bytes + series_bytes(&operands[0]),
+                        )?;
+                    }
+                }
+                evaluation.combine(it, operands, held_bytes)
+            }
+        }
+    }
+}
+
+/// Joins the series to which `label_replace` has given the same labels. The matrix is sorted by labels.
+fn join_equal_series(mut matrix: Matrix) -> Result<Matrix, QueryError> {
+    matrix.dedup_by(|later, first| {
+        let are_equal = later.labels == first.labels;
+        if are_equal {
+            first.timestamps_ms.append(&mut later.timestamps_ms);
+            first.values.append(&mut later.values);
+        }
+        are_equal
+    });
+    let ascends = |series: &MatrixSeries| series.timestamps_ms.is_sorted_by(|one, next| one < next);
+    for series in matrix.iter_mut().filter(|series| !ascends(series)) {
+        let mut points: Vec<_> = series
+            .timestamps_ms
+            .drain(..)
+            .zip(series.values.drain(..))
+            .collect();
+        points.sort_by_key(|(time_ms, _)| *time_ms);
+        (series.timestamps_ms, series.values) = points.into_iter().unzip();
+        if !ascends(series) {
+            return Err(QueryError::Invalid(format!(
+                "label_replace has given several series the labels {}; put an aggregation such as sum by (…) around it",
+                series.labels
+            )));
+        }
+    }
+    Ok(matrix)
+}

@@ -1,0 +1,119 @@
+//! Computes a function over the range of each step, for one series.
+
+use std::ops::Range;
+
+use quorate_query::eval::quantile;
+
+use super::partial::{Cell, Sample, Summary};
+use super::times::Slices;
+use crate::syntax::tree::{self, RangeOp};
+use crate::text::units::seconds;
+
+fn range_seconds(range: &tree::Range) -> f64 {
+    seconds(range.range_ms * 1_000_000)
+}
+
+/// Merges the cells of ranges that only move forward, in constant time for each cell.
+///
+/// Each cell before `middle` has been merged with those after it up to `middle`, and `rest` holds those from there on.
+#[derive(Default)]
+struct Sliding {
+    middle: usize,
+    end: usize,
+    rest: Option<Summary>,
+}
+
+impl Sliding {
+    fn summary(&mut self, cells: &mut [Cell], places: Range<usize>, op: RangeOp) -> Summary {
+        if places.start >= self.middle {
+            for place in (places.start + 1..places.end).rev() {
+                let later = cells[place].summary;
+                cells[place - 1].summary.add(later, op);
+            }
+            (self.middle, self.end, self.rest) = (places.end, places.end, None);
+        }
+        for cell in &cells[self.end..places.end] {
+            match &mut self.rest {
+                Some(rest) => rest.add(cell.summary, op),
+                None => self.rest = Some(cell.summary),
+            }
+        }
+        self.end = places.end;
+        let mut summary = cells[places.start].summary;
+        if let Some(rest) = self.rest {
+            summary.add(rest, op);
+        }
+        summary
+    }
+}
+
+/// Visits the steps that have a value. The cells are sorted by slice.
+pub(super) fn of_cells<E>(
+    range: &tree::Range,
+    slices: &Slices,
+    cells: &mut [Cell],
+    mut visit: impl FnMut(u64, f64) -> Result<(), E>,
+) -> Result<(), E> {
+    let numbers: Vec<u64> = cells.iter().map(|cell| cell.slice).collect();
+    let mut sliding = Sliding::default();
+    slices.ranges(&numbers).try_for_each(|(step, places)| {
+        let Summary {
+            count,
+            value,
+            squares,
+            ..
+        } = sliding.summary(cells, places, range.op);
+        let value = match range.op {
+            RangeOp::Rate | RangeOp::BytesRate => value / range_seconds(range),
+            RangeOp::Avg => value / count as f64,
+            RangeOp::Stdvar => squares / count as f64,
+            RangeOp::Stddev => (squares / count as f64).sqrt(),
+            _ => value,
+        };
+        visit(step, value)
+    })
+}
+
+/// Visits the steps that have a value. The samples are sorted by time.
+pub(super) fn of_samples<E>(
+    range: &tree::Range,
+    slices: &Slices,
+    samples: &[Sample],
+    mut visit: impl FnMut(u64, f64) -> Result<(), E>,
+) -> Result<(), E> {
+    let numbers: Vec<u64> = samples
+        .iter()
+        .map(|sample| slices.slice(sample.position).0)
+        .collect();
+    let mut values = Vec::new();
+    slices.ranges(&numbers).try_for_each(|(step, places)| {
+        let Some(phi) = range.quantile else {
+            return visit(
+                step,
+                counter_increase(&samples[places], range.range_ms) / range_seconds(range),
+            );
+        };
+        values.clear();
+        values.extend(samples[places].iter().map(|sample| sample.value));
+        visit(step, quantile(phi, &mut values))
+    })
+}
+
+/// Loki extrapolates as Prometheus does, but takes the range's milliseconds for nanoseconds. So it adds next to nothing.
+fn counter_increase(samples: &[Sample], range_ms: i64) -> f64 {
+    let [first, .., last] = samples else {
+        return 0.0;
+    };
+    let resets = samples.windows(2).filter(|pair| pair[1].value < pair[0].value);
+    let increase = resets.fold(last.value - first.value, |sum, pair| sum + pair[0].value);
+    let covered_ns = (last.position - first.position) as f64;
+    let spacing_ns = covered_ns / (samples.len() - 1) as f64;
+    let mut added_ns = range_ms as f64;
+    if increase > 0.0 && first.value >= 0.0 {
+        added_ns = added_ns.min(covered_ns * first.value / increase);
+    }
+    if added_ns >= spacing_ns * 1.1 {
+        added_ns = spacing_ns / 2.0;
+    }
+    increase * ((covered_ns + added_ns) / covered_ns)
+}

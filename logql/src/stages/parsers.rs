@@ -1,0 +1,241 @@
+//! The stages that make labels from the text. They stop as soon as the query has all labels that it uses.
+
+use quorate_series::regex::Search;
+use regex_automata::Input;
+use regex_automata::util::primitives::NonMaxUsize;
+
+use super::row::Row;
+use crate::syntax::tree::{LabelParser, Written};
+use crate::text::json::{self, Json, JsonError, MAX_DEPTH, Members, Step, unescape};
+use crate::text::logfmt::{LogfmtError, Pairs};
+
+const JSON_ERROR: &str = "JSONParserErr";
+const LOGFMT_ERROR: &str = "LogfmtParserErr";
+/// The key under which a shipper has packed the text.
+const PACKED_TEXT: &str = "_entry";
+
+/// Buffers that serve all lines.
+#[derive(Default)]
+pub(super) struct Parsers {
+    name: String,
+    unescaped: String,
+    groups: Vec<Option<NonMaxUsize>>,
+}
+
+fn is_name(key: &str) -> bool {
+    key.as_bytes()
+        .first()
+        .is_some_and(|first| !first.is_ascii_digit())
+        && key
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+}
+
+/// Appends a key to the name of its object, with `_` for what a name can't have.
+fn append_key(name: &mut String, key: &str) {
+    let key = key.trim();
+    if !name.is_empty() || key.starts_with(|first: char| first.is_ascii_digit()) {
+        name.push('_');
+    }
+    name.extend(
+        key.chars()
+            .map(|next| if next.is_ascii_alphanumeric() { next } else { '_' }),
+    );
+}
+
+fn as_name<'a>(key: &'a str, buffer: &'a mut String) -> &'a str {
+    if is_name(key) {
+        return key;
+    }
+    buffer.clear();
+    append_key(buffer, key);
+    buffer
+}
+
+impl Parsers {
+    pub(super) fn run(&mut self, parser: &LabelParser, text: &str, row: &mut Row) {
+        if row.is_complete() {
+            return;
+        }
+        match parser {
+            LabelParser::Json => {
+                self.name.clear();
+                if let Err(error) = self.flatten(text, 0, row) {
+                    row.fail_to_parse(JSON_ERROR, error);
+                }
+            }
+            LabelParser::JsonPaths(paths) => self.json_paths(paths, text, row),
+            LabelParser::Logfmt {
+                is_strict,
+                keeps_empty,
+                keys,
+            } => {
+                if let Err(error) = self.logfmt(*is_strict, *keeps_empty, keys, text, row) {
+                    row.fail_to_parse(LOGFMT_ERROR, error);
+                }
+            }
+            LabelParser::Pattern(pattern) => pattern
+                .compiled
+                .extract(text, |name, value| row.set_captured(name, value)),
+            LabelParser::Regexp(regex) => self.regexp(&regex.compiled, text, row),
+        }
+    }
+
+    /// `self.name` is the name of the object.
+    fn flatten(&mut self, object: &str, depth: usize, row: &mut Row) -> Result<(), JsonError> {
+        if depth == MAX_DEPTH {
+            return Err(JsonError::Depth);
+        }
+        let prefix_bytes = self.name.len();
+        let mut members = Members::of(object)?;
+        while !row.is_complete()
+            && row.has_room_for(prefix_bytes)
+            && let Some((key, value)) = members.read()?
+        {
+            let is_plain = prefix_bytes == 0 && is_name(key) && !matches!(value, Json::Object(_));
+            if !is_plain {
+                self.name.truncate(prefix_bytes);
+                append_key(
+                    &mut self.name,
+                    unescape(key, &mut self.unescaped).ok_or(JsonError::Escape)?,
+                );
+            }
+            let name = if is_plain { key } else { &self.name };
+            match value {
+                Json::Object(inner) if row.wants_any_with(name) => self.flatten(inner, depth + 1, row)?,
+                Json::String(written) | Json::Plain(written) if !name.is_empty() => {
+                    if let Some(place) = row.place_for_key(name) {
+                        row.set_decoded(place, unescape(written, &mut self.unescaped).unwrap_or(""));
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn json_paths(&mut self, paths: &[(String, Written<Vec<Step>>)], text: &str, row: &mut Row) {
+        if text.is_empty() {
+            return;
+        }
+        if !text.starts_with(['{', '[', '"']) {
+            return row.fail_to_parse(JSON_ERROR, "");
+        }
+        for (name, path) in paths {
+            match json::find(text, &path.compiled, &mut self.unescaped) {
+                Some(Json::Object(written)) => row.set_beside_stream(name, written),
+                Some(Json::String(written) | Json::Plain(written) | Json::Array(written)) => {
+                    row.set_beside_stream(name, unescape(written, &mut self.unescaped).unwrap_or(""));
+                }
+                Some(Json::Null) => row.set_beside_stream(name, ""),
+                None if row.get(name).is_none() => row.set(name, ""),
+                None => {}
+            }
+        }
+    }
+
+    fn logfmt(
+        &mut self,
+        is_strict: bool,
+        keeps_empty: bool,
+        keys: &[(String, String)],
+        text: &str,
+        row: &mut Row,
+    ) -> Result<(), LogfmtError> {
+        for (name, _) in keys {
+            if !row.is_in_stream(name) {
+                row.set(name, "");
+            }
+        }
+        let mut pairs = Pairs::of(text);
+        while !keys.is_empty() || !row.is_complete() {
+            let (key, value) = match pairs.read(&mut self.unescaped) {
+                Ok(Some(pair)) => pair,
+                Ok(None) => break,
+                Err(error) if is_strict => return Err(error),
+                Err(_) => continue,
+            };
+            let found = as_name(key, &mut self.name);
+            if !keys.is_empty() {
+                let label = keys.iter().find(|(_, wanted)| wanted == found || wanted == key);
+                // Loki also takes a key that has the label's own name.
+                if let Some((name, _)) = label.or_else(|| keys.iter().find(|(name, _)| name == found)) {
+                    row.set_beside_stream(name, value);
+                }
+            } else if (keeps_empty || !value.is_empty())
+                && !found.is_empty()
+                && let Some(place) = row.place_for_key(found)
+            {
+                row.set_decoded(place, value);
+            }
+        }
+        Ok(())
+    }
+
+    fn regexp(&mut self, search: &Search, text: &str, row: &mut Row) {
+        let groups = search.automaton().group_info();
+        self.groups.clear();
+        self.groups.resize(groups.slot_len(), None);
+        let Some(pattern) = search
+            .automaton()
+            .search_slots(&Input::new(text), &mut self.groups)
+        else {
+            return;
+        };
+        for (name, bounds) in groups.pattern_names(pattern).zip(self.groups.chunks(2)) {
+            let value = match bounds {
+                [Some(start), Some(end)] => text.get(start.get()..end.get()),
+                _ => None,
+            };
+            if let Some(name) = name {
+                row.set_captured(as_name(name, &mut self.name), value.unwrap_or(""));
+            }
+        }
+    }
+
+    /// The packed text, if the line has one. Only then are its other strings labels.
+    pub(super) fn unpack(&mut self, text: &str, row: &mut Row) -> Option<String> {
+        match self.unpacked(text, row) {
+            // Loki doesn't parse a line whose labels are complete, so it finds no error there.
+            Err(error) if !text.is_empty() && !row.is_complete() => {
+                row.fail_to_parse(JSON_ERROR, error);
+                None
+            }
+            unpacked => unpacked.ok().flatten(),
+        }
+    }
+
+    fn unpacked(&mut self, text: &str, row: &mut Row) -> Result<Option<String>, JsonError> {
+        if !text.starts_with('{') {
+            return Err(JsonError::NotPacked);
+        }
+        let mut packed = None;
+        let mut members = Members::of(text)?;
+        while let Some(member) = members.read()? {
+            if let (PACKED_TEXT, Json::String(written)) = member {
+                packed = Some(
+                    unescape(written, &mut self.unescaped)
+                        .ok_or(JsonError::Escape)?
+                        .to_owned(),
+                );
+            }
+        }
+        let mut members = Members::of(text)?;
+        while packed.is_some()
+            && let Some((key, value)) = members.read()?
+        {
+            self.name.clear();
+            append_key(
+                &mut self.name,
+                unescape(key, &mut self.unescaped).ok_or(JsonError::Escape)?,
+            );
+            if let Json::String(written) = value
+                && !matches!(key.trim(), PACKED_TEXT | "")
+                && let Some(place) = row.place_for_key(&self.name)
+            {
+                row.set_decoded(place, unescape(written, &mut self.unescaped).unwrap_or(""));
+            }
+        }
+        Ok(packed)
+    }
+}
