@@ -39,6 +39,16 @@ impl Unit {
     }
 }
 
+/// Whether a label filter can compare this value with a duration.
+pub fn is_duration(text: &str) -> bool {
+    duration_ns(text).is_ok()
+}
+
+/// Whether a label filter can compare this value with a size.
+pub fn is_size(text: &str) -> bool {
+    bytes(text).is_ok()
+}
+
 /// Rounds as Go does.
 pub(crate) fn seconds(duration_ns: i64) -> f64 {
     (duration_ns / 1_000_000_000) as f64 + (duration_ns % 1_000_000_000) as f64 / 1e9

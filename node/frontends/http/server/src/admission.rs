@@ -5,12 +5,13 @@
 use axum::extract::Request;
 use axum::response::Response;
 use http::header::{AUTHORIZATION, HOST, ORIGIN, WWW_AUTHENTICATE};
+use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method};
-use quorate_access::Presented;
+use quorate_access::{Presented, WebLogin};
 use quorate_api::{ApiError, Grant, Need, Role};
 use quorate_proto::ErrorCode;
 
-use super::app::App;
+use super::app::{App, grant, tenant};
 use super::origins::OfWriteOrigin;
 use super::{body, response};
 
@@ -68,6 +69,48 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
         return Ok(grant);
     };
     access.note_refusal(&presented, &grant.who, "foreign_page", why);
+    Err(ApiError::new(ErrorCode::Forbidden, why))
+}
+
+/// Checks that the request that has opened a WebSocket would still be admitted, since its credential may have expired or
+/// been revoked.
+pub async fn admit_again(app: &App, need: Need, head: &Parts) -> Result<(), ApiError> {
+    let mut extensions = head.extensions.clone();
+    extensions.remove::<WebLogin>();
+    if let Some(web) = &app.web {
+        let presented = Presented::of(&head.headers, &head.extensions);
+        if let Some(login) = web.login(presented.basic(), presented.address()).await? {
+            extensions.insert(login);
+        }
+    }
+    let presented = Presented::of(&head.headers, &extensions).asking(head.method.as_str(), head.uri.path());
+    app.access.learn(&presented).await?;
+    if app.access.admit(need, &presented)?.tenant == tenant(&head.extensions)? {
+        Ok(())
+    } else {
+        Err(ApiError::new(
+            ErrorCode::Forbidden,
+            "the credential is now for another tenant",
+        ))
+    }
+}
+
+/// Browsers apply no CORS to WebSockets, so the node does: a page of another site must match `http_cors_origin`, and can't
+/// use a password or a certificate that the browser adds.
+pub fn check_websocket_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
+    let Some(origin) = head.headers.get(ORIGIN) else {
+        return Ok(());
+    };
+    let who = &grant(&head.extensions)?.who;
+    let is_own = app.limits.proxy.is_own(origin.as_bytes()) || !is_of_foreign_page(&head.headers);
+    if is_own || (app.limits.origins.contains(origin) && **who == *Grant::ANYBODY) {
+        return Ok(());
+    }
+    let why =
+        "a page of another site may open a WebSocket only if it matches http_cors_origin and needs no login";
+    let presented =
+        Presented::of(&head.headers, &head.extensions).asking(head.method.as_str(), head.uri.path());
+    app.access.note_refusal(&presented, who, "foreign_page", why);
     Err(ApiError::new(ErrorCode::Forbidden, why))
 }
 

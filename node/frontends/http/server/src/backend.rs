@@ -61,6 +61,17 @@ impl Backend {
         self.stopping.load(Ordering::SeqCst)
     }
 
+    /// Waits until [`Backend::stop`] is called.
+    pub async fn stopped(&self) {
+        loop {
+            let changed = self.finished.notified();
+            if self.stopping() {
+                return;
+            }
+            changed.await;
+        }
+    }
+
     /// What the node waits for; empty when it is ready.
     pub fn pending(&self) -> Vec<String> {
         match self.apis.get() {

@@ -12,7 +12,7 @@ use axum::Router;
 use axum::body::Body;
 use futures_util::future::BoxFuture;
 use http::header::CONNECTION;
-use http::{HeaderValue, Request, Response};
+use http::{HeaderValue, Request, Response, StatusCode};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
@@ -28,7 +28,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::app::App;
-use super::long_uri::{self, HeadLimits};
+use super::long_uri::{self, HeadLimits, Upgrade};
 use super::proxy::Proxy;
 use super::routes::route::Section;
 use super::{body, fallback, response};
@@ -113,14 +113,17 @@ async fn connection(
     let io = StallGuard::new(socket, WRITE_STALL_TIMEOUT);
     let unsent = io.unsent.clone();
     let buffer_bytes = head_limits.buffer_bytes();
+    let io = long_uri::fit(io, head_limits);
+    let upgrade = io.reader().upgrade.clone();
     let mut connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(header_timeout)
         .max_buf_size(buffer_bytes)
         .serve_connection(
-            TokioIo::new(long_uri::fit(io, head_limits)),
-            service_fn(|request| respond(&slot, remote.clone(), &router, request)),
-        );
+            TokioIo::new(io),
+            service_fn(|request| respond(&slot, remote.clone(), &router, upgrade.clone(), request)),
+        )
+        .with_upgrades();
     let outcome = tokio::select! {
         outcome = &mut connection => outcome,
         () = async { tokio::select! { () = stop.cancelled() => {}, () = slot.closing().cancelled() => {} } } => {
@@ -140,7 +143,11 @@ async fn connection(
         tracing::debug!(%error, "an HTTP connection broke off");
     }
     let timed_out = outcome.is_err_and(|error| error.is_timeout());
-    let stream = connection.into_parts().io.into_inner();
+    // After an upgrade, the handler of the WebSocket has the stream.
+    let Some(parts) = connection.into_parts() else {
+        return;
+    };
+    let stream = parts.io.into_inner();
     tokio::select! {
         () = long_uri::close(stream, timed_out.then_some(header_timeout)) => {}
         () = slot.closing().cancelled() => {}
@@ -152,6 +159,7 @@ fn respond(
     slot: &Arc<Connection>,
     remote: Arc<Remote>,
     router: &Frontend,
+    upgrade: Upgrade,
     mut request: Request<Incoming>,
 ) -> impl Future<Output = Result<Response<Body>, Infallible>> + use<> {
     request.extensions_mut().insert(remote);
@@ -177,6 +185,10 @@ fn respond(
         match admitted {
             Ok((busy, responding)) => {
                 let response = fallback::naming_methods(responding.await?);
+                if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+                    upgrade.get_or_init(|| busy);
+                    return Ok(response);
+                }
                 Ok(response.map(|body| Body::new(Sending::new(body, Some(busy)))))
             }
             Err((error, request)) => Ok(refuse_overloaded(&error, request).await),

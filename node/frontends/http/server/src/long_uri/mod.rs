@@ -15,11 +15,13 @@ mod malformed;
 
 use std::io;
 use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use http::request::Parts;
+use quorate_access::Busy;
 use quorate_api::{BytesInFlight, Charge};
 use tokio::io::{AsyncRead, AsyncWrite, Join, ReadBuf, ReadHalf, WriteHalf};
 
@@ -54,6 +56,9 @@ impl HeadLimits {
     }
 }
 
+/// Holds the request that has upgraded a connection to a WebSocket. It counts as running for as long as the stream exists.
+pub(super) type Upgrade = Arc<OnceLock<Busy>>;
+
 /// A stream of requests whose heads hyper takes.
 pub(super) type Fitted<S> = Join<Heads<ReadHalf<S>>, WriteHalf<S>>;
 
@@ -86,7 +91,7 @@ enum Next {
     Head,
     Body(u64),
     Chunks(Chunks),
-    /// Whatever follows a refused head. Hyper closes the connection before it reads that.
+    /// Whatever follows an upgrade, or a refused head, after which hyper closes the connection.
     Unknown,
     /// The rest of a head that is refused.
     Refused(HeadError),
@@ -116,6 +121,8 @@ pub(super) struct Heads<S> {
     charge: Option<Charge>,
     /// Goes to hyper before anything else.
     ready: BytesMut,
+    /// Once it is set, the bytes are no longer HTTP.
+    pub(super) upgrade: Upgrade,
 }
 
 impl<S> Heads<S> {
@@ -129,6 +136,7 @@ impl<S> Heads<S> {
             has_line: false,
             charge: None,
             ready: BytesMut::new(),
+            upgrade: Upgrade::default(),
         }
     }
 
@@ -279,6 +287,10 @@ impl<S: AsyncRead + Unpin> AsyncRead for Heads<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
+        if this.upgrade.get().is_some() {
+            (this.next, this.charge) = (Next::Unknown, None);
+            this.ready.unsplit(this.held.split());
+        }
         loop {
             if !this.ready.is_empty() {
                 let here = this.ready.len().min(buffer.remaining());

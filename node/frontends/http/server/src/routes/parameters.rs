@@ -37,6 +37,6 @@ pub const READ_OPTIONS: &[Parameter] = &[
     optional(
         "partial_response",
         Boolean,
-        "Leave out the shards that can't be read and name them in `warnings`, instead of failing. Reads of traces refuse it.",
+        "Leave out the shards that can't be read and name them in `warnings`, instead of failing. Reads of traces and logs refuse it.",
     ),
 ];

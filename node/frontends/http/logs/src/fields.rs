@@ -1,0 +1,256 @@
+//! `detected_fields` and `detected_field/NAME/values`: what the newest lines have in their metadata, JSON or logfmt.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::extract::{Path, Request, State};
+use axum::response::Response;
+use quorate_api::ApiError;
+use quorate_http_server::app::App;
+use quorate_http_server::params::invalid;
+use quorate_line::{Direction, Entry, Label, LineBatch, LineStream};
+use quorate_logql::{Pipeline, parse_lines};
+use quorate_records_api::LineSearch;
+use quorate_runtime::off_worker;
+use quorate_span::Text;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::call::{Call, LONG_WORK_BYTES, query_error, respond};
+use crate::times;
+
+const DEFAULT_LIMIT: usize = 1_000;
+const MAX_LIMIT: usize = 10_000;
+const ERROR: &str = "__error__";
+/// A query's stages add them, so they are no fields of a line.
+const ERROR_LABELS: [&str; 3] = [ERROR, "__error_details__", "__preserve_error__"];
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename = "LokiDetectedFields")]
+pub(crate) struct DetectedFields {
+    fields: Vec<DetectedField>,
+    limit: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename = "LokiDetectedField")]
+struct DetectedField {
+    label: Text,
+    /// The type that all its values have.
+    #[serde(rename = "type")]
+    kind: Kind,
+    /// The number of its values in the lines that were read.
+    cardinality: usize,
+    /// The stages that extract it. It is `null` for structured metadata.
+    parsers: Option<BTreeSet<Parser>>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename = "LokiDetectedValues")]
+pub(crate) struct DetectedValues {
+    values: BTreeSet<Text>,
+    limit: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(inline)]
+enum Kind {
+    Int,
+    Float,
+    Boolean,
+    Duration,
+    Bytes,
+    String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(inline)]
+enum Parser {
+    Json,
+    Logfmt,
+}
+
+pub(crate) async fn fields(State(app): State<App>, request: Request) -> Response {
+    respond(&app, request, async |call| {
+        let (limit, mut is_cut) = (limit(&call)?, false);
+        let mut found = BTreeMap::<Text, (BTreeSet<Text>, BTreeSet<Parser>)>::new();
+        visit_fields(&call, |(name, value), parser| {
+            if found.len() == limit && !found.contains_key(&name) {
+                is_cut = true;
+                return;
+            }
+            let (values, parsers) = found.entry(name).or_default();
+            values.insert(value);
+            parsers.extend(parser);
+        })
+        .await?;
+        let fields = found.into_iter().map(|(label, (values, parsers))| DetectedField {
+            label,
+            kind: Kind::of_all(&values),
+            cardinality: values.len(),
+            parsers: (!parsers.is_empty()).then_some(parsers),
+        });
+        call.json(&DetectedFields {
+            fields: fields.collect(),
+            limit,
+            warnings: cut_warnings(is_cut, limit, "fields"),
+        })
+    })
+    .await
+}
+
+pub(crate) async fn values(State(app): State<App>, Path(wanted): Path<String>, request: Request) -> Response {
+    respond(&app, request, async move |call| {
+        let (limit, mut values, mut is_cut) = (limit(&call)?, BTreeSet::new(), false);
+        visit_fields(&call, |(name, value), _| {
+            if *name == *wanted && !values.contains(&value) {
+                is_cut |= values.len() == limit;
+                values.extend((!is_cut).then_some(value));
+            }
+        })
+        .await?;
+        call.json(&DetectedValues {
+            values,
+            limit,
+            warnings: cut_warnings(is_cut, limit, "values"),
+        })
+    })
+    .await
+}
+
+fn limit(call: &Call) -> Result<usize, ApiError> {
+    match call.params.count("limit")?.or(call.params.count("field_limit")?) {
+        None => Ok(DEFAULT_LIMIT),
+        Some(limit @ 1..=MAX_LIMIT) => Ok(limit),
+        Some(other) => Err(invalid(
+            "limit",
+            &format!("expected 1 to {MAX_LIMIT}, found {other}"),
+        )),
+    }
+}
+
+fn cut_warnings(is_cut: bool, limit: usize, what: &str) -> Vec<String> {
+    Vec::from_iter(is_cut.then(|| format!("the lines have more than {limit} {what}; raise the limit")))
+}
+
+/// Visits the fields of the newest lines, each with the parser that has extracted it.
+async fn visit_fields(call: &Call, mut visit: impl FnMut(Label, Option<Parser>)) -> Result<(), ApiError> {
+    let search = LineSearch {
+        query: call.query()?,
+        window: times::without_end(call.range()?),
+        direction: Direction::Backward,
+        limit: call.line_limit("line_limit")?,
+        cursor: None,
+    };
+    let found = call.find(search, 0).await?;
+    off_worker(found.charge.bytes() > LONG_WORK_BYTES, || {
+        let pipeline = |query| {
+            parse_lines(query, true)
+                .map(|query| query.pipeline())
+                .map_err(query_error)
+        };
+        let (mut json, mut logfmt) = (pipeline("{} | json")?, pipeline("{} | logfmt")?);
+        for entry in found.entries {
+            let Entry {
+                time_ns,
+                text,
+                labels,
+                metadata,
+                parsed,
+            } = entry;
+            let batch = LineBatch {
+                times_ns: vec![time_ns],
+                streams: vec![Arc::new(LineStream::new(labels, Vec::new()))],
+                stream_codes: vec![0],
+                text_ends: vec![text.len()],
+                texts: text,
+                metadata_ends: vec![0],
+                ..LineBatch::default()
+            };
+            let (parser, extracted) = match extract(&mut json, &batch) {
+                Some(extracted) => (Parser::Json, extracted),
+                None => (Parser::Logfmt, extract(&mut logfmt, &batch).unwrap_or_default()),
+            };
+            metadata.into_iter().for_each(|field| visit(field, None));
+            let parsed = parsed
+                .into_iter()
+                .filter(|(name, _)| !ERROR_LABELS.contains(&&**name));
+            parsed
+                .chain(extracted)
+                .for_each(|field| visit(field, Some(parser)));
+        }
+        Ok(())
+    })
+}
+
+/// The labels that a parser finds in the one line of a batch, unless it fails.
+fn extract(parser: &mut Pipeline, batch: &LineBatch) -> Option<Vec<Label>> {
+    let mut extracted = Vec::new();
+    parser.run(batch, &mut |_, entry| {
+        extracted = entry.parsed;
+        true
+    });
+    extracted
+        .iter()
+        .all(|(name, _)| **name != *ERROR)
+        .then_some(extracted)
+}
+
+impl Kind {
+    /// Logs Drilldown compares and averages a field that is no string, which fails on any value of another type.
+    fn of_all(values: &BTreeSet<Text>) -> Kind {
+        let kinds = values
+            .iter()
+            .filter(|value| !value.is_empty())
+            .map(|value| Kind::of(value));
+        let common = kinds.reduce(|one, other| match (one, other) {
+            _ if one == other => one,
+            (Kind::Int | Kind::Float, Kind::Int | Kind::Float) => Kind::Float,
+            (Kind::Int | Kind::Bytes, Kind::Int | Kind::Bytes) => Kind::Bytes,
+            _ => Kind::String,
+        });
+        common.unwrap_or(Kind::String)
+    }
+
+    fn of(value: &str) -> Kind {
+        match value {
+            _ if value.parse::<i64>().is_ok() => Kind::Int,
+            _ if value.parse::<f64>().is_ok() => Kind::Float,
+            "true" | "True" | "TRUE" | "t" | "T" | "false" | "False" | "FALSE" | "f" | "F" => Kind::Boolean,
+            _ if quorate_logql::is_duration(value) => Kind::Duration,
+            _ if quorate_logql::is_size(value) => Kind::Bytes,
+            _ => Kind::String,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_field_has_the_type_of_all_its_values() {
+        for (values, kind) in [
+            ("1,-2,", Kind::Int),
+            ("1,2.5", Kind::Float),
+            ("true,F", Kind::Boolean),
+            ("1.5s,2h3m,7µs", Kind::Duration),
+            ("1KiB,2 MB,17", Kind::Bytes),
+            ("1,1s", Kind::String),
+            ("200,OK", Kind::String),
+            ("", Kind::String),
+        ] {
+            assert_eq!(
+                Kind::of_all(&values.split(',').map(Text::from).collect()),
+                kind,
+                "{values}"
+            );
+        }
+    }
+}

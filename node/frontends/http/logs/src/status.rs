@@ -1,0 +1,96 @@
+//! What the API says about itself: its version, its limits, and the routes that it lacks.
+
+use axum::Json;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use quorate_api::limits::{LINE_RETENTION, MAX_QUERY_RANGE};
+use quorate_api::{ApiError, Limit};
+use quorate_http_server::app::App;
+use quorate_proto::ErrorCode;
+use quorate_records_api::MAX_LINES;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::call::{failure, respond};
+
+/// The release of Loki whose API this is. Clients choose features by it.
+const VERSION: &str = "3.4.6";
+
+#[derive(Default, Serialize, JsonSchema)]
+#[serde(rename = "LokiBuildInfo", rename_all = "camelCase")]
+pub(crate) struct BuildInfo {
+    /// The release of Loki whose API this is.
+    version: &'static str,
+    /// The release of Quorate.
+    revision: &'static str,
+    branch: &'static str,
+    build_user: &'static str,
+    build_date: &'static str,
+    go_version: &'static str,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename = "LokiDrilldownLimits")]
+pub(crate) struct DrilldownLimits {
+    limits: Limits,
+    /// It is false, which hides the tab of patterns.
+    pattern_ingester_enabled: bool,
+    version: &'static str,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename = "LokiLimits")]
+struct Limits {
+    /// The tenant's `line_retention`.
+    retention_period: String,
+    /// The tenant's `max_query_range`.
+    max_query_length: String,
+    query_timeout: String,
+    max_entries_limit_per_query: usize,
+    discover_log_levels: bool,
+    volume_enabled: bool,
+}
+
+pub(crate) async fn build_info() -> Json<BuildInfo> {
+    Json(BuildInfo {
+        version: VERSION,
+        revision: concat!("quorate-", env!("CARGO_PKG_VERSION")),
+        ..BuildInfo::default()
+    })
+}
+
+pub(crate) async fn drilldown_limits(State(app): State<App>, request: Request) -> Response {
+    respond(&app, request, async |call| {
+        let in_force = call.apis.cluster.limits(Some(&call.caller.tenant))?.limits;
+        let duration = |limit: &Limit| {
+            let found = in_force.iter().find(|one| one.limit.name == limit.name);
+            format!("{}s", found.map_or(limit.default, |one| one.value) / 1_000)
+        };
+        call.json(&DrilldownLimits {
+            limits: Limits {
+                retention_period: duration(&LINE_RETENTION),
+                max_query_length: duration(&MAX_QUERY_RANGE),
+                query_timeout: format!("{}s", call.timeout.as_secs()),
+                max_entries_limit_per_query: MAX_LINES,
+                discover_log_levels: true,
+                volume_enabled: true,
+            },
+            pattern_ingester_enabled: false,
+            version: VERSION,
+        })
+    })
+    .await
+}
+
+pub(crate) async fn patterns() -> Response {
+    failure(&ApiError::new(
+        ErrorCode::NotFound,
+        "Quorate doesn't detect patterns in logs",
+    ))
+}
+
+/// Grafana concludes from the first words that the data source has no ruler.
+pub(crate) async fn rules() -> Response {
+    let text = "404 page not found: Quorate has no rules in LogQL; rules in PromQL are at /config/v1/rules";
+    failure(&ApiError::new(ErrorCode::NotFound, text))
+}
