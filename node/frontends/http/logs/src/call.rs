@@ -167,7 +167,8 @@ impl Call {
     }
 
     /// Reads pages until it has the limit of the search or all lines, because Loki's clients take fewer lines than their
-    /// limit for the end. It skips the lines within `interval_ns` of the one before.
+    /// limit for the end. It skips the lines within `interval_ns` of the one before. As in Loki, the end of the window is
+    /// excluded.
     pub(crate) async fn find(&self, mut search: LineSearch, interval_ns: u64) -> Result<Found, ApiError> {
         let mut found = Found {
             entries: Vec::new(),
@@ -175,6 +176,10 @@ impl Call {
             scanned: Scanned::default(),
             charge: self.budget.charge(0)?,
         };
+        if search.window.start_ns == search.window.end_ns {
+            return Ok(found);
+        }
+        search.window.end_ns -= 1;
         loop {
             let page = self
                 .apis
@@ -267,7 +272,7 @@ pub(crate) fn query_error(error: QueryError) -> ApiError {
     let code = match error {
         QueryError::Invalid(_) => ErrorCode::BadData,
         QueryError::TooLarge(_) => ErrorCode::QueryLimit,
-        QueryError::Aborted => ErrorCode::Canceled,
+        QueryError::Aborted => ErrorCode::Timeout,
     };
     ApiError::new(code, error.to_string())
 }

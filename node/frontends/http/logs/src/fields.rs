@@ -17,7 +17,6 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::call::{Call, LONG_WORK_BYTES, query_error, respond};
-use crate::times;
 
 const DEFAULT_LIMIT: usize = 1_000;
 const MAX_LIMIT: usize = 10_000;
@@ -143,7 +142,7 @@ fn cut_warnings(is_cut: bool, limit: usize, what: &str) -> Vec<String> {
 async fn visit_fields(call: &Call, mut visit: impl FnMut(Label, Option<Parser>)) -> Result<(), ApiError> {
     let search = LineSearch {
         query: call.query()?,
-        window: times::without_end(call.range()?),
+        window: call.range()?,
         direction: Direction::Backward,
         limit: call.line_limit("line_limit")?,
         cursor: None,

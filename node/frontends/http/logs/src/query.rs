@@ -105,7 +105,7 @@ async fn lines(call: &Call) -> Result<Success, ApiError> {
     }
     let search = LineSearch {
         query: call.query()?,
-        window: times::without_end(call.range()?),
+        window: call.range()?,
         direction,
         limit: call.line_limit("limit")?,
         cursor: params.get("cursor").map(str::to_owned),

@@ -70,14 +70,6 @@ pub(crate) fn range(params: &Params, now_ms: i64) -> Result<Window, ApiError> {
     Ok(Window { start_ns, end_ns })
 }
 
-/// The times of the lines that a log query returns. The end is excluded, unless it is the start too.
-pub(crate) fn without_end(range: Window) -> Window {
-    Window {
-        end_ns: range.end_ns.saturating_sub(1).max(range.start_ns),
-        ..range
-    }
-}
-
 /// The times at which a range query is evaluated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Steps {

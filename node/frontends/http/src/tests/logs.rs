@@ -230,6 +230,15 @@ fn a_response_is_shorter_than_its_limit_only_at_the_end() {
 }
 
 #[test]
+fn a_log_query_excludes_its_end() {
+    let logs = logs(at_seconds(1..=3));
+    for (end, expected) in [("1", ""), ("3", "2 1")] {
+        let body = logs.json("query_range", &[SHOP, ("start", "1"), ("end", end)]);
+        assert_eq!(texts(&body["data"]["result"]).join(" "), expected);
+    }
+}
+
+#[test]
 fn an_interval_skips_lines_without_reading_them_all() {
     let logs = short_pages(at_seconds(1..=100));
     for (direction, limit, expected) in [
