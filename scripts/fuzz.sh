@@ -8,7 +8,7 @@ set -euo pipefail
 seconds="$1"
 shift
 out="$CARGO_TARGET_DIR/fuzz"
-declare -A programs=([ingest]=quorate-fuzz [alerting]=quorate-alerting-fuzz)
+declare -A programs=([ingest]=quorate-fuzz [alerting]=quorate-alerting-fuzz [logql]=quorate-logql-fuzz)
 host="$(rustc --print host-tuple)"
 
 build() {
