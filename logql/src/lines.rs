@@ -40,11 +40,6 @@ impl LineQuery {
         push_down::exact(&self.selection)
     }
 
-    /// Whether anything follows the selector.
-    pub fn has_stages(&self) -> bool {
-        !self.selection.stages.is_empty()
-    }
-
     /// Runs its stages.
     pub fn pipeline(&self) -> Pipeline {
         Pipeline {

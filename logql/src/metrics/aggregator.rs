@@ -21,6 +21,16 @@ const ALLOCATION_BYTES: usize = 16;
 /// The series and the value of a line, if it passes the stages.
 type Outcome = Option<(u32, f64)>;
 
+/// An earlier line of the batch, and its outcome.
+#[derive(Clone, Copy)]
+struct Known {
+    line: usize,
+    stream: u32,
+    /// The number of its pairs of metadata, and a hash of their codes, which for one pair is the code itself.
+    metadata: (usize, u32),
+    outcome: Outcome,
+}
+
 /// Aggregates the lines of one group.
 pub struct Aggregator {
     sampling: Arc<Sampling>,
@@ -36,8 +46,19 @@ pub struct Aggregator {
     places: HashMap<(u32, u64), u32>,
     cells: Vec<Cell>,
     samples: Vec<Sample>,
-    /// Earlier lines of the batch and their outcomes, by a hash of their stream and metadata.
-    known: Vec<Option<(usize, Outcome)>>,
+    /// By a hash of stream and metadata. It is empty if outcomes depend on more than these.
+    known: Vec<Option<Known>>,
+}
+
+#[inline]
+fn hash(codes: &[u32]) -> u32 {
+    match codes {
+        [] => 0,
+        [only] => *only,
+        _ => codes
+            .iter()
+            .fold(0, |hash, code| hash.wrapping_mul(31).wrapping_add(*code)),
+    }
 }
 
 impl Aggregator {
@@ -62,40 +83,58 @@ impl Aggregator {
 
     /// Adds lines that are in the window and match the filter.
     pub fn add(&mut self, batch: &LineBatch) -> Result<(), QueryError> {
-        let caches = self.sampling.depends_only_on_labels();
         self.known.clear();
-        self.known.resize(
-            if caches {
-                batch.times_ns.len().next_power_of_two().min(MAX_KNOWN)
-            } else {
-                0
-            },
-            None,
-        );
+        if self.sampling.depends_only_on_labels() {
+            self.known
+                .resize(batch.times_ns.len().next_power_of_two().min(MAX_KNOWN), None);
+        }
+        let (op, slices, counts_bytes) = (self.op, self.slices, self.sampling.counts_bytes);
         let (mut slice, mut positions) = (0, 0..0);
-        for (line, time_ns) in batch.times_ns.iter().enumerate() {
-            let Some(position) = self.slices.position(*time_ns) else {
+        for (line, (time_ns, stream)) in batch.times_ns.iter().zip(&batch.stream_codes).enumerate() {
+            let Some(position) = slices.position(*time_ns) else {
                 continue;
             };
             if !positions.contains(&position) {
-                (slice, positions) = self.slices.slice(position);
+                (slice, positions) = slices.slice(position);
             }
-            if !self.slices.is_in_a_range(slice) {
+            if !slices.is_in_a_range(slice) {
                 continue;
             }
-            let outcome = if caches {
-                self.cached_outcome(batch, line)
-            } else {
-                self.outcome(batch, line)
+            let codes = batch.metadata_of(line);
+            let metadata = (codes.len(), hash(codes));
+            let at =
+                stream.wrapping_mul(31).wrapping_add(metadata.1) as usize & self.known.len().wrapping_sub(1);
+            let outcome = match self.known.get(at) {
+                Some(Some(known))
+                    if (known.stream, known.metadata) == (*stream, metadata)
+                        && (codes.len() < 2 || batch.metadata_of(known.line) == codes) =>
+                {
+                    match known.outcome {
+                        Some((series, _)) if counts_bytes => Some((series, batch.text(line).len() as f64)),
+                        outcome => outcome,
+                    }
+                }
+                _ => {
+                    let outcome = self.outcome(batch, line)?;
+                    if let Some(known) = self.known.get_mut(at) {
+                        *known = Some(Known {
+                            line,
+                            stream: *stream,
+                            metadata,
+                            outcome,
+                        });
+                    }
+                    outcome
+                }
             };
-            let Some((series, value)) = outcome? else {
+            let Some((series, value)) = outcome else {
                 continue;
             };
             match self.recent[series as usize] {
                 Some((recent, place)) if recent == slice => {
                     self.cells[place as usize]
                         .summary
-                        .add(Summary::of(position, value), self.op);
+                        .add(Summary::of(position, value), op);
                 }
                 _ => self.add_elsewhere(
                     slice,
@@ -108,25 +147,6 @@ impl Aggregator {
             }
         }
         Ok(())
-    }
-
-    #[inline]
-    fn cached_outcome(&mut self, batch: &LineBatch, line: usize) -> Result<Outcome, QueryError> {
-        let (stream, metadata) = (batch.stream_codes[line], batch.metadata_of(line));
-        let hash = metadata
-            .iter()
-            .fold(stream, |hash, code| hash.wrapping_mul(31).wrapping_add(*code));
-        let at = hash as usize & (self.known.len() - 1);
-        if let Some((earlier, outcome)) = self.known[at]
-            && batch.stream_codes[earlier] == stream
-            && batch.metadata_of(earlier).iter().eq(metadata)
-        {
-            let bytes = self.sampling.counts_bytes.then(|| batch.text(line).len() as f64);
-            return Ok(outcome.map(|(series, value)| (series, bytes.unwrap_or(value))));
-        }
-        let outcome = self.outcome(batch, line)?;
-        self.known[at] = Some((line, outcome));
-        Ok(outcome)
     }
 
     #[inline(never)]
@@ -148,6 +168,7 @@ impl Aggregator {
     }
 
     /// Adds a value that doesn't belong to the last cell of its series. The first value of a series comes here too.
+    #[inline(never)]
     fn add_elsewhere(&mut self, slice: u64, sample: Sample) -> Result<(), QueryError> {
         let (series, summary) = (sample.series, Summary::of(sample.position, sample.value));
         if matches!(self.op, RangeOp::Quantile | RangeOp::RateCounter) {

@@ -72,7 +72,7 @@ impl Summary {
             .is_lt()
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn add(&mut self, other: Summary, op: RangeOp) {
         let count = self.count.saturating_add(other.count);
         match op {

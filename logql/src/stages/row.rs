@@ -65,7 +65,7 @@ pub(crate) struct Row {
     added_bytes: usize,
     stage: usize,
     has_parser_error: bool,
-    renamed: String,
+    buffer: String,
 }
 
 impl Row {
@@ -162,18 +162,17 @@ impl Row {
         if !self.slots[place].state.in_stream {
             return Some(place);
         }
-        let mut renamed = std::mem::take(&mut self.renamed);
+        let mut renamed = std::mem::take(&mut self.buffer);
         renamed.clear();
         renamed.extend([name, EXTRACTED]);
         let place = self.place(&renamed);
-        self.renamed = renamed;
+        self.buffer = renamed;
         place
     }
 
-    fn store(&mut self, place: usize, category: Category, value: impl Display) -> &mut State {
+    fn store(&mut self, place: usize, category: Category, value: &str) -> &mut State {
         let start = self.values.len();
-        // Writing to a string can't fail.
-        let _ = write!(self.values, "{value}");
+        self.values.push_str(value);
         let state = &mut self.slots[place].state;
         if !std::mem::replace(&mut state.is_listed, true) {
             self.listed.push(place);
@@ -298,12 +297,14 @@ impl Row {
     /// Sets `__error__`, and `__error_details__` unless they are empty.
     pub(crate) fn fail(&mut self, error: &str, details: impl Display) {
         self.store(ERROR_PLACES[0], Category::Parsed, error);
-        let start = self.values.len();
-        self.store(ERROR_PLACES[1], Category::Parsed, details);
-        self.values
-            .truncate(self.values.floor_char_boundary(start + MAX_DETAILS_BYTES));
-        let details = Some(start..self.values.len()).filter(|details| !details.is_empty());
-        self.slots[ERROR_PLACES[1]].state.value = details;
+        let mut text = std::mem::take(&mut self.buffer);
+        text.clear();
+        // Writing to a string can't fail.
+        let _ = write!(text, "{details}");
+        let details = &text[..text.floor_char_boundary(MAX_DETAILS_BYTES)];
+        let stored = self.store(ERROR_PLACES[1], Category::Parsed, details);
+        stored.value.take_if(|_| details.is_empty());
+        self.buffer = text;
     }
 
     pub(crate) fn fail_to_parse(&mut self, error: &str, details: impl Display) {

@@ -82,10 +82,22 @@ fn add(left: f64, right: f64) -> f64 {
     rounded(left + right, decimals(left).max(decimals(right)))
 }
 
+/// Divides in decimal, unless the numbers have too many digits.
 fn divide(left: f64, right: f64) -> f64 {
     let shift = decimals(left).max(decimals(right));
-    let whole = |value: f64| format!("{value}e{shift}").parse().unwrap_or(value);
-    rounded(whole(left) / whole(right), QUOTIENT_DECIMALS)
+    let digits = |value: f64, zeros: usize| {
+        let zeros = "0".repeat(zeros + shift - decimals(value));
+        (value.to_string().replace('.', "") + &zeros).parse::<i128>().ok()
+    };
+    let exact = || {
+        let doubled = digits(left, QUOTIENT_DECIMALS)?
+            .checked_mul(2)?
+            .checked_div(digits(right, 0)?)?;
+        format!("{}e-{QUOTIENT_DECIMALS}", doubled / 2 + doubled % 2)
+            .parse()
+            .ok()
+    };
+    exact().unwrap_or(left / right)
 }
 
 fn round(value: f64, places: i64, up_from: f64) -> f64 {

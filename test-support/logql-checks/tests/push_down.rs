@@ -98,7 +98,7 @@ fn stage() -> impl Strategy<Value = String> {
         4 => (negation(), joined(REGEX, 5)).prop_map(|(sign, regex)| format!("{sign}~ `{regex}`")),
         1 => (negation(), joined(&["abc", "<_>abc", "<_>k"], 3)).prop_map(|(sign, pattern)| format!("{sign}> `{pattern}<_>`")),
         2 => (matcher(), select(&["and", "or"][..]), matcher()).prop_map(|(one, op, other)| format!("| {one} {op} {other}")),
-        1 => select(&["| logfmt", "| drop a", "| label_format b=a", "| line_format `abc`"][..]).prop_map(String::from),
+        1 => select(&["| logfmt", "| drop a=`1`", "| label_format b=a", "| line_format `abc`"][..]).prop_map(String::from),
     ]
 }
 

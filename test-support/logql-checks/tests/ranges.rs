@@ -31,7 +31,7 @@ const FUNCTIONS: &[(&str, Model)] = &[
     ("sum by (s) (count_over_time(S R))", |values, _| {
         values.len() as f64
     }),
-    ("sum without (t, v) (rate(S R))", |values, seconds| {
+    ("sum without (u, t, v) (rate(S R))", |values, seconds| {
         values.len() as f64 / seconds
     }),
     ("sum by (s) (bytes_over_time(S R))", |values, _| sum(values)),
@@ -47,10 +47,10 @@ const FUNCTIONS: &[(&str, Model)] = &[
     ("avg_over_time(S | unwrap v R) by (s)", |values, _| {
         sum(values) / values.len() as f64
     }),
-    ("min_over_time(S | unwrap v R) without (t)", |values, _| {
+    ("min_over_time(S | unwrap v R) without (u, t)", |values, _| {
         values.iter().copied().fold(f64::MAX, f64::min)
     }),
-    ("max_over_time(S | drop t | unwrap v R)", |values, _| {
+    ("max_over_time(S | drop t, u | unwrap v R)", |values, _| {
         values.iter().copied().fold(0.0, f64::max)
     }),
     ("first_over_time(S | unwrap v R) by (s)", |values, _| values[0]),
@@ -81,7 +81,7 @@ proptest! {
         let Query::Metrics(query) = parse(&text).unwrap() else { unreachable!() };
         let plan = query.plan(Times::Range { start_ms, end_ms: start_ms + length_ms, step_ms }).unwrap();
         let lines: Vec<_> = (points.iter())
-            .map(|(s, t, time_ms, v)| line(&format!("s={s},t={t}"), &format!("v={v}"), *time_ms as u64, &"x".repeat(*v)))
+            .map(|(s, t, time_ms, v)| line(&format!("s={s},t={t}"), &format!("v={v},u={t}"), *time_ms as u64, &"x".repeat(*v)))
             .collect();
         let groups: Vec<_> = lines.chunks(group_lines).collect();
         let Value::Matrix(matrix) = samples(&plan, &groups, batch_lines, &EvalOptions::default()).unwrap() else { unreachable!() };

@@ -184,8 +184,8 @@ fn templates_have_the_functions_of_loki() {
             "13 10 24 2 2 12",
         ),
         (
-            "{{ addf 0.1 0.2 }} {{ mulf 1.1 3 }} {{ divf 0.3 0.1 }} {{ round 1.255 1 }} {{ ceil 1.2 }}",
-            "0.3 3.3 3 1.3 2",
+            "{{ addf 0.1 0.2 }} {{ mulf 1.1 3 }} {{ divf 0.3 0.1 }} {{ divf -2 3 }} {{ round 1.255 1 }} {{ ceil 1.2 }}",
+            "0.3 3.3 3 -0.6666666666666667 1.3 2",
         ),
         ("{{ bytes `2 KiB` }} {{ duration `1m30s` }}", "2048 90"),
         ("{{ range (fromJson .j).l }}{{ . }};{{ end }}", "1;x;"),
