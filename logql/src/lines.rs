@@ -8,7 +8,7 @@ use quorate_line::{Entry, LineBatch, LineFilter};
 use crate::error::QueryError;
 use crate::push_down;
 use crate::stages::Runner;
-use crate::syntax::tree::{Selection, Stage};
+use crate::syntax::tree::{Selection, Stage, compare_first};
 
 /// A selector and its stages.
 #[derive(Debug, Clone)]
@@ -21,7 +21,8 @@ pub struct LineQuery {
 
 impl LineQuery {
     pub(crate) fn new(selection: Selection) -> Result<LineQuery, QueryError> {
-        let (filter, stages) = push_down::split(&selection)?;
+        let (filter, mut stages) = push_down::split(&selection)?;
+        compare_first(&mut stages);
         let stages = stages.into();
         Ok(LineQuery {
             selection,

@@ -8,7 +8,7 @@ use quorate_span::Text;
 use crate::error::QueryError;
 use crate::stages::{Row, Runner, passes};
 use crate::syntax::tree::{
-    ERROR, ERROR_DETAILS, EXTRACTED, Grouping, NewLabel, Range, RangeOp, Stage, Unwrap,
+    ERROR, ERROR_DETAILS, EXTRACTED, Grouping, NewLabel, Range, RangeOp, Stage, Unwrap, compare_first,
 };
 use crate::text::units::Unit;
 
@@ -27,7 +27,7 @@ pub(super) struct Sampling {
 
 impl Sampling {
     /// `stages` are those that the store doesn't replace. `sum` is the grouping of a sum that is computed here too.
-    pub(super) fn new(range: &Range, stages: Vec<Stage>, sum: Option<&Grouping>) -> Sampling {
+    pub(super) fn new(range: &Range, mut stages: Vec<Stage>, sum: Option<&Grouping>) -> Sampling {
         let mut grouping = sum.or(range.grouping.as_ref()).cloned().unwrap_or(Grouping {
             is_without: range.op != RangeOp::Absent,
             names: Vec::new(),
@@ -36,6 +36,10 @@ impl Sampling {
             grouping
                 .names
                 .extend(range.unwrap.iter().map(|unwrap| unwrap.name.clone()));
+        }
+        // Loki keeps the written order only when it groups by some labels.
+        if grouping.is_without || grouping.names.is_empty() {
+            compare_first(&mut stages);
         }
         grouping.names.sort();
         grouping.names.dedup();

@@ -73,6 +73,23 @@ impl Stage {
     }
 }
 
+/// Moves comparisons with quantities before the other filters that follow a parser without a list of names.
+///
+/// Loki compares while it parses, so that `| json | __error__="" | took > 1s` also skips lines whose `took` is no duration.
+pub(crate) fn compare_first(stages: &mut [Stage]) {
+    let is_filter = |stage: &Stage| matches!(stage, Stage::LabelFilter(_) | Stage::TextFilter(_));
+    for run in stages.chunk_by_mut(|_, next| is_filter(next)) {
+        let is_in_order = match &run[0] {
+            Stage::Parser(LabelParser::JsonPaths(_)) => true,
+            Stage::Parser(LabelParser::Logfmt { keys, .. }) => !keys.is_empty(),
+            first => !matches!(first, Stage::Parser(_) | Stage::Unpack),
+        };
+        if !is_in_order {
+            run[1..].sort_by_key(|stage| !matches!(stage, Stage::LabelFilter(Condition::Compare(..))));
+        }
+    }
+}
+
 /// A line filter. A line passes if any of the tests holds, or if none does and the filter is negated.
 #[derive(Debug, Clone)]
 pub(crate) struct TextFilter {

@@ -134,6 +134,7 @@ fn filters_pass_lines() {
         ("| logfmt | a == 1.5KiB", "a=\"1,536 b\"", "a=1.5kB"),
         ("| logfmt | a=1 or b=1 and c=1", "a=1", "b=1"),
         ("| json | __error__=``", "{}", "{"),
+        ("| logfmt | __error__=`` | a > 1", "a=2", "a=x"),
         (
             "| unpack |= `a`",
             r#"{"_entry":"\u0061"}"#,

@@ -148,7 +148,8 @@ fn errors_say_where_and_what() {
 
 #[test]
 fn queries_at_the_limits_fit_the_stack_of_a_node() {
-    let shapes: [(fn(usize) -> String, usize, &str); 7] = [
+    type Shape = fn(usize) -> String;
+    let shapes: [(Shape, usize, &str); 7] = [
         (
             |count| format!("S |= `{}`", "x".repeat(count - 15)),
             128 << 10,
@@ -210,6 +211,8 @@ fn the_regular_expressions_of_a_query_share_a_limit() {
     );
 }
 
-/// The node shares them between threads.
-const _: fn(Query, MetricPlan, Partial) -> Box<dyn Send + Sync> =
-    |query, plan, partial| Box::new((query, plan, partial));
+// The node shares these between threads.
+const _: () = {
+    const fn is_shared<T: Send + Sync>() {}
+    is_shared::<(Query, MetricPlan, Partial)>();
+};
