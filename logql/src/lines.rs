@@ -8,7 +8,7 @@ use quorate_line::{Entry, LineBatch, LineFilter};
 use crate::error::QueryError;
 use crate::push_down;
 use crate::stages::Runner;
-use crate::syntax::tree::{Selection, Stage};
+use crate::syntax::tree::{Selection, Stage, compare_first};
 
 /// A selector and its stages.
 #[derive(Debug, Clone)]
@@ -21,7 +21,8 @@ pub struct LineQuery {
 
 impl LineQuery {
     pub(crate) fn new(selection: Selection) -> Result<LineQuery, QueryError> {
-        let (filter, stages) = push_down::split(&selection)?;
+        let (filter, mut stages) = push_down::split(&selection)?;
+        compare_first(&mut stages);
         let stages = stages.into();
         Ok(LineQuery {
             selection,
@@ -38,11 +39,6 @@ impl LineQuery {
     /// The whole query as a filter, for a deletion. It refuses stages that no filter can express.
     pub fn exact_filter(&self) -> Result<LineFilter, QueryError> {
         push_down::exact(&self.selection)
-    }
-
-    /// Whether anything follows the selector.
-    pub fn has_stages(&self) -> bool {
-        !self.selection.stages.is_empty()
     }
 
     /// Runs its stages.
