@@ -5,6 +5,7 @@
 //!   other frontend through the same checks.
 //! * [`push`] reads what other agents send: OpenTelemetry, Influx, Graphite and more.
 //! * [`spans`] reads and writes OpenTelemetry's spans, and reads Zipkin's and Jaeger's.
+//! * [`lines`] reads log lines from Loki's push, OpenTelemetry and JSON lines.
 //! * [`SeriesRef::raw_labels`] is the key of the series cache, hashed by [`CacheHasher`]. On a hit
 //!   nothing else of the labels is looked at.
 //! * [`SeriesRef::canonicalize`], on a miss, validates the labels and writes the canonical bytes by
@@ -34,6 +35,7 @@ pub mod spans;
 mod starts;
 mod symbols;
 mod text;
+mod texts;
 mod wire;
 
 pub use batch::{Batch, Pace, SeriesRef};
@@ -48,7 +50,7 @@ pub use limits::{DecodeLimits, MAX_REQUEST_BYTES};
 pub use refused::RefusedSeries;
 pub use remote_write::{decode_snappy_write_request, decode_write_request};
 pub use remote_write_2::decode_snappy_write_request_2;
-pub use snappy::decompress_snappy;
+pub use snappy::{decompress_snappy, decompressed_snappy_bytes};
 pub use starts::Start;
 pub use text::exposition::{
     ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample, ExpositionValue, read_exposition,

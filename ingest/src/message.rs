@@ -124,6 +124,46 @@ impl<'a> Message<'a> {
     }
 }
 
+/// The fields of a message that have numbers below `N`, by their number. Of a repeated one, it has the last.
+pub(crate) struct Fields<'a, const N: usize> {
+    pub(crate) message: Message<'a>,
+    pub(crate) parts: [Message<'a>; N],
+    pub(crate) numbers: [u64; N],
+    /// How many messages or texts each field has.
+    pub(crate) counts: [usize; N],
+}
+
+impl<'a, const N: usize> Fields<'a, N> {
+    #[inline(always)]
+    pub(crate) fn of(message: Message<'a>) -> Result<Self, DecodeError> {
+        let mut fields = Fields {
+            message,
+            parts: [Message::default(); N],
+            numbers: [0; N],
+            counts: [0; N],
+        };
+        let mut rest = message;
+        while let Some((number, field)) = rest.field()? {
+            let at = number as usize;
+            match field {
+                _ if at >= N => {}
+                Field::Bytes(part) => {
+                    fields.parts[at] = part;
+                    fields.counts[at] += 1;
+                }
+                Field::Varint(bits) | Field::Fixed(bits) => fields.numbers[at] = bits,
+                Field::Fixed32(bits) => fields.numbers[at] = bits.into(),
+                Field::Other => {}
+            }
+        }
+        Ok(fields)
+    }
+
+    pub(crate) fn bytes(&self, number: usize) -> &'a [u8] {
+        self.parts[number].bytes()
+    }
+}
+
 /// A message whose fields are known to be framed well, so that they can be looked up by number. A field of another
 /// wire type than expected counts as absent.
 #[derive(Debug, Clone, Copy, Default)]

@@ -22,6 +22,15 @@ pub fn decompress_snappy(body: &[u8], max_bytes: usize, out: &mut Vec<u8>) -> Re
     result
 }
 
+/// The most memory that [`decompress_snappy`] takes for `body`, so that it can be charged in advance.
+pub fn decompressed_snappy_bytes(body: &[u8], max_bytes: usize) -> usize {
+    let is_possible = |declared: &usize| *declared <= max_bytes.min(body.len().saturating_mul(MAX_EXPANSION));
+    snap::raw::decompress_len(body)
+        .ok()
+        .filter(is_possible)
+        .unwrap_or(0)
+}
+
 fn decompress(body: &[u8], max_bytes: usize, out: &mut Vec<u8>) -> Result<(), DecodeError> {
     if body.is_empty() {
         return Err(DecodeError::Snappy {

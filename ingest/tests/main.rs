@@ -5,6 +5,7 @@
 mod bad_input;
 mod bad_input_2;
 mod grpc;
+mod lines;
 mod messages;
 mod no_allocation;
 mod oracle;

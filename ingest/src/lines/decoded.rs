@@ -21,6 +21,19 @@ impl LineLimits {
     pub const MEMORY_BYTES: usize = 512 << 10;
 }
 
+/// What a decoder knows beside the body.
+#[derive(Debug, Clone, Copy)]
+pub struct LineContext<'a> {
+    /// The limits of the tenant.
+    pub limits: LineLimits,
+    /// The most memory that the lines of the request may take.
+    pub max_memory_bytes: usize,
+    /// The time of lines that have none, in nanoseconds since the Unix epoch.
+    pub now_ns: u64,
+    /// Names and values from the URL. Only JSON lines have any.
+    pub parameters: &'a [(String, String)],
+}
+
 /// The lines of one request.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct DecodedLines {

@@ -1,5 +1,18 @@
-//! Reads log lines.
+//! Reads log lines. `docs/reference/logs.md` says how each protocol is mapped, and what is truncated and repaired.
 
+mod builder;
 mod decoded;
+mod fields;
+mod format;
+mod json_lines;
+mod json_text;
+mod label_string;
+mod level;
+mod loki;
+mod loki_json;
+mod otlp;
+mod quoted;
+mod time;
 
-pub use decoded::{DecodedLines, LineLimits};
+pub use decoded::{DecodedLines, LineContext, LineLimits};
+pub use format::LineFormat;

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use super::json::{self, Json, MAX_DEPTH};
 use super::labels::LabelSet;
-use super::scan::{ms_by_size, ms_of_seconds};
+use super::scan::{date, ms_by_size, ms_of_seconds};
 use super::sink::{PushError, Sink};
 use crate::DecodeError;
 
@@ -101,10 +101,6 @@ fn time_ms(time: Json<'_>) -> Option<i64> {
         (Some(whole), _) => Some(ms_by_size(whole)),
         (None, Some(seconds @ ..1e11)) => ms_of_seconds(seconds),
         (None, Some(finer)) => Some(ms_by_size(finer as i64)),
-        (None, None) => {
-            let text = time.text()?;
-            let as_in_ruby = |_| jiff::Timestamp::strptime("%F %T%.f %z", &*text);
-            Some(text.parse().or_else(as_in_ruby).ok()?.as_millisecond())
-        }
+        (None, None) => Some(date(&time.text()?)?.as_millisecond()),
     }
 }

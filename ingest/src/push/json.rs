@@ -26,8 +26,12 @@ impl<'a> Json<'a> {
         Json::read(body).map_err(|error| not_json(body, &error))
     }
 
-    fn read(text: &'a [u8]) -> serde_json::Result<Json<'a>> {
-        serde_json::from_slice::<&RawValue>(text).map(|value| Json(value.get()))
+    pub(crate) fn read(text: &'a [u8]) -> serde_json::Result<Json<'a>> {
+        serde_json::from_slice(text).map(Json::of)
+    }
+
+    pub(crate) fn of(value: &'a RawValue) -> Json<'a> {
+        Json(value.get())
     }
 
     /// The value as it is written.
@@ -155,7 +159,8 @@ impl<'a> Json<'a> {
         .map_err(of_request)
     }
 
-    fn walk(self, each: Each<'_, 'a>) -> Result<(), PushError> {
+    /// Visits the items of a list, or the fields of an object with their names as they are written.
+    pub(crate) fn walk(self, each: Each<'_, 'a>) -> Result<(), PushError> {
         if self.is_null() {
             return Ok(());
         }

@@ -14,7 +14,7 @@ mod labels;
 mod opentsdb;
 pub mod otlp;
 mod pickle;
-mod scan;
+pub(crate) mod scan;
 pub(crate) mod sink;
 pub mod statsd;
 mod xml;

@@ -35,7 +35,7 @@ pub(super) fn integer(text: &[u8]) -> Option<i64> {
 
 /// Most numbers are only digits, and 19 of them always fit.
 #[inline]
-fn digits(text: &[u8]) -> Option<u64> {
+pub(crate) fn digits(text: &[u8]) -> Option<u64> {
     if text.is_empty() || text.len() > 19 {
         return None;
     }
@@ -58,4 +58,20 @@ pub(super) fn ms_by_size(time: i64) -> i64 {
         100_000_000_000.. => time,
         _ => time.saturating_mul(1_000),
     }
+}
+
+/// The nanoseconds in the unit of such a time.
+pub(crate) fn unit_by_size(time: i128) -> i128 {
+    match time {
+        100_000_000_000_000_000.. => 1,
+        100_000_000_000_000.. => 1_000,
+        100_000_000_000.. => 1_000_000,
+        _ => 1_000_000_000,
+    }
+}
+
+/// A time with an offset, as in RFC 3339 or as Ruby writes it.
+pub(crate) fn date(text: &str) -> Option<jiff::Timestamp> {
+    let as_in_ruby = |_| jiff::Timestamp::strptime("%F %T%.f %z", text);
+    text.parse().or_else(as_in_ruby).ok()
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use quorate_span::{Attribute, Event, Kind, Link, Span, SpanId, Status, Stream, TraceId};
 
 use super::decoded::{DecodedSpans, SpanLimits};
-use super::values::{ValueReader, add_dropped, too_much_memory};
+use super::values::{MEMORY_LIMIT, ValueReader, add_dropped};
 use crate::canonical::shown;
-use crate::message::{Field, Message};
+use crate::message::{Fields, Message};
 use crate::{DecodeError, push};
 
 /// Reads an `ExportTraceServiceRequest` or a `TracesData`. An invalid span is rejected, and never costs the others.
@@ -37,54 +37,11 @@ pub fn decode_json(
     limits: &SpanLimits,
     max_memory_bytes: usize,
 ) -> Result<DecodedSpans, DecodeError> {
-    let max_bytes = max_memory_bytes.max(bytes.len());
-    let protobuf =
-        push::otlp::spans_to_protobuf(push::text(bytes)?, max_bytes).map_err(|error| match error {
-            DecodeError::TooLarge { value, .. } => too_much_memory(value as usize, max_bytes),
-            error => error,
-        })?;
+    let protobuf = push::otlp::spans_to_protobuf(push::text(bytes)?, max_memory_bytes, MEMORY_LIMIT)?;
     decode_protobuf(&protobuf, limits, max_memory_bytes)
 }
 
-/// The fields of a message that have numbers below `N`, by their number. Of a repeated one, it has the last.
-struct Fields<'a, const N: usize> {
-    message: Message<'a>,
-    parts: [Message<'a>; N],
-    numbers: [u64; N],
-    /// How many messages or texts each field has.
-    counts: [usize; N],
-}
-
-impl<'a, const N: usize> Fields<'a, N> {
-    #[inline(always)]
-    fn of(message: Message<'a>) -> Result<Self, DecodeError> {
-        let mut fields = Fields {
-            message,
-            parts: [Message::default(); N],
-            numbers: [0; N],
-            counts: [0; N],
-        };
-        let mut rest = message;
-        while let Some((number, field)) = rest.field()? {
-            let at = number as usize;
-            match field {
-                _ if at >= N => {}
-                Field::Bytes(part) => {
-                    fields.parts[at] = part;
-                    fields.counts[at] += 1;
-                }
-                Field::Varint(bits) | Field::Fixed(bits) => fields.numbers[at] = bits,
-                Field::Fixed32(bits) => fields.numbers[at] = bits.into(),
-                Field::Other => {}
-            }
-        }
-        Ok(fields)
-    }
-
-    fn bytes(&self, number: usize) -> &'a [u8] {
-        self.parts[number].bytes()
-    }
-
+impl<const N: usize> Fields<'_, N> {
     /// The attributes in a field, and the count of dropped ones, which OTLP always has in the next field.
     #[inline]
     fn attributes(
@@ -108,7 +65,7 @@ impl<'a, const N: usize> Fields<'a, N> {
         let mut list = reader.list(sent)?;
         for _ in 0..sent {
             if list.len() >= reader.limits.attributes {
-                reader.has_truncated = true;
+                reader.texts.has_truncated = true;
                 break;
             }
             list.extend(read(rest.next_of(number as u32)?.unwrap_or_default(), reader)?);
@@ -142,20 +99,20 @@ impl Decoder {
 
     pub(super) fn finish(mut self) -> DecodedSpans {
         self.decoded.spans.shrink_to_fit();
-        self.decoded.memory_bytes = self.reader.memory_bytes;
+        self.decoded.memory_bytes = self.reader.texts.memory_bytes;
         self.decoded
     }
 
     /// Reads a `Resource` and an `InstrumentationScope`. It also counts their bytes, which the caller keeps.
     pub(super) fn source_of(&mut self, resource: &[u8], scope: &[u8]) -> Result<Source, DecodeError> {
-        self.reader.spend(resource.len() + scope.len())?;
+        self.reader.texts.spend(resource.len() + scope.len())?;
         let of_resource = self.resource(Message::new(resource), Message::default())?;
         self.source(&of_resource, Message::new(scope), Message::default())
     }
 
     fn resource(&mut self, resource: Message<'_>, schema_url: Message<'_>) -> Result<Stream, DecodeError> {
         let [_, sent_dropped] = resource.numbers()?;
-        self.reader.has_truncated = false;
+        self.reader.texts.has_truncated = false;
         let (resource, dropped) = self.reader.resource(resource)?;
         Ok(Stream {
             resource,
@@ -168,13 +125,13 @@ impl Decoder {
     fn resource_spans(&mut self, mut message: Message<'_>) -> Result<(), DecodeError> {
         let [resource, _, schema_url] = message.parts()?;
         let of_resource = self.resource(resource, schema_url)?;
-        let is_truncated = self.reader.has_truncated;
+        let is_truncated = self.reader.texts.has_truncated;
         while let Some(mut of_scope) = message.next_of(2)? {
             let fields = Fields::<4>::of(of_scope)?;
             if fields.counts[2] == 0 {
                 continue;
             }
-            self.reader.has_truncated = is_truncated;
+            self.reader.texts.has_truncated = is_truncated;
             let source = self.source(&of_resource, fields.parts[1], fields.parts[3])?;
             while let Some(span) = of_scope.next_of(2)? {
                 self.add(span, &source, None)?;
@@ -190,7 +147,7 @@ impl Decoder {
         schema_url: Message<'_>,
     ) -> Result<Source, DecodeError> {
         let (reader, scope) = (&mut self.reader, Fields::<5>::of(scope)?);
-        let before_bytes = reader.memory_bytes;
+        let before_bytes = reader.texts.memory_bytes;
         let (scope_attributes, dropped_scope_attributes) = scope.attributes(3, reader)?;
         let stream = Arc::new(Stream {
             scope_name: reader.text(scope.bytes(1))?,
@@ -202,11 +159,13 @@ impl Decoder {
         });
         // The resource counts in full for each of its scopes, because it is also stored with each.
         let memory_bytes = stream.memory_bytes();
-        reader.spend(memory_bytes.saturating_sub(reader.memory_bytes - before_bytes))?;
+        reader
+            .texts
+            .spend(memory_bytes.saturating_sub(reader.texts.memory_bytes - before_bytes))?;
         Ok(Source {
             stream,
             memory_bytes,
-            is_truncated: reader.has_truncated,
+            is_truncated: reader.texts.has_truncated,
         })
     }
 
@@ -225,12 +184,12 @@ impl Decoder {
                 return Ok(());
             }
         };
-        let before_bytes = self.reader.memory_bytes;
-        self.reader.has_truncated = source.is_truncated;
+        let before_bytes = self.reader.texts.memory_bytes;
+        self.reader.texts.has_truncated = source.is_truncated;
         let span = span(&fields, ids, source, &mut self.reader)?;
         let bytes = span.memory_bytes() + source.memory_bytes;
         if bytes > SpanLimits::SPAN_BYTES {
-            self.reader.memory_bytes = before_bytes;
+            self.reader.texts.memory_bytes = before_bytes;
             self.reject(&fields, source, || {
                 let max = SpanLimits::SPAN_BYTES;
                 format!(
@@ -240,8 +199,8 @@ impl Decoder {
             });
             return Ok(());
         }
-        self.reader.spend(size_of::<Span>())?;
-        self.decoded.truncated += u64::from(self.reader.has_truncated);
+        self.reader.texts.spend(size_of::<Span>())?;
+        self.decoded.truncated += u64::from(self.reader.texts.has_truncated);
         self.decoded.spans.push(span);
         Ok(())
     }

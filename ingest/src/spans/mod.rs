@@ -16,5 +16,7 @@ pub use encode::encode_protobuf;
 pub use encode_json::encode_json;
 pub use format::SpanFormat;
 pub use jaeger::decode_jaeger;
-pub use values::{MAX_VALUE_DEPTH, TRUNCATION_MARK};
+pub use values::MAX_VALUE_DEPTH;
 pub use zipkin::ZIPKIN_SHARED;
+
+pub use crate::texts::TRUNCATION_MARK;

@@ -1,48 +1,29 @@
-//! Reads texts, values and lists of attributes within the limits, and counts their memory.
+//! Reads values and lists of attributes within the limits.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use quorate_span::{Attribute, SERVICE_NAME, Text, Value};
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::decoded::SpanLimits;
 use crate::DecodeError;
 use crate::message::{Field, Message};
+use crate::texts::{ALLOCATION_BYTES, TRUNCATION_MARK, Texts};
 
-/// Stands for what was cut from a text or bytes. It is also the last item of a truncated array, and a key of a truncated map.
-pub const TRUNCATION_MARK: &str = "…[truncated]";
 /// How deep arrays and maps are nested at most. A deeper one is replaced by [`TRUNCATION_MARK`].
 pub const MAX_VALUE_DEPTH: usize = 8;
 
 /// What an item of an array or map counts towards [`SpanLimits::attribute_bytes`], besides its texts.
 const ITEM_BYTES: usize = 8;
-/// What an allocation costs besides its content.
-const ALLOCATION_BYTES: usize = 32;
-/// Longer texts are seldom repeated, so they are not shared.
-const MAX_SHARED_BYTES: usize = 128;
-/// The most texts that are remembered for sharing.
-const MAX_SHARED_TEXTS: usize = 2_048;
 /// In a longer list, a repeated key is found by its hash.
 const MAX_SCANNED_KEYS: usize = 32;
 
-#[cold]
-pub(super) fn too_much_memory(bytes: usize, max_bytes: usize) -> DecodeError {
-    let limit = "the bytes of memory for its spans (send fewer spans in each request)";
-    DecodeError::too_large(limit, bytes, max_bytes)
-}
+/// The name of the limit of a request's memory, in errors.
+pub(super) const MEMORY_LIMIT: &str = "the bytes of memory for its spans (send fewer spans in each request)";
 
 /// Adds to one of OTLP's counts of what was dropped.
 pub(super) fn add_dropped(sent: u64, dropped: usize) -> u32 {
     u32::try_from(sent.saturating_add(dropped as u64)).unwrap_or(u32::MAX)
-}
-
-/// As many of the last characters as fit into `max_bytes`.
-fn last_characters(bytes: &[u8], max_bytes: usize) -> String {
-    // A character that this splits lies beyond the limit, as at the start of a text.
-    let mut text = String::from_utf8_lossy(&bytes[bytes.len().saturating_sub(max_bytes + 4)..]).into_owned();
-    let start = (text.len().saturating_sub(max_bytes)..text.len()).find(|at| text.is_char_boundary(*at));
-    text.split_off(start.unwrap_or(text.len()))
 }
 
 /// Attributes with distinct keys.
@@ -79,39 +60,16 @@ impl Distinct {
 /// The state of one request.
 pub(super) struct ValueReader {
     pub(super) limits: SpanLimits,
-    /// About how much memory has been allocated.
-    pub(super) memory_bytes: usize,
-    /// Set whenever something is lost to the limits.
-    pub(super) has_truncated: bool,
-    max_memory_bytes: usize,
-    /// Recent texts by their hash. A collision only costs an allocation, so no input can make this slow.
-    recent: Vec<Option<Text>>,
-    empty: Text,
+    pub(super) texts: Texts,
     mark: Text,
 }
 
 impl ValueReader {
     pub(super) fn new(limits: SpanLimits, max_memory_bytes: usize, request_bytes: usize) -> ValueReader {
-        let buckets = (request_bytes / 8).clamp(1, MAX_SHARED_TEXTS).next_power_of_two();
         ValueReader {
             limits,
-            memory_bytes: 0,
-            has_truncated: false,
-            max_memory_bytes,
-            recent: vec![None; buckets],
-            empty: "".into(),
+            texts: Texts::new(MEMORY_LIMIT, max_memory_bytes, request_bytes),
             mark: TRUNCATION_MARK.into(),
-        }
-    }
-
-    /// Counts memory, and fails beyond the limit of the request.
-    #[inline]
-    pub(super) fn spend(&mut self, bytes: usize) -> Result<(), DecodeError> {
-        self.memory_bytes = self.memory_bytes.saturating_add(bytes);
-        if self.memory_bytes > self.max_memory_bytes {
-            Err(too_much_memory(self.memory_bytes, self.max_memory_bytes))
-        } else {
-            Ok(())
         }
     }
 
@@ -119,50 +77,13 @@ impl ValueReader {
     #[inline]
     pub(super) fn list<T>(&mut self, sent: usize) -> Result<Vec<T>, DecodeError> {
         let items = sent.min(self.limits.attributes);
-        self.spend(items.saturating_mul(size_of::<T>()))?;
+        self.texts.spend(items.saturating_mul(size_of::<T>()))?;
         Ok(Vec::with_capacity(items))
     }
 
     #[inline]
     pub(super) fn text(&mut self, bytes: &[u8]) -> Result<Text, DecodeError> {
-        self.text_within(bytes, self.limits.attribute_bytes)
-    }
-
-    fn text_within(&mut self, bytes: &[u8], max_bytes: usize) -> Result<Text, DecodeError> {
-        if bytes.is_empty() {
-            return Ok(self.empty.clone());
-        }
-        if bytes.len() > max_bytes.min(MAX_SHARED_BYTES) {
-            return self.new_text(bytes, max_bytes);
-        }
-        let bucket = xxh3_64(bytes) as usize & (self.recent.len() - 1);
-        if let Some(known) = self.recent[bucket].as_ref().filter(|it| it.as_bytes() == bytes) {
-            return Ok(known.clone());
-        }
-        let text = self.new_text(bytes, max_bytes)?;
-        self.recent[bucket] = Some(text.clone());
-        Ok(text)
-    }
-
-    fn new_text(&mut self, bytes: &[u8], max_bytes: usize) -> Result<Text, DecodeError> {
-        // A character that this splits lies beyond the limit, because a replacement is never shorter than what it replaces.
-        let start = &bytes[..bytes.len().min(max_bytes.saturating_add(4))];
-        let valid = std::str::from_utf8(start).map_or_else(|_| String::from_utf8_lossy(start), Into::into);
-        let text: Text = if valid.len() <= max_bytes {
-            Arc::from(&*valid)
-        } else {
-            self.has_truncated = true;
-            let room = max_bytes.saturating_sub(TRUNCATION_MARK.len());
-            // A stack trace has several lines, under whatever key. Python writes the line that raised last, and Java the cause.
-            let has_lines = memchr::memchr(b'\n', bytes).is_some();
-            let tail = last_characters(bytes, if has_lines { room / 2 } else { 0 });
-            let end = (0..=room - tail.len()).rfind(|end| valid.is_char_boundary(*end));
-            [&valid[..end.unwrap_or(0)], TRUNCATION_MARK, &tail]
-                .concat()
-                .into()
-        };
-        self.spend(ALLOCATION_BYTES + text.len())?;
-        Ok(text)
+        self.texts.within(bytes, self.limits.attribute_bytes)
     }
 
     /// The attributes in the field `number` of a message, which has `sent` of them, and how many were dropped.
@@ -178,7 +99,7 @@ impl ValueReader {
         };
         for read in 0..sent {
             if kept.list.len() >= self.limits.attributes {
-                self.has_truncated = true;
+                self.texts.has_truncated = true;
                 kept.dropped += sent - read;
                 break;
             }
@@ -242,13 +163,13 @@ impl ValueReader {
     }
 
     fn truncated(&mut self) -> Text {
-        self.has_truncated = true;
+        self.texts.has_truncated = true;
         self.mark.clone()
     }
 
     #[inline]
     fn nested_text(&mut self, bytes: &[u8], left_bytes: &mut usize) -> Result<Text, DecodeError> {
-        let text = self.text_within(bytes, *left_bytes)?;
+        let text = self.texts.within(bytes, *left_bytes)?;
         *left_bytes = left_bytes.saturating_sub(text.len());
         Ok(text)
     }
@@ -261,7 +182,7 @@ impl ValueReader {
             [&bytes[..room], self.truncated().as_bytes()].concat().into()
         };
         *left_bytes = left_bytes.saturating_sub(kept.len());
-        self.spend(ALLOCATION_BYTES + kept.len())?;
+        self.texts.spend(ALLOCATION_BYTES + kept.len())?;
         Ok(Value::Bytes(kept))
     }
 
@@ -272,9 +193,9 @@ impl ValueReader {
         left_bytes: &mut usize,
     ) -> Result<Value, DecodeError> {
         let mut values = Vec::new();
-        self.spend(ALLOCATION_BYTES)?;
+        self.texts.spend(ALLOCATION_BYTES)?;
         while let Some(item) = items.next_of(1)? {
-            self.spend(size_of::<Value>())?;
+            self.texts.spend(size_of::<Value>())?;
             if *left_bytes < ITEM_BYTES {
                 values.push(Value::Text(self.truncated()));
                 break;
@@ -292,9 +213,9 @@ impl ValueReader {
         left_bytes: &mut usize,
     ) -> Result<Value, DecodeError> {
         let mut kept = Distinct::default();
-        self.spend(ALLOCATION_BYTES)?;
+        self.texts.spend(ALLOCATION_BYTES)?;
         while let Some(item) = items.next_of(1)? {
-            self.spend(size_of::<Attribute>())?;
+            self.texts.spend(size_of::<Attribute>())?;
             if *left_bytes < ITEM_BYTES {
                 kept.put(self.truncated(), Value::Empty);
                 break;

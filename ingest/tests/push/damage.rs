@@ -67,7 +67,7 @@ fn decode(format: Format, body: &[u8], options: bool) -> Result<Vec<String>, Dec
     decoded.map(|decoded| show(&batch, decoded))
 }
 
-fn damaged(body: &[u8], edits: &[(Index, Index, u8, u8)]) -> Vec<u8> {
+pub(crate) fn damaged(body: &[u8], edits: &[(Index, Index, u8, u8)]) -> Vec<u8> {
     let mut damaged = body.to_vec();
     for (place, other, byte, how) in edits {
         let at = place.index(damaged.len() + 1);

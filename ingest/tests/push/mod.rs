@@ -1,7 +1,7 @@
 //! The formats that agents push: which series they give, and what damage does to them.
 
 mod csv;
-mod damage;
+pub(crate) mod damage;
 mod formats;
 mod otlp;
 mod statsd;

@@ -5,6 +5,7 @@
 use std::hint::black_box;
 
 use quorate_allocations::peak_of;
+use quorate_ingest::lines::{LineContext, LineFormat, LineLimits};
 use quorate_ingest::push::otlp::Translation;
 use quorate_ingest::push::{Context, Format, Naming, statsd};
 use quorate_ingest::spans::{SpanFormat, SpanLimits, decode_protobuf, encode_protobuf};
@@ -35,6 +36,7 @@ const NOW_MS: i64 = 1_700_000_000_000;
 pub enum Decoder {
     Push(Format),
     Spans(SpanFormat),
+    Lines(LineFormat),
     Statsd,
     Snappy,
     RemoteWrite,
@@ -49,6 +51,11 @@ pub const DECODERS: &[(&str, Decoder)] = &[
     ("otlp_spans", Spans(SpanFormat::Protobuf)),
     ("otlp_spans_json", Spans(SpanFormat::Json)),
     ("zipkin", Spans(SpanFormat::Zipkin)),
+    ("loki", Lines(LineFormat::Loki)),
+    ("loki_json", Lines(LineFormat::LokiJson)),
+    ("otlp_logs", Lines(LineFormat::Otlp)),
+    ("otlp_logs_json", Lines(LineFormat::OtlpJson)),
+    ("log_lines", Lines(LineFormat::JsonLines)),
     ("influx", Push(Format::Influx)),
     ("graphite", Push(Format::Graphite)),
     ("graphite_pickle", Push(Format::GraphitePickle)),
@@ -83,7 +90,7 @@ pub const DECODERS: &[(&str, Decoder)] = &[
 ];
 
 impl Decoder {
-    /// Panics if something is wrong. Returns how many samples or spans were read.
+    /// Panics if something is wrong. Returns how many samples, spans or lines were read.
     pub fn check(self, body: &[u8]) -> usize {
         // The length chooses the settings, so that a seed is nothing but a body.
         let is_on = |bit: u32| body.len() >> bit & 1 == 1;
@@ -109,6 +116,7 @@ impl Decoder {
             ("precision", "h"),
             ("labels", "host"),
             ("groups", "1"),
+            ("message", "msg"),
         ];
         let parameters = parameters.map(|(name, value)| (name.into(), value.into()));
         let context = Context {
@@ -143,6 +151,7 @@ impl Decoder {
         let outcome = match self {
             Push(format) => format.decode(body, context, &mut batch).map(drop),
             Spans(format) => return spans(format, body),
+            Lines(format) => return lines(format, body, context.parameters),
             Statsd => {
                 let mut gathered = statsd::Gathered::new(2 * LIMITS.max_decompressed_bytes);
                 _ = gathered.add(body, context, &mut batch);
@@ -192,6 +201,44 @@ fn spans(format: SpanFormat, body: &[u8]) -> usize {
     assert_eq!((again.spans.len(), again.truncated), (decoded.spans.len(), 0));
     assert_eq!(encode_protobuf(&again.spans), bytes);
     decoded.spans.len()
+}
+
+/// Every line is within the limits and has a service and valid names, and the same bytes give the same lines.
+fn lines(format: LineFormat, body: &[u8], parameters: &[(String, String)]) -> usize {
+    let limits = LineLimits {
+        line_bytes: body.len() % 300,
+        fields: 1 + body.len() % 20,
+    };
+    let context = LineContext {
+        limits,
+        max_memory_bytes: 2 * LIMITS.max_decompressed_bytes,
+        now_ns: 1,
+        parameters,
+    };
+    let decoded = format.decode(body, &context);
+    assert_eq!(decoded, format.decode(body, &context));
+    let decoded = decoded.unwrap_or_default();
+    for line in &decoded.lines {
+        let stream = &line.stream;
+        assert!(line.text.len() <= limits.line_bytes && i64::try_from(line.time_ns).unwrap() > 0);
+        assert!(line.metadata.len().max(stream.metadata().len()) <= limits.fields);
+        assert!(line.memory_bytes() + stream.memory_bytes() <= LineLimits::MEMORY_BYTES);
+        assert!(stream.labels().iter().any(|(name, _)| &**name == "service_name"));
+        for list in [stream.labels(), stream.metadata(), &line.metadata] {
+            for (at, (name, _)) in list.iter().enumerate() {
+                assert!(
+                    name.starts_with(|first: char| !first.is_ascii_digit()),
+                    "{name:?}"
+                );
+                assert!(
+                    name.chars().all(|it| it.is_alphanumeric() || it == '_'),
+                    "{name:?}"
+                );
+                assert!(list[..at].iter().all(|(other, _)| other != name), "{name:?}");
+            }
+        }
+    }
+    decoded.lines.len()
 }
 
 /// No line changes how another one is read, also in a batch that was used before.

@@ -220,7 +220,7 @@ fn attribute(pair: Message<'_>) -> Result<Attribute<'_>, DecodeError> {
 
 /// An `AnyValue` as the value of a label. Lists and maps are JSON.
 #[inline]
-fn text(value: Message<'_>) -> Result<Cow<'_, [u8]>, DecodeError> {
+pub(crate) fn text(value: Message<'_>) -> Result<Cow<'_, [u8]>, DecodeError> {
     let made = match { value }.field()? {
         Some((STRING, Field::Bytes(text))) => return Ok(text.bytes().into()),
         Some((BOOL, Field::Varint(truth))) => (truth != 0).to_string(),

@@ -3,9 +3,9 @@
 
 pub(super) const REQUEST_RESOURCE_METRICS: u32 = 1;
 pub(super) const RESOURCE_SCOPE_METRICS: u32 = 2;
-pub(super) const RESOURCE_ATTRIBUTES: u32 = 1;
+pub(crate) const RESOURCE_ATTRIBUTES: u32 = 1;
 pub(super) const SCOPE_METRICS: u32 = 2;
-pub(super) const SCOPE_ATTRIBUTES: u32 = 3;
+pub(crate) const SCOPE_ATTRIBUTES: u32 = 3;
 pub(super) const DATA_POINTS: u32 = 1;
 pub(super) const HISTOGRAM_BUCKET_COUNTS: u32 = 6;
 pub(super) const HISTOGRAM_EXPLICIT_BOUNDS: u32 = 7;
@@ -13,7 +13,7 @@ pub(super) const EXPONENTIAL_BUCKET_COUNTS: u32 = 2;
 pub(super) const SUMMARY_QUANTILE_VALUES: u32 = 6;
 pub(super) const EXEMPLAR_FILTERED_ATTRIBUTES: u32 = 7;
 /// Of an `ArrayValue` and of a `KeyValueList`.
-pub(super) const LIST_VALUES: u32 = 1;
+pub(crate) const LIST_VALUES: u32 = 1;
 
 /// `Metric`.
 pub(super) mod metric {
@@ -28,7 +28,7 @@ pub(super) mod metric {
 }
 
 /// `AnyValue`.
-pub(super) mod any_value {
+pub(crate) mod any_value {
     pub(crate) const STRING: u32 = 1;
     pub(crate) const BOOL: u32 = 2;
     pub(crate) const INT: u32 = 3;

@@ -9,6 +9,10 @@ use crate::push::json::{Json, MAX_DEPTH, of_request};
 use crate::push::sink::PushError;
 use crate::wire::{fixed32_key, fixed64_key, len_key, put_varint, varint_key};
 
+/// How deep arrays and maps in a log record are nested at most. A deeper one is truncated.
+pub(crate) const MAX_LINE_VALUE_DEPTH: usize = 20;
+const SEVERITY_PREFIX: &str = "SEVERITY_NUMBER_";
+
 /// What a field holds: a scalar, or from `Request` on a message.
 #[derive(Clone, Copy)]
 enum Type {
@@ -16,6 +20,10 @@ enum Type {
     Hex,
     /// The id of a trace or span. One that is not hexadecimal costs only its span.
     Id,
+    /// The same in a log record, which is kept however it is written.
+    LineId,
+    /// The time of a log record, which is kept however large it is.
+    LineTime,
     Base64,
     Varint,
     /// The `intValue` of an `AnyValue`.
@@ -46,6 +54,10 @@ enum Type {
     Event,
     Link,
     Status,
+    LogsRequest,
+    ResourceLogs,
+    ScopeLogs,
+    LogRecord,
     KeyValue,
     AnyValue,
     /// An array or a map, by the type of its items.
@@ -157,6 +169,29 @@ fn field_of_spans(message: Type, name: &str) -> Option<(u32, Type)> {
         (Link, "flags") => (6, Fixed32),
         (Status, "message") => (2, Text),
         (Status, "code") => (3, Varint),
+        _ => return field_of_lines(message, name),
+    })
+}
+
+/// The same for the fields that only log records use.
+fn field_of_lines(message: Type, name: &str) -> Option<(u32, Type)> {
+    Some(match (message, name) {
+        (LogsRequest, "resourceLogs") => (1, ResourceLogs),
+        (ResourceLogs, "resource") => (1, Resource),
+        (ResourceLogs, "scopeLogs") => (2, ScopeLogs),
+        (ScopeLogs, "scope") => (1, Scope),
+        (ScopeLogs, "logRecords") => (2, LogRecord),
+        (LogRecord, "timeUnixNano") => (1, LineTime),
+        (LogRecord, "severityNumber") => (2, Varint),
+        (LogRecord, "severityText") => (3, Text),
+        (LogRecord, "body") => (5, AnyValue),
+        (LogRecord, "attributes") => (6, KeyValue),
+        (LogRecord, "droppedAttributesCount") => (7, Varint),
+        (LogRecord, "flags") => (8, Fixed32),
+        (LogRecord, "traceId") => (9, LineId),
+        (LogRecord, "spanId") => (10, LineId),
+        (LogRecord, "observedTimeUnixNano") => (11, LineTime),
+        (LogRecord, "eventName") => (12, Text),
         _ => return None,
     })
 }
@@ -176,18 +211,38 @@ fn camel_case(name: &str) -> String {
 }
 
 pub(super) fn metrics_to_protobuf(body: &[u8], max_bytes: usize) -> Result<Vec<u8>, DecodeError> {
-    to_protobuf(Request, body, max_bytes)
+    to_protobuf(Request, body, max_bytes, "max_decompressed_bytes")
 }
 
-pub(crate) fn spans_to_protobuf(body: &[u8], max_bytes: usize) -> Result<Vec<u8>, DecodeError> {
-    to_protobuf(TraceRequest, body, max_bytes)
+/// The protobuf may take `max_bytes`, which errors call `limit`, or as much as the body.
+pub(crate) fn spans_to_protobuf(
+    body: &[u8],
+    max_bytes: usize,
+    limit: &'static str,
+) -> Result<Vec<u8>, DecodeError> {
+    to_protobuf(TraceRequest, body, max_bytes.max(body.len()), limit)
 }
 
-fn to_protobuf(request: Type, body: &[u8], max_bytes: usize) -> Result<Vec<u8>, DecodeError> {
+/// The same for log records.
+pub(crate) fn lines_to_protobuf(
+    body: &[u8],
+    max_bytes: usize,
+    limit: &'static str,
+) -> Result<Vec<u8>, DecodeError> {
+    to_protobuf(LogsRequest, body, max_bytes.max(body.len()), limit)
+}
+
+fn to_protobuf(
+    request: Type,
+    body: &[u8],
+    max_bytes: usize,
+    limit: &'static str,
+) -> Result<Vec<u8>, DecodeError> {
     let mut writer = Writer {
         out: Vec::new(),
         max_bytes,
-        has_spans: matches!(request, TraceRequest),
+        limit,
+        request,
     };
     writer
         .message(request, Json::parse(body)?, 0)
@@ -198,18 +253,19 @@ fn to_protobuf(request: Type, body: &[u8], max_bytes: usize) -> Result<Vec<u8>, 
 struct Writer {
     out: Vec<u8>,
     max_bytes: usize,
-    has_spans: bool,
+    limit: &'static str,
+    request: Type,
 }
 
 impl Writer {
     fn message(&mut self, message: Type, object: Json<'_>, depth: usize) -> Result<(), PushError> {
-        if depth == MAX_DEPTH {
-            // The decoder of spans truncates a value above this depth, so it never reads what is left out here.
-            return if self.has_spans {
-                Ok(())
-            } else {
-                Err("it is nested too deeply".into())
-            };
+        // The decoders of spans and lines truncate a value above these depths, so they never read what is left out here.
+        match self.request {
+            Request if depth == MAX_DEPTH => return Err("it is nested too deeply".into()),
+            TraceRequest if depth == MAX_DEPTH => return Ok(()),
+            // An attribute's value is the sixth message, and a map takes three more.
+            LogsRequest if depth == 6 + 3 * MAX_LINE_VALUE_DEPTH => return Ok(()),
+            _ => {}
         }
         object.fields(|name, value| {
             let written = match field(message, name) {
@@ -217,12 +273,12 @@ impl Writer {
                     value.items(|item| self.value(field, item, depth))
                 }
                 Some(field) => self.value(field, value, depth),
-                None if depth == 0 && is_signal(name) => Err(if self.has_spans {
-                    "only spans are taken here".into()
-                } else {
-                    "only metrics are taken here".into()
+                None if depth == 0 && is_signal(name) => Err(match message {
+                    TraceRequest => "only spans are taken here".into(),
+                    LogsRequest => "only log records are taken here".into(),
+                    _ => "only metrics are taken here".into(),
                 }),
-                None if depth == 0 && self.has_spans && name == "batches" => Err(
+                None if matches!(message, TraceRequest) && name == "batches" => Err(
                     "this is an export of Tempo; OTLP calls the list resourceSpans, and has hexadecimal ids"
                         .into(),
                 ),
@@ -239,9 +295,7 @@ impl Writer {
 
     fn value(&mut self, (number, kind): (u32, Type), value: Json<'_>, depth: usize) -> Result<(), PushError> {
         if self.out.len() > self.max_bytes {
-            return Err(
-                DecodeError::too_large("max_decompressed_bytes", self.out.len(), self.max_bytes).into(),
-            );
+            return Err(DecodeError::too_large(self.limit, self.out.len(), self.max_bytes).into());
         }
         let (number, kind) = match kind {
             // JavaScript's SDK sends every whole number as `intValue`, however large. This makes it a `doubleValue`.
@@ -251,7 +305,7 @@ impl Writer {
         };
         let key = match kind {
             Varint | Zigzag => varint_key(number),
-            Fixed | Double => fixed64_key(number),
+            Fixed | LineTime | Double => fixed64_key(number),
             Fixed32 => fixed32_key(number),
             _ => len_key(number),
         };
@@ -268,7 +322,8 @@ impl Writer {
                     u64::from((whole << 1 ^ whole >> 31).cast_unsigned()),
                 );
             }
-            Fixed => self.out.extend(whole()?.to_le_bytes()),
+            LineTime if whole().is_err() && is_huge(value) => self.out.extend(u64::MAX.to_le_bytes()),
+            Fixed | LineTime => self.out.extend(whole()?.to_le_bytes()),
             Fixed32 => {
                 let whole = u32::try_from(whole()?).map_err(|_| "expected a number of 32 bits")?;
                 self.out.extend(whole.to_le_bytes());
@@ -279,7 +334,9 @@ impl Writer {
             Text => match text() {
                 Ok(text) => self.out.extend(text.bytes()),
                 // JavaScript's SDK can cut a long value within a surrogate pair.
-                Err(what) if self.has_spans => self.out.extend(value.broken_text().ok_or(what)?),
+                Err(what) if !matches!(self.request, Request) => {
+                    self.out.extend(value.broken_text().ok_or(what)?)
+                }
                 Err(what) => return Err(what.into()),
             },
             // No id has a single byte.
@@ -287,11 +344,12 @@ impl Writer {
             Hex => self
                 .out
                 .extend(hex(&text()?).ok_or("expected hexadecimal digits")?),
-            Base64 => self.out.extend(
-                STANDARD_NO_PAD
-                    .decode(text()?.trim_end_matches('='))
-                    .map_err(|_| "expected base64")?,
-            ),
+            LineId => {
+                let text = text()?;
+                let id = hex(&text).or_else(|| base64(&text));
+                self.out.extend(id.as_deref().unwrap_or(text.as_bytes()));
+            }
+            Base64 => self.out.extend(base64(&text()?).ok_or("expected base64")?),
             message => self.message(message, value, depth + 1)?,
         }
         if key == len_key(number) {
@@ -332,12 +390,34 @@ fn whole(value: Json<'_>) -> Option<i64> {
         "SPAN_KIND_CLIENT" => Some(3),
         "SPAN_KIND_PRODUCER" => Some(4),
         "SPAN_KIND_CONSUMER" => Some(5),
+        text if text.starts_with(SEVERITY_PREFIX) => severity(&text[SEVERITY_PREFIX.len()..]),
         text => text
             .parse()
             .ok()
             .map(u64::cast_signed)
             .or_else(|| value.integer()),
     }
+}
+
+/// The number of a severity such as `INFO` or `WARN2`.
+fn severity(name: &str) -> Option<i64> {
+    let word = name.trim_end_matches(['2', '3', '4']);
+    let mut firsts = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"]
+        .into_iter()
+        .zip((1..).step_by(4));
+    match firsts.find(|(known, _)| *known == word) {
+        Some((_, first)) => Some(
+            first
+                + name[word.len()..]
+                    .parse::<u8>()
+                    .map_or(0, |step| i64::from(step) - 1),
+        ),
+        None => (name == "UNSPECIFIED").then_some(0),
+    }
+}
+
+fn base64(text: &str) -> Option<Vec<u8>> {
+    STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok()
 }
 
 fn hex(text: &str) -> Option<Vec<u8>> {

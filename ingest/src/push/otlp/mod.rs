@@ -1,7 +1,7 @@
 //! OpenTelemetry's metrics, translated as Prometheus does it. The table in `json` has the fields of all messages.
 
 mod attributes;
-mod fields;
+pub(crate) mod fields;
 mod histograms;
 mod json;
 mod kind;
@@ -9,12 +9,13 @@ mod names;
 mod points;
 mod reply;
 
+pub(crate) use self::attributes::text as value_text;
 use self::attributes::{Resource, Shared};
 use self::fields::metric::{DESCRIPTION, EXPONENTIAL_HISTOGRAM, GAUGE, HISTOGRAM, NAME, SUM, SUMMARY, UNIT};
-pub(crate) use self::json::spans_to_protobuf;
+pub(crate) use self::json::{MAX_LINE_VALUE_DEPTH, lines_to_protobuf, spans_to_protobuf};
 use self::kind::Kind;
 use self::points::{Metric, Points};
-pub use self::reply::{response, spans_response, status};
+pub use self::reply::{lines_response, response, spans_response, status};
 use super::sink::{PushError, Sink};
 use crate::message::{Field, Message};
 use crate::{DecodeError, MetadataRef};

@@ -20,6 +20,11 @@ pub fn spans_response(rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8>
     export_response("rejectedSpans", rejected, as_json)
 }
 
+/// An `ExportLogsServiceResponse`. No line is rejected, so its partial success can only be a warning.
+pub fn lines_response(warning: Option<String>, as_json: bool) -> Vec<u8> {
+    export_response("rejectedLogRecords", warning.map(|warning| (0, warning)), as_json)
+}
+
 fn export_response(count_name: &str, rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
     match rejected {
         None if as_json => "{}".into(),

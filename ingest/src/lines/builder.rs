@@ -1,0 +1,320 @@
+//! Where the decoders put streams and lines. It keeps the limits for all of them, and adds the service and the level.
+
+use std::mem::take;
+use std::sync::Arc;
+
+use quorate_line::{DETECTED_LEVEL, Label, Line, LineStream, SERVICE_NAME};
+use quorate_span::Text;
+
+use super::decoded::{DecodedLines, LineContext, LineLimits};
+use super::fields::{self, Room};
+use super::level::{self, LEVELS};
+use super::time::Time;
+use crate::DecodeError;
+use crate::texts::{ALLOCATION_BYTES, Texts};
+
+/// The name of the limit of a request's memory, in errors.
+pub(super) const MEMORY_LIMIT: &str = "the bytes of memory for its lines (send fewer lines in each request)";
+/// The most labels of a stream, as of a series. Further ones become its shared metadata.
+pub(super) const MAX_LABELS: usize = 64;
+/// The same for their memory.
+const MAX_LABELS_BYTES: usize = 32 << 10;
+/// A longer value of a label is truncated.
+const MAX_LABEL_VALUE_BYTES: usize = 4 << 10;
+/// A longer value of structured metadata is truncated.
+pub(super) const MAX_VALUE_BYTES: usize = 64 << 10;
+/// The most memory of a stream's shared metadata. With the labels and the longest text, it leaves 128 KiB for a line's own.
+const MAX_SHARED_BYTES: usize = 96 << 10;
+
+/// The labels that Loki takes the service from. The first that a stream has counts.
+pub(super) const SERVICE_LABELS: [&str; 14] = [
+    SERVICE_NAME,
+    "service",
+    "app",
+    "application",
+    "app_name",
+    "name",
+    "app_kubernetes_io_name",
+    "container",
+    "container_name",
+    "k8s_container_name",
+    "component",
+    "workload",
+    "job",
+    "k8s_job_name",
+];
+
+/// A stream, and what its lines need to know of it.
+pub(super) struct Source {
+    stream: Arc<LineStream>,
+    memory_bytes: usize,
+    is_truncated: bool,
+    /// The level that a label gives to all lines.
+    level: Option<Text>,
+    /// The shared metadata that a level can come from.
+    level_fields: Vec<Label>,
+}
+
+/// The text of a line, within its limit.
+pub(super) struct LineText {
+    text: String,
+    truncated_bytes: usize,
+}
+
+/// The state of one request.
+pub(super) struct Builder {
+    pub(super) texts: Texts,
+    /// The structured metadata of the next line.
+    pub(super) fields: Vec<Label>,
+    pub(super) limits: LineLimits,
+    now_ns: u64,
+    decoded: DecodedLines,
+    lacks_a_time: bool,
+    /// A buffer for normalized names.
+    name: String,
+    // Each request has its own, so that threads don't contend for their counts of references.
+    service_name: Text,
+    detected_level: Text,
+    levels: [Text; LEVELS.len()],
+}
+
+impl Builder {
+    pub(super) fn new(context: &LineContext<'_>, request_bytes: usize) -> Builder {
+        Builder {
+            texts: Texts::new(MEMORY_LIMIT, context.max_memory_bytes, request_bytes),
+            fields: Vec::new(),
+            limits: LineLimits {
+                // No longer text leaves room for the rest of a line.
+                line_bytes: context.limits.line_bytes.min(LineLimits::MEMORY_BYTES / 2),
+                ..context.limits
+            },
+            now_ns: context.now_ns,
+            decoded: DecodedLines::default(),
+            lacks_a_time: false,
+            name: String::new(),
+            service_name: SERVICE_NAME.into(),
+            detected_level: DETECTED_LEVEL.into(),
+            levels: LEVELS.map(Text::from),
+        }
+    }
+
+    pub(super) fn finish(mut self, hash: impl FnOnce() -> u64) -> DecodedLines {
+        let lines = &mut self.decoded.lines;
+        lines.shrink_to_fit();
+        let is_distinct =
+            |line: &Line| line.time_ns != lines[0].time_ns || !line.time_ns.is_multiple_of(1_000_000);
+        DecodedLines {
+            fingerprint: (!self.lacks_a_time && lines.iter().any(is_distinct)).then(hash),
+            memory_bytes: self.texts.memory_bytes,
+            ..self.decoded
+        }
+    }
+
+    /// The name of structured metadata, or with a `prefix` that of a key in a map.
+    #[inline]
+    pub(super) fn name(&mut self, prefix: &str, key: &[u8]) -> Result<Text, DecodeError> {
+        if prefix.is_empty() && fields::is_label_name(key) && key[0] != b'_' {
+            self.texts.within(key, key.len())
+        } else {
+            fields::normalized(prefix, key, &mut self.name, &mut self.texts)
+        }
+    }
+
+    /// Adds to [`Builder::fields`].
+    #[inline]
+    pub(super) fn named_field(&mut self, name: Text, value: &[u8]) -> Result<(), DecodeError> {
+        self.texts.spend(size_of::<Label>())?;
+        self.fields
+            .push((name, self.texts.within(value, MAX_VALUE_BYTES)?));
+        Ok(())
+    }
+
+    /// The same for a name as it was sent.
+    #[inline]
+    pub(super) fn field(&mut self, key: &[u8], value: &[u8]) -> Result<(), DecodeError> {
+        let name = self.name("", key)?;
+        self.named_field(name, value)
+    }
+
+    /// A label for [`Builder::source`]. Unlike structured metadata, it may begin with one underscore.
+    #[inline]
+    pub(super) fn label(&mut self, key: &[u8], value: &[u8]) -> Result<Label, DecodeError> {
+        self.texts.spend(size_of::<Label>())?;
+        let name = if fields::is_label_name(key) {
+            self.texts.within(key, key.len())?
+        } else {
+            self.name("", key)?
+        };
+        Ok((name, self.texts.within(value, MAX_LABEL_VALUE_BYTES)?))
+    }
+
+    /// Makes a stream. Of equal names in a list, the last wins.
+    pub(super) fn source(
+        &mut self,
+        mut labels: Vec<Label>,
+        mut shared: Vec<Label>,
+    ) -> Result<Source, DecodeError> {
+        labels.retain(|(_, value)| !value.is_empty());
+        fields::keep_last(&mut labels);
+        if !labels.iter().any(|(name, _)| *name == self.service_name) {
+            let value_of = |wanted: &&str| labels.iter().find(|(name, _)| **name == **wanted);
+            let service = match SERVICE_LABELS.iter().find_map(value_of) {
+                Some((_, service)) => service.clone(),
+                None => self.texts.within(b"unknown_service", usize::MAX)?,
+            };
+            labels.push((self.service_name.clone(), service));
+        }
+        let level = level::named(&labels).map(|(_, level)| level.clone());
+        let level_fields = [level::named(&shared), level::numbered(&shared)];
+        let level_fields = level_fields.into_iter().flatten().cloned().collect();
+        if labels.len() > MAX_LABELS
+            || labels.iter().map(fields::memory_bytes).sum::<usize>() > MAX_LABELS_BYTES
+        {
+            self.move_labels(&mut labels, &mut shared);
+        }
+        fields::keep_last(&mut shared);
+        let room = Room {
+            fields: self.limits.fields,
+            memory_bytes: MAX_SHARED_BYTES,
+            joined_name: "other_shared_fields",
+        };
+        if !room.holds(&shared) {
+            room.join(&mut shared, &mut self.texts)?;
+        }
+        let stream = Arc::new(LineStream::new(labels, shared));
+        // Shared texts count in full, because they are stored with each stream.
+        let memory_bytes = stream.memory_bytes();
+        self.texts.spend(memory_bytes)?;
+        Ok(Source {
+            stream,
+            memory_bytes,
+            is_truncated: take(&mut self.texts.has_truncated),
+            level,
+            level_fields,
+        })
+    }
+
+    /// Keeps the service and the first labels by name, so that the stream doesn't depend on the order in the request.
+    #[cold]
+    fn move_labels(&mut self, labels: &mut Vec<Label>, shared: &mut Vec<Label>) {
+        labels.sort_by(|(one, _), (other, _)| {
+            (*one != self.service_name, one).cmp(&(*other != self.service_name, other))
+        });
+        let mut bytes = 0;
+        let fitting = labels.iter().take(MAX_LABELS).take_while(|label| {
+            bytes += fields::memory_bytes(label);
+            bytes <= MAX_LABELS_BYTES
+        });
+        let kept = fitting.count();
+        shared.insert(
+            0,
+            ("moved_labels".into(), (labels.len() - kept).to_string().into()),
+        );
+        shared.extend(labels.drain(kept..));
+        self.texts.has_truncated = true;
+    }
+
+    /// The text of a line. `start` is all of it, or at least four bytes more than the limit.
+    #[inline]
+    pub(super) fn text(&self, start: &[u8], sent_bytes: usize) -> LineText {
+        let max_bytes = self.limits.line_bytes;
+        if sent_bytes <= max_bytes
+            && let Ok(text) = std::str::from_utf8(start)
+        {
+            return LineText {
+                text: text.into(),
+                truncated_bytes: 0,
+            };
+        }
+        let (mut text, mut truncated_bytes) = (String::new(), sent_bytes);
+        // A character that this splits lies beyond the limit, because a replacement is never shorter than what it replaces.
+        for chunk in start[..start.len().min(max_bytes + 4)].utf8_chunks() {
+            let valid = chunk.valid();
+            let end = (0..=valid.len().min(max_bytes - text.len())).rfind(|end| valid.is_char_boundary(*end));
+            let kept = &valid[..end.unwrap_or(0)];
+            text.push_str(kept);
+            truncated_bytes -= kept.len();
+            let is_full = text.len() + char::REPLACEMENT_CHARACTER.len_utf8() > max_bytes;
+            if kept.len() < valid.len() || chunk.invalid().is_empty() || is_full {
+                break;
+            }
+            text.push(char::REPLACEMENT_CHARACTER);
+            truncated_bytes -= chunk.invalid().len();
+        }
+        text.shrink_to_fit();
+        LineText {
+            text,
+            truncated_bytes,
+        }
+    }
+
+    /// Adds a line with [`Builder::fields`]. If they don't all fit, the last `preferred` of them are kept before the others.
+    pub(super) fn add(
+        &mut self,
+        source: &Source,
+        time: Time,
+        text: LineText,
+        preferred: usize,
+    ) -> Result<(), DecodeError> {
+        let first_preferred = self.fields.len() - preferred;
+        let level = self.level(source, &text.text);
+        self.lacks_a_time |= !matches!(time, Time::Own(_));
+        let time_ns = match time {
+            Time::Own(time_ns) => time_ns,
+            Time::Missing => self.now_ns,
+            Time::Invalid(sent) => {
+                self.field(b"invalid_time", sent.as_bytes())?;
+                self.now_ns
+            }
+        };
+        if text.truncated_bytes > 0 {
+            self.texts.has_truncated = true;
+            self.field(b"truncated_bytes", text.truncated_bytes.to_string().as_bytes())?;
+        }
+        if !level.is_empty() {
+            // A label's value is sent once, and stored with each line.
+            self.texts.spend(size_of::<Label>() + level.len())?;
+            self.fields.push((self.detected_level.clone(), level));
+        }
+        let preferred = self.fields.len() - first_preferred;
+        fields::keep_last(&mut self.fields);
+        let room = Room {
+            fields: self.limits.fields,
+            memory_bytes: LineLimits::MEMORY_BYTES
+                - source.memory_bytes
+                - size_of::<Line>()
+                - text.text.len(),
+            joined_name: "other_fields",
+        };
+        if !room.holds(&self.fields) {
+            self.fields.rotate_right(preferred);
+            self.fields[..preferred].reverse();
+            room.join(&mut self.fields, &mut self.texts)?;
+        }
+        self.texts
+            .spend(size_of::<Line>() + ALLOCATION_BYTES + text.text.len())?;
+        self.decoded.truncated += u64::from(take(&mut self.texts.has_truncated) || source.is_truncated);
+        let mut metadata = Vec::with_capacity(self.fields.len());
+        metadata.append(&mut self.fields);
+        self.decoded.lines.push(Line {
+            stream: source.stream.clone(),
+            time_ns,
+            text: text.text,
+            metadata,
+        });
+        Ok(())
+    }
+
+    #[inline]
+    fn level(&self, source: &Source, text: &str) -> Text {
+        let fields = || self.fields.iter().chain(&source.level_fields);
+        if let Some(level) = source.level.as_ref().or_else(|| Some(&level::named(fields())?.1)) {
+            return level.clone();
+        }
+        let level = match level::numbered(fields()) {
+            Some((_, number)) if !number.is_empty() => level::of_number(number),
+            _ => level::of_text(text),
+        };
+        self.levels[level as usize].clone()
+    }
+}

@@ -1,0 +1,122 @@
+//! Names of labels and of structured metadata, and lists of them within the limits.
+
+use std::collections::HashSet;
+use std::fmt::Write as _;
+
+use quorate_line::Label;
+use quorate_span::Text;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::json_text::JsonText;
+use crate::DecodeError;
+use crate::texts::Texts;
+
+/// A longer name is truncated. Loki has the same limit for labels.
+const MAX_NAME_BYTES: usize = 1_024;
+/// What `quorate_line` counts for a field besides its texts.
+const FIELD_BYTES: usize = size_of::<Label>() + 64;
+/// The least room that is left for the fields that are joined.
+const JOINED_BYTES: usize = 16 << 10;
+/// In a longer list, a repeated name is found by its hash.
+const MAX_SCANNED_NAMES: usize = 16;
+
+pub(super) fn memory_bytes((name, value): &Label) -> usize {
+    FIELD_BYTES + name.len() + value.len()
+}
+
+/// Whether it has only the characters of a name in Prometheus, and doesn't begin with a digit.
+#[inline]
+pub(super) fn is_label_name(name: &[u8]) -> bool {
+    matches!(name, [b'a'..=b'z' | b'A'..=b'Z' | b'_', ..])
+        && name.len() <= MAX_NAME_BYTES
+        && name
+            .iter()
+            .all(|byte| byte.is_ascii_alphanumeric() || *byte == b'_')
+}
+
+/// The name that Loki gives to structured metadata, or with a `prefix` to a key in a map of that name.
+pub(super) fn normalized(
+    prefix: &str,
+    key: &[u8],
+    name: &mut String,
+    texts: &mut Texts,
+) -> Result<Text, DecodeError> {
+    name.clear();
+    match key {
+        _ if !prefix.is_empty() => name.extend([prefix, "_"]),
+        [] | [b'0'..=b'9', ..] => name.push_str("key_"),
+        _ => {}
+    }
+    // A character has at most four bytes, so this much fills the longest name.
+    let start = String::from_utf8_lossy(&key[..key.len().min(4 * (MAX_NAME_BYTES + 1))]);
+    name.extend(
+        start
+            .chars()
+            .map(|letter| if letter.is_alphanumeric() { letter } else { '_' }),
+    );
+    if name.starts_with('_') && !name.starts_with("__") {
+        name.insert_str(0, "key");
+    }
+    if name.len() > MAX_NAME_BYTES {
+        // The hash keeps names apart that begin alike.
+        let hash = xxh3_64(name.as_bytes()) ^ xxh3_64(key).rotate_left(1);
+        let end = (0..=MAX_NAME_BYTES - 17).rfind(|end| name.is_char_boundary(*end));
+        name.truncate(end.unwrap_or(0));
+        write!(name, "_{hash:016x}").expect("a string takes any text");
+        texts.has_truncated = true;
+    }
+    texts.within(name.as_bytes(), MAX_NAME_BYTES)
+}
+
+/// Keeps the last of the fields that have one name, as a query of Loki does.
+#[inline]
+pub(super) fn keep_last(fields: &mut Vec<Label>) {
+    let is_repeated = |(at, (name, _)): (usize, &Label)| fields[..at].iter().any(|(other, _)| other == name);
+    if fields.len() > MAX_SCANNED_NAMES || fields.iter().enumerate().any(is_repeated) {
+        let mut seen = HashSet::new();
+        fields.reverse();
+        fields.retain(|(name, _)| seen.insert(name.clone()));
+        fields.reverse();
+    }
+}
+
+/// The limits of a list of structured metadata.
+#[derive(Clone, Copy)]
+pub(super) struct Room {
+    pub(super) fields: usize,
+    pub(super) memory_bytes: usize,
+    /// The name of the field that has those without room, as a JSON object.
+    pub(super) joined_name: &'static str,
+}
+
+impl Room {
+    #[inline]
+    pub(super) fn holds(self, fields: &[Label]) -> bool {
+        fields.len() <= self.fields && fields.iter().map(memory_bytes).sum::<usize>() <= self.memory_bytes
+    }
+
+    /// Keeps the first fields that fit, and joins the others into one.
+    #[cold]
+    pub(super) fn join(self, fields: &mut Vec<Label>, texts: &mut Texts) -> Result<(), DecodeError> {
+        let mut left_bytes = self.memory_bytes - FIELD_BYTES - self.joined_name.len();
+        let (mut joined, mut kept, mut position) = (JsonText::new(left_bytes), 0, 0);
+        joined.put(b"{");
+        fields.retain(|field| {
+            let fits = kept + 1 < self.fields && memory_bytes(field) + JOINED_BYTES <= left_bytes;
+            let stays = fits && *field.0 != *self.joined_name;
+            if stays {
+                kept += 1;
+                left_bytes -= memory_bytes(field);
+            } else {
+                joined.name(position, field.0.as_bytes());
+                joined.string(field.1.as_bytes());
+                position += 1;
+            }
+            stays
+        });
+        joined.put(b"}");
+        fields.push((self.joined_name.into(), texts.within(&joined.start, left_bytes)?));
+        texts.has_truncated = true;
+        Ok(())
+    }
+}

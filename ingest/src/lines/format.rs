@@ -1,0 +1,80 @@
+//! The formats in which senders write lines.
+
+use std::borrow::Cow;
+
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::builder::{Builder, MEMORY_LIMIT};
+use super::decoded::{DecodedLines, LineContext};
+use super::{json_lines, loki, loki_json, otlp};
+use crate::{DecodeError, push};
+
+/// What a request with lines is written in. The numbers are a part of fingerprints, on which all versions must agree.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LineFormat {
+    /// Loki's `PushRequest` as protobuf. Senders compress it as a snappy block, which the caller decompresses.
+    Loki = 1,
+    /// Loki's push as JSON.
+    LokiJson = 2,
+    /// OpenTelemetry's `ExportLogsServiceRequest` as protobuf.
+    Otlp = 3,
+    /// The same as JSON.
+    OtlpJson = 4,
+    /// A JSON object or any other text on each line, or a list of objects.
+    JsonLines = 5,
+}
+
+impl LineFormat {
+    /// The name of its protocol in metrics.
+    pub const fn protocol(self) -> &'static str {
+        match self {
+            LineFormat::Loki | LineFormat::LokiJson => "loki",
+            LineFormat::Otlp | LineFormat::OtlpJson => "otlp",
+            LineFormat::JsonLines => "jsonl",
+        }
+    }
+
+    /// Reads a body that is not compressed. Every line in it is kept.
+    ///
+    /// # Errors
+    /// If the body as a whole or a parameter can't be read, or the lines take more than [`LineContext::max_memory_bytes`].
+    pub fn decode(self, body: &[u8], context: &LineContext<'_>) -> Result<DecodedLines, DecodeError> {
+        let mut builder = Builder::new(context, body.len());
+        let mut seed = self as u64;
+        match self {
+            LineFormat::Loki => loki::decode(body, &mut builder)?,
+            LineFormat::LokiJson => loki_json::decode(&valid_text(body, context)?, &mut builder)?,
+            LineFormat::Otlp => otlp::decode(body, &mut builder)?,
+            LineFormat::OtlpJson => {
+                let (json, max_bytes) = (valid_text(body, context)?, context.max_memory_bytes);
+                let protobuf = push::otlp::lines_to_protobuf(json.as_bytes(), max_bytes, MEMORY_LIMIT)?;
+                otlp::decode(&protobuf, &mut builder)?;
+            }
+            LineFormat::JsonLines => {
+                let options = json_lines::Options::of(context.parameters)?;
+                seed = options.hash(seed);
+                json_lines::decode(&valid_text(body, context)?, &options, &mut builder)?;
+            }
+        }
+        Ok(builder.finish(|| xxh3_64_with_seed(body, seed)))
+    }
+}
+
+/// The body with U+FFFD for invalid UTF-8, which a parser of JSON would refuse.
+fn valid_text<'a>(body: &'a [u8], context: &LineContext<'_>) -> Result<Cow<'a, str>, DecodeError> {
+    let text = push::text(body)?;
+    if let Ok(valid) = std::str::from_utf8(text) {
+        return Ok(valid.into());
+    }
+    let lengths = text
+        .utf8_chunks()
+        .map(|chunk| chunk.valid().len() + char::REPLACEMENT_CHARACTER.len_utf8());
+    match lengths.sum() {
+        bytes if bytes > context.max_memory_bytes => Err(DecodeError::too_large(
+            MEMORY_LIMIT,
+            bytes,
+            context.max_memory_bytes,
+        )),
+        _ => Ok(String::from_utf8_lossy(text)),
+    }
+}

@@ -1,0 +1,244 @@
+//! Reads a JSON object or any other text from each line. Parameters name the fields that have a meaning.
+
+use std::collections::HashMap;
+
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::builder::{Builder, MAX_LABELS, Source};
+use super::quoted;
+use super::time::Time;
+use crate::DecodeError;
+use crate::canonical::shown;
+use crate::push::json::{Json, of_request};
+use crate::push::scan::unit_by_size;
+use crate::push::sink::PushError;
+
+/// Where loggers and shippers put the time. The first that is one counts.
+const TIME_FIELDS: [&str; 5] = ["@timestamp", "time", "timestamp", "ts", "date"];
+/// How deep objects are followed. A deeper one is a value.
+const MAX_DEPTH: usize = 8;
+/// The most fields that one parameter names, and the most fixed labels. Each is compared with every field of every line.
+const MAX_PATHS: usize = MAX_LABELS;
+
+/// The parameters of a request. A path is like `a.b` for `{"a": {"b": 1}}` or `{"a.b": 1}`.
+#[derive(Default)]
+pub(super) struct Options<'a> {
+    time: Vec<&'a str>,
+    message: Vec<&'a str>,
+    labels: Vec<&'a str>,
+    extra_labels: Vec<&'a str>,
+}
+
+impl<'a> Options<'a> {
+    pub(super) fn of(parameters: &'a [(String, String)]) -> Result<Options<'a>, DecodeError> {
+        let mut options = Options::default();
+        for (name, value) in parameters {
+            let list = match name.as_str() {
+                "time" => &mut options.time,
+                "message" => &mut options.message,
+                "labels" => &mut options.labels,
+                "extra_label" => &mut options.extra_labels,
+                _ => continue,
+            };
+            if name != "extra_label" {
+                list.extend(
+                    value
+                        .split(',')
+                        .filter(|path| !path.is_empty())
+                        .take(MAX_PATHS + 1),
+                );
+            } else if value.find('=').is_some_and(|at| at > 0) {
+                list.push(value);
+            } else {
+                let found = shown(value.as_bytes());
+                return Err(DecodeError::Unreadable(format!(
+                    "expected extra_label=NAME=VALUE, found {found}"
+                )));
+            }
+            if list.len() > MAX_PATHS {
+                return Err(DecodeError::Unreadable(format!(
+                    "the parameter {name} may have at most {MAX_PATHS} values"
+                )));
+            }
+        }
+        if options.time.is_empty() {
+            options.time = TIME_FIELDS.into();
+        }
+        Ok(options)
+    }
+
+    /// Other parameters, such as a token, don't make a request a different one.
+    pub(super) fn hash(&self, seed: u64) -> u64 {
+        let lists = [&self.time, &self.message, &self.labels, &self.extra_labels];
+        let texts = lists.into_iter().flat_map(|list| list.iter().chain([&""]));
+        texts.fold(seed, |seed, text| xxh3_64_with_seed(text.as_bytes(), seed))
+    }
+}
+
+pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -> Result<(), DecodeError> {
+    let paths = [&options.time, &options.message, &options.labels]
+        .into_iter()
+        .flatten();
+    let mut reader = Reader {
+        options,
+        builder,
+        wanted: paths.map(|path| (path.as_bytes(), None)).collect(),
+        sources: HashMap::new(),
+        key: Vec::new(),
+        buffer: Vec::new(),
+    };
+    let is_object = |json: &Json<'_>| json.is_object();
+    match Json::read(body.as_bytes()) {
+        // One object may be spread over several lines.
+        Ok(object) if object.is_object() => reader.line(body.trim_end_matches(['\r', '\n']), Some(object)),
+        // Fluent Bit, Logstash and Vector send a list by default or on request.
+        Ok(list) if list.is_list() && list.raw()[1..].trim_start().starts_with(['{', ']']) => {
+            list.items(|item| reader.line(item.raw(), Some(item).filter(is_object)))
+        }
+        _ => body
+            .lines()
+            .filter(|line| !line.trim_ascii().is_empty())
+            .try_for_each(|line| {
+                let may_be_object = line.trim_ascii_start().starts_with('{');
+                reader.line(
+                    line,
+                    may_be_object.then(|| Json::read(line.as_bytes()).ok()).flatten(),
+                )
+            }),
+    }
+    .map_err(of_request)
+}
+
+/// A path, and its value in the current line.
+type Wanted<'a> = (&'a [u8], Option<Json<'a>>);
+
+struct Reader<'a, 'b> {
+    options: &'a Options<'a>,
+    builder: &'b mut Builder,
+    /// The paths of the time, the message and the labels, in this order.
+    wanted: Vec<Wanted<'a>>,
+    /// The streams by the values of their labels, as these are written.
+    sources: HashMap<Vec<u8>, Source>,
+    key: Vec<u8>,
+    buffer: Vec<u8>,
+}
+
+impl<'a> Reader<'a, '_> {
+    fn line(&mut self, line: &'a str, object: Option<Json<'a>>) -> Result<(), PushError> {
+        self.wanted.iter_mut().for_each(|(_, value)| *value = None);
+        if let Some(object) = object {
+            self.key.clear();
+            find(object, &mut self.key, 0, &mut self.wanted)?;
+        }
+        let (times, rest) = self.wanted.split_at(self.options.time.len());
+        let (messages, labels) = rest.split_at(self.options.message.len());
+        self.key.clear();
+        for (_, value) in labels {
+            self.key.extend_from_slice(value.map_or("", Json::raw).as_bytes());
+            // This byte is not in UTF-8.
+            self.key.push(0xff);
+        }
+        let source = match self.sources.get(&self.key) {
+            Some(source) => source,
+            None => {
+                let source = source(labels, self.options, self.builder)?;
+                self.builder
+                    .texts
+                    .spend(size_of::<(Vec<u8>, Source)>() + self.key.len())?;
+                self.sources.entry(self.key.clone()).or_insert(source)
+            }
+        };
+        let (time, time_field) = time(times, &mut self.buffer);
+        let text = match (object, messages.iter().find_map(|(_, value)| *value)) {
+            (Some(object), Some(message)) => {
+                let of_labels = labels.iter().filter_map(|(_, value)| *value);
+                let used: Vec<_> = of_labels.chain(time_field).chain([message]).collect();
+                flatten(object, "", 0, &used, self.builder)?;
+                quoted::of_json(message, &mut self.buffer)
+            }
+            _ => line.as_bytes(),
+        };
+        Ok(self
+            .builder
+            .add(source, time, self.builder.text(text, text.len()), 0)?)
+    }
+}
+
+/// Fills in the values of the wanted paths that begin with `path`.
+fn find<'a>(
+    object: Json<'a>,
+    path: &mut Vec<u8>,
+    depth: usize,
+    wanted: &mut [Wanted<'a>],
+) -> Result<(), PushError> {
+    let (length, mut buffer) = (path.len(), Vec::new());
+    object.walk(&mut |name, value| {
+        path.truncate(length);
+        path.extend_from_slice(quoted::of_json(name, &mut buffer));
+        for (_, found) in wanted.iter_mut().filter(|(wanted, _)| wanted == path) {
+            *found = Some(value).filter(|value| !value.is_null());
+        }
+        path.push(b'.');
+        if value.is_object() && depth < MAX_DEPTH && wanted.iter().any(|(wanted, _)| wanted.starts_with(path))
+        {
+            find(value, path, depth + 1, wanted)?;
+        }
+        Ok(())
+    })
+}
+
+fn source(
+    of_line: &[Wanted<'_>],
+    options: &Options<'_>,
+    builder: &mut Builder,
+) -> Result<Source, DecodeError> {
+    let (mut labels, mut buffer) = (Vec::new(), Vec::new());
+    for (path, value) in of_line {
+        if let Some(value) = value {
+            labels.push(builder.label(path, quoted::of_json(*value, &mut buffer))?);
+        }
+    }
+    for (name, value) in options
+        .extra_labels
+        .iter()
+        .filter_map(|label| label.split_once('='))
+    {
+        labels.push(builder.label(name.as_bytes(), value.as_bytes())?);
+    }
+    builder.source(labels, Vec::new())
+}
+
+/// The first valid time with its field, or else the first invalid one.
+fn time<'a>(candidates: &[Wanted<'a>], buffer: &mut Vec<u8>) -> (Time, Option<Json<'a>>) {
+    let mut first = Time::Missing;
+    for field in candidates.iter().filter_map(|(_, value)| *value) {
+        match Time::parse(quoted::of_json(field, buffer), unit_by_size) {
+            time @ Time::Own(_) => return (time, Some(field)),
+            time if matches!(first, Time::Missing) => first = time,
+            _ => {}
+        }
+    }
+    (first, None)
+}
+
+/// Makes structured metadata of the fields that are not `used` otherwise.
+fn flatten(
+    object: Json<'_>,
+    prefix: &str,
+    depth: usize,
+    used: &[Json<'_>],
+    builder: &mut Builder,
+) -> Result<(), PushError> {
+    let mut buffer = Vec::new();
+    object.walk(&mut |name, value| {
+        if value.is_null() || used.iter().any(|used| std::ptr::eq(used.raw(), value.raw())) {
+            return Ok(());
+        }
+        let name = builder.name(prefix, quoted::of_json(name, &mut buffer))?;
+        if value.is_object() && depth < MAX_DEPTH {
+            flatten(value, &name, depth + 1, used, builder)
+        } else {
+            Ok(builder.named_field(name, quoted::of_json(value, &mut buffer))?)
+        }
+    })
+}

@@ -1,0 +1,212 @@
+//! Finds the level of a line, with the same result as Loki 3.4.
+
+use std::sync::LazyLock;
+
+use memchr::memmem::Finder;
+use quorate_line::Label;
+
+use self::Level::*;
+use super::quoted;
+
+/// The names of labels and fields that have a level. The first that a line has counts.
+const NAMES: [&str; 9] = [
+    "level", "LEVEL", "Level", "Severity", "severity", "SEVERITY", "lvl", "LVL", "Lvl",
+];
+/// The structured metadata that has OTLP's number of the level.
+pub(super) const SEVERITY_NUMBER: &str = "severity_number";
+
+#[derive(Clone, Copy)]
+pub(super) enum Level {
+    Trace,
+    Debug,
+    Info,
+    Warn,
+    Error,
+    Critical,
+    Fatal,
+    Unknown,
+}
+
+/// The values of `detected_level`, in the order of [`Level`].
+pub(super) const LEVELS: [&str; 8] = [
+    "trace", "debug", "info", "warn", "error", "critical", "fatal", "unknown",
+];
+
+/// The values of a field in the text, in any case.
+const VALUES: [(&str, Level); 13] = [
+    ("info", Info),
+    ("debug", Debug),
+    ("warn", Warn),
+    ("error", Error),
+    ("warning", Warn),
+    ("trace", Trace),
+    ("fatal", Fatal),
+    ("critical", Critical),
+    ("inf", Info),
+    ("dbg", Debug),
+    ("wrn", Warn),
+    ("err", Error),
+    ("trc", Trace),
+];
+
+/// What is searched anywhere in a text without such a field, in lower and in upper case. The first of this list wins.
+static WORDS: LazyLock<Vec<(Finder<'static>, Level)>> = LazyLock::new(|| {
+    let words = [
+        ("info", Info),
+        ("err:", Error),
+        ("error", Error),
+        ("warn:", Warn),
+        ("warning", Warn),
+        ("critical:", Critical),
+        ("debug:", Debug),
+    ];
+    let in_both_cases = |(word, level): (&str, Level)| {
+        [word, &word.to_uppercase()].map(|word| (Finder::new(word).into_owned(), level))
+    };
+    words.into_iter().flat_map(in_both_cases).collect()
+});
+
+#[inline]
+fn rank(name: &[u8]) -> Option<usize> {
+    NAMES.iter().position(|known| known.as_bytes() == name)
+}
+
+/// The field whose value is the level, whatever that value is.
+#[inline]
+pub(super) fn named<'a>(fields: impl IntoIterator<Item = &'a Label>) -> Option<&'a Label> {
+    let ranked = fields
+        .into_iter()
+        .filter_map(|field| Some((rank(field.0.as_bytes())?, field)));
+    ranked.min_by_key(|(rank, _)| *rank).map(|(_, field)| field)
+}
+
+/// The field that has the number of the level.
+#[inline]
+pub(super) fn numbered<'a>(fields: impl IntoIterator<Item = &'a Label>) -> Option<&'a Label> {
+    fields.into_iter().find(|(name, _)| **name == *SEVERITY_NUMBER)
+}
+
+pub(super) fn of_number(severity_number: &str) -> Level {
+    match severity_number.parse::<i64>() {
+        Ok(0 | 25..) => Unknown,
+        Ok(..=4) => Trace,
+        Ok(5..=8) => Debug,
+        Ok(9..=12) | Err(_) => Info,
+        Ok(13..=16) => Warn,
+        Ok(17..=20) => Error,
+        Ok(21..=24) => Fatal,
+    }
+}
+
+pub(super) fn of_text(text: &str) -> Level {
+    let mut best = Best::default();
+    match text.trim().as_bytes() {
+        [b'{', fields @ .., b'}'] => in_json(fields, &mut best),
+        _ if memchr::memchr(b'=', text.as_bytes()).is_some() => in_logfmt(text.as_bytes(), &mut best),
+        _ => None,
+    };
+    let of_field = |(_, value): (_, &[u8])| {
+        VALUES
+            .iter()
+            .find(|(known, _)| known.as_bytes().eq_ignore_ascii_case(value))
+    };
+    if let Some((_, level)) = best.0.and_then(of_field) {
+        return *level;
+    }
+    let found = WORDS
+        .iter()
+        .find(|(word, _)| word.find(text.as_bytes()).is_some());
+    found.map_or(Unknown, |(_, level)| *level)
+}
+
+/// The rank of the best name so far, and its first value.
+#[derive(Default)]
+struct Best<'a>(Option<(usize, &'a [u8])>);
+
+impl<'a> Best<'a> {
+    /// Returns `None` if no better name can follow.
+    fn offer(&mut self, rank: usize, value: &'a [u8]) -> Option<()> {
+        if self.0.is_none_or(|(best, _)| rank < best) {
+            self.0 = Some((rank, value));
+        }
+        (rank > 0).then_some(())
+    }
+}
+
+/// Offers the fields of the outermost object. Like Loki, it doesn't check that the text is valid.
+fn in_json<'a>(mut rest: &'a [u8], best: &mut Best<'a>) -> Option<()> {
+    let mut depth = 0_usize;
+    loop {
+        let byte;
+        (byte, rest) = rest.split_first()?;
+        match byte {
+            b'"' => {
+                let name;
+                (name, rest) = quoted::split(rest, b'"')?;
+                if let (0, [b':', value @ ..]) = (depth, rest.trim_ascii_start()) {
+                    rest = value.trim_ascii_start();
+                    match (rank(name), rest) {
+                        (Some(rank), [b'"', value @ ..]) => {
+                            best.offer(rank, quoted::split(value, b'"')?.0)?
+                        }
+                        (Some(rank), _) => best.offer(rank, b"")?,
+                        (None, _) => {}
+                    }
+                }
+            }
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' => depth = depth.checked_sub(1)?,
+            b':' if depth == 0 => return None,
+            _ => {}
+        }
+    }
+}
+
+/// Offers the fields before the first syntax error. Names are in any case.
+fn in_logfmt<'a>(mut rest: &'a [u8], best: &mut Best<'a>) -> Option<()> {
+    let word = |text: &'a [u8]| {
+        let end = text.iter().position(|byte| matches!(byte, 0..=b' ' | b'=' | b'"'));
+        text.split_at(end.unwrap_or(text.len()))
+    };
+    loop {
+        let (name, after) = word(&rest[rest.iter().position(|byte| *byte > b' ')?..]);
+        let value;
+        (value, rest) = match after {
+            [b'"', ..] => return None,
+            _ if name.is_empty() => return None,
+            [b'=', b'"', value @ ..] => {
+                quoted::split(value, b'"').filter(|(value, _)| has_valid_escapes(value))?
+            }
+            [b'=', value @ ..] => {
+                Some(word(value)).filter(|(_, after)| !matches!(after, [b'=' | b'"', ..]))?
+            }
+            _ => (&b""[..], after),
+        };
+        if let Some(rank) = NAMES
+            .iter()
+            .position(|known| known.as_bytes().eq_ignore_ascii_case(name))
+        {
+            best.offer(rank, value)?;
+        }
+    }
+}
+
+fn has_valid_escapes(mut value: &[u8]) -> bool {
+    while let Some(at) = memchr::memchr(b'\\', value) {
+        value = match &value[at + 1..] {
+            [
+                b'"' | b'\'' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't',
+                rest @ ..,
+            ] => rest,
+            [b'u', rest @ ..]
+                if rest
+                    .get(..4)
+                    .is_some_and(|code| code.iter().all(u8::is_ascii_hexdigit)) =>
+            {
+                rest
+            }
+            _ => return false,
+        };
+    }
+    true
+}

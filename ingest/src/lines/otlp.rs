@@ -1,0 +1,249 @@
+//! Reads an `ExportLogsServiceRequest`, and maps it as Loki 3.4 does by default. The table in `push/otlp/json.rs` has the
+//! names of its fields.
+
+use std::io::Write as _;
+use std::mem::take;
+
+use quorate_line::{Label, SERVICE_NAME};
+
+use super::builder::{Builder, MAX_VALUE_BYTES, SERVICE_LABELS, Source};
+use super::json_text::JsonText;
+use super::level::SEVERITY_NUMBER;
+use super::time::Time;
+use crate::DecodeError;
+use crate::message::{Field, Fields, Message};
+use crate::push::otlp::fields::any_value::{ARRAY, KVLIST};
+use crate::push::otlp::fields::{LIST_VALUES, RESOURCE_ATTRIBUTES, SCOPE_ATTRIBUTES};
+use crate::push::otlp::{MAX_LINE_VALUE_DEPTH, value_text};
+
+/// The attributes of a resource that become labels.
+const LABELS: [&str; 18] = [
+    "service.name",
+    "service.namespace",
+    "service.instance.id",
+    "deployment.environment",
+    "deployment.environment.name",
+    "cloud.region",
+    "cloud.availability_zone",
+    "container.name",
+    "k8s.cluster.name",
+    "k8s.namespace.name",
+    "k8s.pod.name",
+    "k8s.container.name",
+    "k8s.replicaset.name",
+    "k8s.deployment.name",
+    "k8s.statefulset.name",
+    "k8s.daemonset.name",
+    "k8s.cronjob.name",
+    "k8s.job.name",
+];
+
+const REQUEST_RESOURCE_LOGS: u32 = 1;
+const RESOURCE_SCOPE_LOGS: u32 = 2;
+const SCOPE_LOG_RECORDS: u32 = 2;
+
+/// The fields of a `LogRecord`.
+mod record {
+    pub(super) const TIME: usize = 1;
+    pub(super) const SEVERITY_NUMBER: usize = 2;
+    pub(super) const SEVERITY_TEXT: usize = 3;
+    pub(super) const BODY: usize = 5;
+    pub(super) const ATTRIBUTES: u32 = 6;
+    pub(super) const DROPPED_ATTRIBUTES: usize = 7;
+    pub(super) const FLAGS: usize = 8;
+    pub(super) const TRACE_ID: usize = 9;
+    pub(super) const SPAN_ID: usize = 10;
+    pub(super) const OBSERVED_TIME: usize = 11;
+    pub(super) const EVENT_NAME: usize = 12;
+}
+
+pub(super) fn decode(body: &[u8], builder: &mut Builder) -> Result<(), DecodeError> {
+    let mut reader = Reader {
+        builder,
+        digits: Vec::new(),
+    };
+    let mut request = Message::new(body);
+    while let Some(mut of_resource) = request.next_of(REQUEST_RESOURCE_LOGS)? {
+        let [resource] = of_resource.parts()?;
+        let resource = reader.resource(resource)?;
+        while let Some(mut of_scope) = of_resource.next_of(RESOURCE_SCOPE_LOGS)? {
+            let fields = Fields::<3>::of(of_scope)?;
+            if fields.counts[SCOPE_LOG_RECORDS as usize] > 0 {
+                let source = reader.source(&resource, fields.parts[1])?;
+                while let Some(record) = of_scope.next_of(SCOPE_LOG_RECORDS)? {
+                    reader.record(record, &source)?;
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+struct Resource {
+    labels: Vec<Label>,
+    metadata: Vec<Label>,
+    is_truncated: bool,
+}
+
+struct Reader<'a> {
+    builder: &'a mut Builder,
+    /// A buffer for numbers and ids.
+    digits: Vec<u8>,
+}
+
+impl Reader<'_> {
+    fn resource(&mut self, mut message: Message<'_>) -> Result<Resource, DecodeError> {
+        let mut labels = Vec::new();
+        while let Some(attribute) = message.next_of(RESOURCE_ATTRIBUTES)? {
+            let ([key], first) = (attribute.parts()?, self.builder.fields.len());
+            self.attribute("", attribute, 0)?;
+            if LABELS.iter().any(|label| label.as_bytes() == key.bytes()) {
+                for (name, value) in self.builder.fields.split_off(first) {
+                    labels.push(self.builder.label(name.as_bytes(), value.as_bytes())?);
+                }
+            }
+        }
+        // Here Loki takes the first fitting attribute of the resource, not the first of its list. A service of its own wins.
+        let is_service = |(name, value): &&Label| SERVICE_LABELS.contains(&&**name) && !value.is_empty();
+        if let Some((_, service)) = labels.iter().find(is_service) {
+            labels.insert(0, (SERVICE_NAME.into(), service.clone()));
+        }
+        Ok(Resource {
+            labels,
+            metadata: take(&mut self.builder.fields),
+            is_truncated: take(&mut self.builder.texts.has_truncated),
+        })
+    }
+
+    fn source(&mut self, resource: &Resource, scope: Message<'_>) -> Result<Source, DecodeError> {
+        // The resource is copied and read again for each of its scopes, also what the limits then leave out.
+        let copied = resource.labels.iter().chain(&resource.metadata);
+        let copied_bytes = copied.map(|(name, value)| size_of::<Label>() + name.len() + value.len());
+        self.builder.texts.spend(copied_bytes.sum())?;
+        self.builder.texts.has_truncated = resource.is_truncated;
+        self.builder.fields.clone_from(&resource.metadata);
+        self.attributes("", scope, SCOPE_ATTRIBUTES, 0)?;
+        let scope = Fields::<5>::of(scope)?;
+        self.text("scope_name", scope.bytes(1))?;
+        self.text("scope_version", scope.bytes(2))?;
+        self.number("scope_dropped_attributes_count", scope.numbers[4].into())?;
+        let shared = take(&mut self.builder.fields);
+        self.builder.source(resource.labels.clone(), shared)
+    }
+
+    fn record(&mut self, message: Message<'_>, source: &Source) -> Result<(), DecodeError> {
+        let fields = Fields::<13>::of(message)?;
+        self.attributes("", message, record::ATTRIBUTES, 0)?;
+        let attributes = self.builder.fields.len();
+        let (time_ns, observed_ns) = match (
+            fields.numbers[record::TIME],
+            fields.numbers[record::OBSERVED_TIME],
+        ) {
+            (0, observed_ns) => (observed_ns, 0),
+            both => both,
+        };
+        self.number("observed_timestamp", observed_ns.into())?;
+        self.number(
+            "dropped_attributes_count",
+            fields.numbers[record::DROPPED_ATTRIBUTES].into(),
+        )?;
+        self.number("flags", fields.numbers[record::FLAGS].into())?;
+        self.number(
+            SEVERITY_NUMBER,
+            (fields.numbers[record::SEVERITY_NUMBER] as i32).into(),
+        )?;
+        self.text("severity_text", fields.bytes(record::SEVERITY_TEXT))?;
+        self.text("event_name", fields.bytes(record::EVENT_NAME))?;
+        self.id("span_id", fields.bytes(record::SPAN_ID))?;
+        self.id("trace_id", fields.bytes(record::TRACE_ID))?;
+        let body = fields.parts[record::BODY];
+        let text = match self.json(body, 0, self.builder.limits.line_bytes)? {
+            Some(json) => self.builder.text(&json.start, json.bytes),
+            None => {
+                let text = value_text(body)?;
+                self.builder.text(&text, text.len())
+            }
+        };
+        let preferred = self.builder.fields.len() - attributes;
+        self.builder
+            .add(source, Time::of_ns(time_ns.into()), text, preferred)
+    }
+
+    fn attributes(
+        &mut self,
+        prefix: &str,
+        mut message: Message<'_>,
+        number: u32,
+        depth: usize,
+    ) -> Result<(), DecodeError> {
+        while let Some(attribute) = message.next_of(number)? {
+            self.attribute(prefix, attribute, depth)?;
+        }
+        Ok(())
+    }
+
+    /// Adds a `KeyValue` to the builder's fields. A map gives a field for each of its keys.
+    fn attribute(&mut self, prefix: &str, pair: Message<'_>, depth: usize) -> Result<(), DecodeError> {
+        let [key, value] = pair.parts()?;
+        let name = self.builder.name(prefix, key.bytes())?;
+        if depth < MAX_LINE_VALUE_DEPTH
+            && let Some((KVLIST, Field::Bytes(map))) = { value }.field()?
+        {
+            return self.attributes(&name, map, LIST_VALUES, depth + 1);
+        }
+        match self.json(value, depth, MAX_VALUE_BYTES)? {
+            Some(json) => self.builder.named_field(name, &json.start),
+            None => self.builder.named_field(name, &value_text(value)?),
+        }
+    }
+
+    /// The text of an `AnyValue` that is an array or a map.
+    #[inline]
+    fn json(
+        &mut self,
+        value: Message<'_>,
+        depth: usize,
+        max_bytes: usize,
+    ) -> Result<Option<JsonText>, DecodeError> {
+        if !matches!({ value }.field()?, Some((ARRAY | KVLIST, Field::Bytes(_)))) {
+            return Ok(None);
+        }
+        let mut json = JsonText::new(max_bytes);
+        json.value(value, depth)?;
+        self.builder.texts.has_truncated |= json.has_truncated;
+        Ok(Some(json))
+    }
+
+    /// Adds a field unless it is empty.
+    fn text(&mut self, name: &str, text: &[u8]) -> Result<(), DecodeError> {
+        if text.is_empty() {
+            return Ok(());
+        }
+        self.builder.field(name.as_bytes(), text)
+    }
+
+    /// Adds a field unless it is 0.
+    fn number(&mut self, name: &str, number: i128) -> Result<(), DecodeError> {
+        if number == 0 {
+            return Ok(());
+        }
+        self.digits.clear();
+        write!(self.digits, "{number}").expect("a vector takes any bytes");
+        self.builder.field(name.as_bytes(), &self.digits)
+    }
+
+    /// Adds an id of any length unless it is all zeros.
+    fn id(&mut self, name: &str, id: &[u8]) -> Result<(), DecodeError> {
+        if id.iter().all(|byte| *byte == 0) {
+            return Ok(());
+        }
+        let nibbles = id
+            .iter()
+            .take(MAX_VALUE_BYTES)
+            .flat_map(|byte| [byte >> 4, byte & 15]);
+        self.digits.clear();
+        self.digits
+            .extend(nibbles.map(|nibble| b"0123456789abcdef"[usize::from(nibble)]));
+        self.builder.field(name.as_bytes(), &self.digits)
+    }
+}

@@ -1,0 +1,66 @@
+//! The time of a line, as its sender has written it.
+
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
+
+use crate::push::scan;
+
+/// How much of an invalid time is kept.
+const MAX_SHOWN_BYTES: usize = 128;
+
+pub(super) enum Time {
+    /// Nanoseconds since the Unix epoch.
+    Own(u64),
+    Missing,
+    /// What was sent in place of a time that a query can ask for.
+    Invalid(String),
+}
+
+impl Time {
+    /// Senders write 0 for no time. Loki's API has no way to ask for a time that an `i64` can't hold.
+    #[inline]
+    pub(super) fn of_ns(time_ns: i128) -> Time {
+        match i64::try_from(time_ns) {
+            Ok(0) => Time::Missing,
+            Ok(time_ns @ 1..) => Time::Own(time_ns.cast_unsigned()),
+            _ => Time::Invalid(time_ns.to_string()),
+        }
+    }
+
+    /// Reads a date or a number. `unit_of` returns the nanoseconds in the unit of a number.
+    #[inline]
+    pub(super) fn parse(text: &[u8], unit_of: fn(i128) -> i128) -> Time {
+        let time_ns = match scan::digits(text) {
+            Some(whole) => Some(i128::from(whole) * unit_of(whole.into())),
+            None if text.is_empty() => Some(0),
+            None => std::str::from_utf8(text)
+                .ok()
+                .and_then(|text| fraction_ns(text, unit_of).or_else(|| date_ns(text))),
+        };
+        match time_ns.map(Time::of_ns) {
+            None | Some(Time::Invalid(_)) => {
+                Time::Invalid(String::from_utf8_lossy(&text[..text.len().min(MAX_SHOWN_BYTES)]).into())
+            }
+            Some(time) => time,
+        }
+    }
+}
+
+/// The digits of a fraction are read exactly, because a float has no room for nanoseconds.
+fn fraction_ns(text: &str, unit_of: fn(i128) -> i128) -> Option<i128> {
+    if text.contains(['e', 'E']) {
+        // A float is displayed without an exponent.
+        return fraction_ns(&text.parse::<f64>().ok()?.to_string(), unit_of);
+    }
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
+    let whole = i128::from(scan::digits(whole.as_bytes())?);
+    let fraction = &fraction.as_bytes()[..fraction.len().min(9)];
+    let unit = unit_of(whole);
+    Some(whole * unit + i128::from(scan::digits(fraction)?) * unit / 10_i128.pow(fraction.len() as u32))
+}
+
+/// A date without an offset is in UTC.
+fn date_ns(text: &str) -> Option<i128> {
+    let in_utc = || Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
+    Some(scan::date(text).or_else(in_utc)?.as_nanosecond())
+}
