@@ -113,10 +113,34 @@ pub(super) fn of_text(text: &str) -> Level {
     if let Some((_, level)) = best.0.and_then(of_field) {
         return *level;
     }
-    let found = WORDS
+    let possible = possible_levels(text.as_bytes());
+    let mut words = WORDS
         .iter()
-        .find(|(word, _)| word.find(text.as_bytes()).is_some());
+        .filter(|(_, level)| possible >> *level as u8 & 1 == 1);
+    let found = words.find(|(word, _)| word.find(text.as_bytes()).is_some());
     found.map_or(Unknown, |(_, level)| *level)
+}
+
+/// A bit for each level whose [`WORDS`] begin with three letters that the text has. One pass, which the compiler
+/// vectorizes, is faster than a search for each word.
+fn possible_levels(text: &[u8]) -> u8 {
+    let [second, third] = [1, 2].map(|start| text.get(start..).unwrap_or_default());
+    text.iter()
+        .zip(second)
+        .zip(third)
+        .fold(0, |levels, ((first, second), third)| {
+            let bit = |start: &[u8; 3], level: Level| {
+                let matches =
+                    (first | 0x20 == start[0]) & (second | 0x20 == start[1]) & (third | 0x20 == start[2]);
+                u8::from(matches) << level as u8
+            };
+            levels
+                | bit(b"inf", Info)
+                | bit(b"err", Error)
+                | bit(b"war", Warn)
+                | bit(b"cri", Critical)
+                | bit(b"deb", Debug)
+        })
 }
 
 /// The rank of the best name so far, and its first value.
@@ -164,10 +188,7 @@ fn in_json<'a>(mut rest: &'a [u8], best: &mut Best<'a>) -> Option<()> {
 
 /// Offers the fields before the first syntax error. Names are in any case.
 fn in_logfmt<'a>(mut rest: &'a [u8], best: &mut Best<'a>) -> Option<()> {
-    let word = |text: &'a [u8]| {
-        let end = text.iter().position(|byte| matches!(byte, 0..=b' ' | b'=' | b'"'));
-        text.split_at(end.unwrap_or(text.len()))
-    };
+    let word = |text: &'a [u8]| text.split_at(quoted::run(text, [b'=', b'"'], b' ' + 1));
     loop {
         let (name, after) = word(&rest[rest.iter().position(|byte| *byte > b' ')?..]);
         let value;

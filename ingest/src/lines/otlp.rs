@@ -133,6 +133,11 @@ impl Reader<'_> {
 
     fn record(&mut self, message: Message<'_>, source: &Source) -> Result<(), DecodeError> {
         let fields = Fields::<13>::of(message)?;
+        // A span has its trace id in this field, and a metric its name.
+        if fields.counts[record::TIME] > 0 {
+            let what = "only log records are taken here; send spans to /v1/traces and metrics to /v1/metrics";
+            return Err(DecodeError::Unreadable(what.into()));
+        }
         self.attributes("", message, record::ATTRIBUTES, 0)?;
         let attributes = self.builder.fields.len();
         let (time_ns, observed_ns) = match (

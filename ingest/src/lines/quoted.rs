@@ -2,16 +2,37 @@
 
 use crate::push::json::Json;
 
+/// How many bytes come before the first that is one of `ends` or is less than `below`, which is at most 128.
+///
+/// It reads eight bytes at a time. Runs are too short for `memchr` to gain what a call costs.
+#[inline(always)]
+pub(super) fn run<const N: usize>(text: &[u8], ends: [u8; N], below: u8) -> usize {
+    let each = |byte: u8| u64::from_le_bytes([byte; 8]);
+    // A borrow can also set the bit of a later byte, but never of an earlier one.
+    let less = |word: u64, bound: u8| word.wrapping_sub(each(bound)) & !word & each(0x80);
+    let (words, tail) = text.as_chunks::<8>();
+    for (at, word) in words.iter().map(|word| u64::from_le_bytes(*word)).enumerate() {
+        let found = ends
+            .iter()
+            .fold(less(word, below), |found, end| found | less(word ^ each(*end), 1));
+        if found != 0 {
+            return 8 * at + found.trailing_zeros() as usize / 8;
+        }
+    }
+    8 * words.len()
+        + tail
+            .iter()
+            .take_while(|byte| **byte >= below && ends.iter().all(|end| end != *byte))
+            .count()
+}
+
 /// Splits what follows an opening `quote` into the string's content and what follows the string.
 #[inline]
 pub(super) fn split(text: &[u8], quote: u8) -> Option<(&[u8], &[u8])> {
     let mut at = 0;
     loop {
-        at += text
-            .get(at..)?
-            .iter()
-            .position(|byte| *byte == quote || *byte == b'\\')?;
-        if text[at] == quote {
+        at += run(text.get(at..)?, [quote, b'\\'], 0);
+        if *text.get(at)? == quote {
             return Some((&text[..at], &text[at + 1..]));
         }
         at += 2;
@@ -21,21 +42,20 @@ pub(super) fn split(text: &[u8], quote: u8) -> Option<(&[u8], &[u8])> {
 /// What the content of a string says, with the escapes of JSON and of Go. An unknown escape stands for itself.
 #[inline]
 pub(super) fn unescaped<'a>(mut content: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
-    if memchr::memchr(b'\\', content).is_none() {
+    let mut at = run(content, [b'\\'], 0);
+    if at == content.len() {
         return content;
     }
     buffer.clear();
-    while let [byte, rest @ ..] = content {
-        let escaped = if *byte == b'\\' {
-            escape(rest, buffer)
-        } else {
-            None
-        };
-        content = escaped.unwrap_or_else(|| {
-            buffer.push(*byte);
+    while let Some(rest) = content.get(at + 1..) {
+        buffer.extend_from_slice(&content[..at]);
+        content = escape(rest, buffer).unwrap_or_else(|| {
+            buffer.push(b'\\');
             rest
         });
+        at = run(content, [b'\\'], 0);
     }
+    buffer.extend_from_slice(content);
     buffer
 }
 
@@ -90,4 +110,17 @@ fn character<'a>((mut code, mut rest): (u32, &'a [u8]), out: &mut Vec<u8>) -> Op
     let character = char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER);
     out.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
     Some(rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn a_run_ends_where_a_search_by_bytes_does(text in prop::collection::vec(any::<u8>(), 0..40), ends: [u8; 2], below in 0..=128_u8) {
+            let end = text.iter().position(|byte| *byte < below || ends.contains(byte));
+            prop_assert_eq!(super::run(&text, ends, below), end.unwrap_or(text.len()));
+        }
+    }
 }

@@ -128,6 +128,23 @@ fn a_request_that_is_cut_short_is_refused() {
     }
 }
 
+#[test]
+fn protobuf_of_another_signal_is_refused() {
+    for (format, body) in [
+        (LineFormat::Otlp, &include_bytes!("../push/samples/spans.pb")[..]),
+        (LineFormat::Otlp, include_bytes!("../push/samples/otlp.pb")),
+        (
+            LineFormat::Loki,
+            include_bytes!("../../fuzz/seeds/remote_write/request.pb"),
+        ),
+    ] {
+        assert!(matches!(
+            format.decode(body, &CONTEXT),
+            Err(DecodeError::Unreadable(_))
+        ));
+    }
+}
+
 proptest! {
     #[test]
     fn damage_is_survived(edits in prop::collection::vec(any::<(Index, Index, u8, u8)>(), 1..4), line_bytes in 0..40_usize, fields in 1..12_usize) {
