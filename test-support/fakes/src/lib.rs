@@ -6,6 +6,7 @@
     reason = "the fields are named after what they record or return"
 )]
 
+pub mod stored_lines;
 pub mod traces;
 
 use std::collections::BTreeMap;

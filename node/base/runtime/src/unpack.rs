@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-use flate2::bufread::{MultiGzDecoder, ZlibDecoder};
+use flate2::bufread::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 use zstd_safe::{DCtx, InBuffer, OutBuffer};
 
 use crate::off_worker;
@@ -19,6 +19,8 @@ pub enum Encoding {
     Gzip,
     /// zlib, as HTTP names it.
     Deflate,
+    /// The same without zlib's header and checksum, as Loki takes it.
+    RawDeflate,
     /// Frames of Zstandard.
     Zstd,
     /// A frame of LZ4.
@@ -79,6 +81,7 @@ impl Encoding {
         match self {
             Encoding::Gzip => Box::new(MultiGzDecoder::new(body)),
             Encoding::Deflate => Box::new(ZlibDecoder::new(body)),
+            Encoding::RawDeflate => Box::new(DeflateDecoder::new(body)),
             Encoding::Lz4 => Box::new(lz4_flex::frame::FrameDecoder::new(body)),
             Encoding::SnappyFrames => Box::new(snap::read::FrameDecoder::new(body)),
             Encoding::Zstd => Box::new(Zstd {

@@ -13,7 +13,7 @@ use tower::{Layer, Service};
 use tracing::instrument::Instrumented;
 use tracing::{Instrument as _, Span};
 
-use crate::otlp::{METRICS_SERVICE, TRACE_SERVICE};
+use crate::otlp::{LOGS_SERVICE, METRICS_SERVICE, TRACE_SERVICE};
 
 /// The call that agents keep open.
 pub(super) const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
@@ -22,7 +22,9 @@ pub(super) const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
 fn need(path: &str) -> Option<Need> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     Some(match (service, method) {
-        ("quorate.v1.Write", _) | (METRICS_SERVICE | TRACE_SERVICE, "Export") => Need::Tenant(Role::Write),
+        ("quorate.v1.Write", _) | (METRICS_SERVICE | TRACE_SERVICE | LOGS_SERVICE, "Export") => {
+            Need::Tenant(Role::Write)
+        }
         ("quorate.v1.Query" | "quorate.v1.StreamingQuery", _)
         | ("quorate.v1.Cluster", "Cardinality" | "Advise") => Need::Tenant(Role::Read),
         ("quorate.v1.Cluster", "DeleteSeries") => Need::Tenant(Role::Admin),

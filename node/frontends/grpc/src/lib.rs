@@ -91,7 +91,12 @@ impl Frontend {
     }
 
     /// OpenTelemetry's `TraceService`.
-    pub fn otlp_traces(&self) -> OtlpService<true> {
+    pub fn otlp_traces(&self) -> OtlpService<{ otlp::TRACES }> {
+        OtlpService(self.clone())
+    }
+
+    /// OpenTelemetry's `LogsService`.
+    pub fn otlp_logs(&self) -> OtlpService<{ otlp::LOGS }> {
         OtlpService(self.clone())
     }
 

@@ -1,13 +1,15 @@
-//! OpenTelemetry's `MetricsService` and `TraceService`. Nothing is generated for them: `ingest` reads their requests' bytes.
+//! OpenTelemetry's `MetricsService`, `TraceService` and `LogsService`. Nothing is generated for them: `ingest` reads their
+//! requests' bytes.
 
 use std::convert::Infallible;
 use std::task::{Context, Poll};
 
 use futures_util::future::{BoxFuture, FutureExt as _};
 use prost::bytes::Bytes;
+use quorate_ingest::lines::LineFormat;
 use quorate_ingest::push::{self, Format, otlp};
 use quorate_ingest::spans::SpanFormat;
-use quorate_intake::{Options, Received, spans};
+use quorate_intake::{Options, Received, lines, records, spans};
 use quorate_proto::DEFAULT_TENANT;
 use tonic::body::Body;
 use tonic::codec::CompressionEncoding;
@@ -21,20 +23,26 @@ use super::raw::Raw;
 
 pub(super) const METRICS_SERVICE: &str = "opentelemetry.proto.collector.metrics.v1.MetricsService";
 pub(super) const TRACE_SERVICE: &str = "opentelemetry.proto.collector.trace.v1.TraceService";
+pub(super) const LOGS_SERVICE: &str = "opentelemetry.proto.collector.logs.v1.LogsService";
 
-/// One of the two services. [`Admission`](super::Admission) lets only its method `Export` through.
+/// The values of the parameter of [`OtlpService`], which can't be an enum.
+pub(super) const METRICS: u8 = 0;
+pub(super) const TRACES: u8 = 1;
+pub(super) const LOGS: u8 = 2;
+
+/// One of the three services. [`Admission`](super::Admission) lets only its method `Export` through.
 #[derive(Clone)]
-pub struct OtlpService<const TAKES_SPANS: bool = false>(pub(super) Frontend);
+pub struct OtlpService<const SIGNAL: u8 = METRICS>(pub(super) Frontend);
 
-impl<const TAKES_SPANS: bool> NamedService for OtlpService<TAKES_SPANS> {
-    const NAME: &str = if TAKES_SPANS {
-        TRACE_SERVICE
-    } else {
-        METRICS_SERVICE
+impl<const SIGNAL: u8> NamedService for OtlpService<SIGNAL> {
+    const NAME: &str = match SIGNAL {
+        TRACES => TRACE_SERVICE,
+        LOGS => LOGS_SERVICE,
+        _ => METRICS_SERVICE,
     };
 }
 
-impl<const TAKES_SPANS: bool> Service<http::Request<Body>> for OtlpService<TAKES_SPANS> {
+impl<const SIGNAL: u8> Service<http::Request<Body>> for OtlpService<SIGNAL> {
     type Response = http::Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
@@ -54,12 +62,10 @@ impl<const TAKES_SPANS: bool> Service<http::Request<Body>> for OtlpService<TAKES
             let mut grpc = Grpc::new(Raw)
                 .accept_compressed(CompressionEncoding::Gzip)
                 .max_decoding_message_size(max_bytes);
-            let export = |request| {
-                if TAKES_SPANS {
-                    export_spans(&frontend, max_bytes, request).left_future()
-                } else {
-                    export_metrics(&frontend, request).right_future()
-                }
+            let export = |request| match SIGNAL {
+                TRACES => export_spans(&frontend, max_bytes, request).boxed(),
+                LOGS => export_lines(&frontend, max_bytes, request).boxed(),
+                _ => export_metrics(&frontend, request).boxed(),
             };
             let response = grpc.unary(service_fn(export), request).await;
             Ok(match Status::from_header_map(response.headers()) {
@@ -73,26 +79,51 @@ impl<const TAKES_SPANS: bool> Service<http::Request<Body>> for OtlpService<TAKES
     }
 }
 
+/// Charges a message with spans or lines.
+fn charged(
+    frontend: &Frontend,
+    max_decompressed_bytes: usize,
+    request: Request<Bytes>,
+) -> Result<(records::Request, Bytes), Status> {
+    let (caller, message) = (caller(&request, frontend.write_timeout)?, request.into_inner());
+    let request = records::Request {
+        caller,
+        charge: frontend
+            .metrics
+            .span_bytes_in_flight()
+            .charge(message.len() as u64)?,
+        encoding: None,
+        max_decompressed_bytes,
+    };
+    Ok((request, message))
+}
+
 async fn export_spans(
     frontend: &Frontend,
     max_decompressed_bytes: usize,
     request: Request<Bytes>,
 ) -> Result<Response<Vec<u8>>, Status> {
     let _inside = frontend.gate.enter()?;
-    let caller = caller(&request, frontend.write_timeout)?;
-    let (api, message) = (&*frontend.apis()?.traces, request.into_inner());
-    let request = spans::Request {
-        caller: &caller,
-        charge: frontend
-            .metrics
-            .span_bytes_in_flight()
-            .charge(message.len() as u64)?,
-        format: SpanFormat::Protobuf,
-        encoding: None,
-        max_decompressed_bytes,
-    };
-    let partial_success = spans::receive(api, request, message).await?;
+    let (request, message) = charged(frontend, max_decompressed_bytes, request)?;
+    let api = &*frontend.apis()?.traces;
+    let partial_success = spans::receive(api, request, SpanFormat::Protobuf, message).await?;
     Ok(Response::new(otlp::spans_response(partial_success, false)))
+}
+
+async fn export_lines(
+    frontend: &Frontend,
+    max_decompressed_bytes: usize,
+    request: Request<Bytes>,
+) -> Result<Response<Vec<u8>>, Status> {
+    let _inside = frontend.gate.enter()?;
+    let (request, message) = charged(frontend, max_decompressed_bytes, request)?;
+    let options = lines::Options {
+        format: LineFormat::Otlp,
+        parameters: &[],
+        now_ms: frontend.clock.now_ms(),
+    };
+    let warning = lines::receive(&*frontend.apis()?.lines, request, options, message).await?;
+    Ok(Response::new(otlp::lines_response(warning, false)))
 }
 
 async fn export_metrics(frontend: &Frontend, request: Request<Bytes>) -> Result<Response<Vec<u8>>, Status> {

@@ -4,6 +4,7 @@ mod access;
 mod alerts;
 mod connections;
 mod endpoints;
+mod line_writes;
 mod prefix;
 mod pushes;
 mod queries;

@@ -2,8 +2,10 @@
 //! into it, charge its memory, store it and count what was skipped.
 //!
 //! A frontend reads the request, calls [`receive`] with its decoder, and turns the outcome into its protocol's response.
-//! [`spans`] has the same for spans.
+//! [`spans`] and [`lines`] have the same for records.
 
+pub mod lines;
+pub mod records;
 pub mod spans;
 #[cfg(test)]
 mod tests;

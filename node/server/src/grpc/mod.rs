@@ -68,6 +68,7 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(public.write(MAX_MESSAGE_BYTES))
         .add_service(public.otlp())
         .add_service(public.otlp_traces())
+        .add_service(public.otlp_logs())
         .add_service(public.query())
         .add_service(public.streaming_query())
         .add_service(public.cluster())

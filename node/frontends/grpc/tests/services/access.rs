@@ -23,6 +23,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Write/WriteStream", Scope("write@a")),
     (super::otlp::EXPORT, Scope("write@a")),
     (super::otlp::EXPORT_SPANS, Scope("write@a")),
+    (super::otlp::EXPORT_LINES, Scope("write@a")),
     ("/quorate.v1.Query/Instant", Scope("read@a")),
     ("/quorate.v1.Query/Range", Scope("read@a")),
     ("/quorate.v1.Query/Series", Scope("read@a")),

@@ -68,6 +68,7 @@ impl Served {
             .add_service(frontend.write(4 << 20))
             .add_service(frontend.otlp())
             .add_service(frontend.otlp_traces())
+            .add_service(frontend.otlp_logs())
             .add_service(frontend.query())
             .add_service(frontend.cluster())
             .add_service(frontend.traces())

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
+use quorate_fakes::stored_lines::StoredLines;
 use quorate_ingest::spans::encode_protobuf;
 use quorate_span::{Span, SpanId, TraceId};
 use tower::ServiceExt as _;
@@ -10,6 +11,7 @@ use super::*;
 
 pub(super) const EXPORT: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
 pub(super) const EXPORT_SPANS: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
+pub(super) const EXPORT_LINES: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
 
 /// Code and message of the response to a frame of gRPC.
 async fn export(served: &Served, frame: &'static [u8]) -> (Code, Bytes) {
@@ -118,4 +120,38 @@ async fn spans_have_bytes_in_flight_of_their_own() {
         assert_eq!(export_spans(&served, &[1]).await.0, code);
     }
     assert_eq!(spans.used(), 0);
+}
+
+#[tokio::test]
+async fn lines_are_answered_as_spans_are() {
+    let (served, stored) = (Served::starting().await, Arc::new(StoredLines::default()));
+    let export = async |text: &[u8]| {
+        // The text is the body of a record, in a scope, in a resource.
+        let message = [0x0a, 0x2a, 0x12, 0x12, 0x0a]
+            .iter()
+            .fold(text.to_vec(), |inner, key| {
+                [
+                    &[*key, inner.len() as u8 | 0x80, (inner.len() >> 7) as u8],
+                    &inner[..],
+                ]
+                .concat()
+            });
+        let frame = [&[0], &(message.len() as u32).to_be_bytes()[..], &message].concat();
+        call(&served, EXPORT_LINES, frame).await
+    };
+    assert_eq!(export(b"a").await.0, Code::Unavailable);
+    let mut apis = served.fake.apis();
+    apis.lines = stored.clone();
+    assert!(served.frontend.apis.set(apis).is_ok());
+    assert_eq!(export(b"a").await, (Code::Ok, Bytes::new()));
+    let (code, response) = export(&[b'x'; 257]).await;
+    assert!(
+        code == Code::Ok && String::from_utf8_lossy(&response).contains("1 of 1 stored lines were truncated")
+    );
+    let broken = call(&served, EXPORT_LINES, b"\0\0\0\0\x01\x0a".into()).await;
+    assert_eq!(broken.0, Code::InvalidArgument);
+    assert_eq!(stored.take(), [("otlp", "a".into()), ("otlp", "x".repeat(256))]);
+    *stored.failure.lock() = Some(ApiError::new(ErrorCode::NoLeader, "later"));
+    assert_eq!(export(b"a").await.0, Code::Unavailable);
+    assert_eq!(served.frontend.metrics.span_bytes_in_flight().used(), 0);
 }

@@ -1,12 +1,14 @@
-//! The HTTP routes that store samples and spans. `docs/reference/protocols.md` describes their protocols.
+//! The HTTP routes that store samples, spans and log lines. `docs/reference/protocols.md` describes their protocols.
 
 mod datadog;
 mod grouping_key;
 mod groups;
 mod headers;
 mod influx;
+mod lines;
 mod prometheus_routes;
 mod receiver;
+mod records;
 mod remote_write;
 mod replies;
 mod routes;
@@ -22,6 +24,7 @@ pub fn sections() -> Vec<Section> {
         prometheus_routes::pushgateway(),
         routes::samples(),
         routes::spans(),
+        routes::lines(),
         routes::probes(),
     ]
 }

@@ -60,8 +60,8 @@ pub(super) struct Reply {
 }
 
 impl Reply {
-    /// For a request with spans, which has no data points.
-    pub(super) fn to_spans(dialect: Dialect, is_json: bool) -> Reply {
+    /// For a request with spans or lines, which has no data points.
+    pub(super) fn to_records(dialect: Dialect, is_json: bool) -> Reply {
         Reply {
             dialect,
             is_json,

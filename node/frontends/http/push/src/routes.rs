@@ -14,7 +14,7 @@ use quorate_ingest::push::Format;
 
 use super::receiver::{Endpoint, push};
 use super::replies::Dialect;
-use super::{datadog, influx, spans};
+use super::{datadog, influx, lines, spans};
 
 const TEXT: &[&str] = &["text/plain"];
 const JSON: &[&str] = &["application/json"];
@@ -78,6 +78,28 @@ const EVENTS: &[Parameter] = &[
         "time",
         Text,
         "The field with the timestamp. Default: `@timestamp`, `time`, `timestamp` or `date`.",
+    ),
+];
+const JSON_LINES: &[Parameter] = &[
+    optional(
+        "time",
+        Text,
+        "The fields that may have the time, separated by commas. Default: `@timestamp,time,timestamp,ts,date`.",
+    ),
+    optional(
+        "message",
+        Text,
+        "The fields that may have the text. The others then become structured metadata. Default: the text is the whole line.",
+    ),
+    optional(
+        "labels",
+        Text,
+        "The fields that become labels, separated by commas.",
+    ),
+    optional(
+        "extra_label",
+        TEXTS,
+        "A label to add to every stream, as `NAME=VALUE`.",
     ),
 ];
 const ZABBIX: &[Parameter] = &[
@@ -168,6 +190,49 @@ pub(crate) fn spans() -> Section {
                        compressed with `gzip`, `deflate` or `zstd`.",
         error_format: ErrorFormat::OfProtocol,
         routes: vec![export, zipkin],
+    }
+}
+
+pub(crate) fn lines() -> Section {
+    let loki = route(&[Post], "/loki/api/v1/push", lines::loki)
+        .guard(WRITE, "loki_push")
+        .describe("Store log lines by Loki's push", 204, Empty)
+        .also_below("/logs")
+        .request(Media(
+            PROTOBUF_OR_JSON,
+            "a `PushRequest`, as protobuf in a snappy block or as JSON",
+        ));
+    let response = Media(
+        PROTOBUF_OR_JSON,
+        "an `ExportLogsServiceResponse`, with a warning in `partial_success` if lines were truncated",
+    );
+    let export = route(&[Post, Put], "/v1/logs", lines::export)
+        .guard(WRITE, "otlp_logs")
+        .describe("Store OpenTelemetry log records", 200, response)
+        .also_at(&[
+            "/otlp/v1/logs",
+            "/logs/v1/logs",
+            "/logs/otlp/v1/logs",
+            "/api/v1/otlp/v1/logs",
+            "/opentelemetry/v1/logs",
+        ])
+        .for_write_origins()
+        .request(Media(PROTOBUF_OR_JSON, "an `ExportLogsServiceRequest`"));
+    let import = route(&[Post, Put], "/api/v1/import/logs", lines::import)
+        .guard(WRITE, "import_logs")
+        .describe("Import log lines", 204, Empty)
+        .parameters(JSON_LINES)
+        .request(Media(
+            &["application/x-ndjson", "application/json", "text/plain"],
+            "an object or any text on each line, or a list of objects",
+        ));
+    let routes = [loki, export, import].map(|route| route.with_agent_tokens().errors(&[415]));
+    Section {
+        title: "Log ingestion",
+        introduction: "[Log lines](logs.md) says how each protocol is mapped, and what is truncated. A body may be \
+                       compressed with `gzip`, `deflate` or `zstd`.",
+        error_format: ErrorFormat::OfProtocol,
+        routes: routes.into(),
     }
 }
 

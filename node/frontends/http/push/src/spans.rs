@@ -1,13 +1,10 @@
 //! Spans by OTLP/HTTP, and in Zipkin's JSON.
 
-use std::time::Instant;
-
 use axum::extract::{Request, State};
 use axum::response::Response;
 use http::StatusCode;
-use quorate_api::{ApiError, Caller};
-use quorate_http_server::app::{App, tenant};
-use quorate_http_server::body;
+use quorate_api::ApiError;
+use quorate_http_server::app::App;
 use quorate_http_server::response::plain;
 use quorate_ingest::push::{Format, otlp};
 use quorate_ingest::spans::SpanFormat;
@@ -16,14 +13,14 @@ use quorate_proto::ErrorCode;
 
 use super::headers::{by_content_type, encoding, media_type};
 use super::replies::{Dialect, Reply};
-use super::write;
+use super::{records, write};
 
 pub(crate) async fn export(State(app): State<App>, request: Request) -> Response {
     let format = by_content_type(Format::Otlp, request.headers()).map(|format| match format {
         Format::Otlp => SpanFormat::Protobuf,
         _ => SpanFormat::Json,
     });
-    let reply = Reply::to_spans(Dialect::Otlp, format != Ok(SpanFormat::Protobuf));
+    let reply = Reply::to_records(Dialect::Otlp, format != Ok(SpanFormat::Protobuf));
     match receive(&app, format, request).await {
         Ok(partial_success) => reply.otlp(
             StatusCode::OK,
@@ -47,7 +44,7 @@ pub(crate) async fn zipkin(State(app): State<App>, request: Request) -> Response
             (0, warning) => plain(StatusCode::ACCEPTED, warning),
             (_, why) => plain(StatusCode::BAD_REQUEST, why),
         },
-        Err(error) => Reply::to_spans(Dialect::Plain, false).failed(&error),
+        Err(error) => Reply::to_records(Dialect::Plain, false).failed(&error),
     }
 }
 
@@ -56,33 +53,8 @@ async fn receive(
     format: Result<SpanFormat, ApiError>,
     request: Request,
 ) -> Result<PartialSuccess, ApiError> {
-    let (head, body) = request.into_parts();
-    let checked = format.and_then(|format| {
-        Ok((
-            format,
-            encoding(&head.headers)?,
-            tenant(&head.extensions)?,
-            app.backend.apis()?,
-        ))
-    });
-    let (format, encoding, tenant, apis) = match checked {
-        Ok(checked) => checked,
-        Err(error) => {
-            body::refuse(&head.headers, body).await;
-            return Err(error);
-        }
-    };
-    let budget = app.metrics.span_bytes_in_flight();
-    let (body, charge) = body::read_charged(&head.headers, body, app.limits.write_body, budget).await?;
-    // As for samples, the time that a slow uplink takes doesn't count for the write.
-    let deadline = Instant::now() + app.limits.write_timeout;
-    let caller = Caller { tenant, deadline };
-    let request = spans::Request {
-        caller: &caller,
-        charge,
-        format,
-        encoding,
-        max_decompressed_bytes: apis.write.decode_limits(&caller.tenant).max_decompressed_bytes,
-    };
-    write::in_time(app, deadline, spans::receive(&*apis.traces, request, body)).await
+    let described = format.and_then(|format| Ok((format, encoding(request.headers())?)));
+    let (format, request, body) = records::read(app, described, request).await?;
+    let (traces, deadline) = (&*app.backend.apis()?.traces, request.caller.deadline);
+    write::in_time(app, deadline, spans::receive(traces, request, format, body)).await
 }

@@ -85,6 +85,8 @@ pub fn section() -> Section {
             .guard(Need::Nothing, "ready")
             .describe("Check that the node can serve requests", 200, LINE)
             .also_below("/alertmanager")
+            // Loki's senders, such as Vector, ask here before they write.
+            .also_at(&["/ready", "/logs/ready"])
             .details(
                 "A node is ready while it can write to every shard and read it linearizably. Otherwise it returns 503, with a \
                  line for each thing that it waits for. With `?exclude=quorum`, a node that has caught up once stays ready \

@@ -22,6 +22,8 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("GET", "/app.js", Nothing),
     ("GET", "/-/healthy", Nothing),
     ("GET", "/-/ready", Nothing),
+    ("GET", "/ready", Nothing),
+    ("GET", "/logs/ready", Nothing),
     ("GET", "/alertmanager/-/healthy", Nothing),
     ("GET", "/alertmanager/-/ready", Nothing),
     ("GET", "/tenants/a/alerts", Nothing),
@@ -41,6 +43,11 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("POST", "/api/v1/otlp/v1/traces", Scope("write@a")),
     ("POST", "/opentelemetry/v1/traces", Scope("write@a")),
     ("POST", "/api/v2/spans", Scope("write@a")),
+    ("POST", "/loki/api/v1/push", Scope("write@a")),
+    ("POST", "/logs/loki/api/v1/push", Scope("write@a")),
+    ("POST", "/v1/logs", Scope("write@a")),
+    ("POST", "/otlp/v1/logs", Scope("write@a")),
+    ("POST", "/api/v1/import/logs", Scope("write@a")),
     ("POST", "/metrics/job/a", Scope("write@a")),
     ("POST", "/metrics/job@base64/YQ", Scope("write@a")),
     ("GET", "/api/v1/metrics", Scope("read@a")),
@@ -333,10 +340,13 @@ fn pages_of_other_sites_change_nothing() {
 
 #[test]
 fn pages_of_write_origins_may_send_otlp_and_zipkin_and_nothing_else() {
-    let server = server_with(|config| {
+    let server = server_behind(Backend::new(), |config| {
         config.http_write_origin.0 = "http://shop".to_owned();
         config.http_cors_origin.0 = "http://grafana".to_owned();
     });
+    let mut apis = server.fake.apis();
+    apis.lines = Arc::new(quorate_fakes::stored_lines::StoredLines::default());
+    server.backend.open(apis);
     let post = |origin, path: &str| {
         let headers = [
             ("origin", origin),
@@ -356,7 +366,7 @@ fn pages_of_write_origins_may_send_otlp_and_zipkin_and_nothing_else() {
     let allowed = |reply: &Reply| {
         ["origin", "credentials"].map(|name| reply.header(&format!("access-control-allow-{name}")).to_owned())
     };
-    let open = ["/v1/traces", "/v1/metrics", "/api/v2/spans"];
+    let open = ["/v1/traces", "/v1/metrics", "/v1/logs", "/api/v2/spans"];
     for path in open {
         for reply in [preflight(path), post("http://shop", path)] {
             assert!(reply.status < 300, "{path}: {}", reply.text());

@@ -26,7 +26,7 @@ fn json(spans: &[Span]) -> Vec<u8> {
     encode_json(spans).to_string().into()
 }
 
-fn gzip(body: &[u8]) -> Vec<u8> {
+pub(super) fn gzip(body: &[u8]) -> Vec<u8> {
     let mut packer = GzEncoder::new(Vec::new(), Compression::fast());
     packer.write_all(body).unwrap();
     packer.finish().unwrap()

@@ -1,0 +1,41 @@
+//! Reads the body of a request with spans or lines.
+
+use std::time::Instant;
+
+use axum::body::Bytes;
+use axum::extract::Request;
+use quorate_api::{ApiError, Caller};
+use quorate_http_server::app::{App, tenant};
+use quorate_http_server::body;
+use quorate_intake::records;
+use quorate_runtime::Encoding;
+
+/// `described` is the format and the encoding that the headers name. If it is an error, the body is not kept.
+pub(super) async fn read<F>(
+    app: &App,
+    described: Result<(F, Option<Encoding>), ApiError>,
+    request: Request,
+) -> Result<(F, records::Request, Bytes), ApiError> {
+    let (head, body) = request.into_parts();
+    let checked =
+        described.and_then(|described| Ok((described, tenant(&head.extensions)?, app.backend.apis()?)));
+    let ((format, encoding), tenant, apis) = match checked {
+        Ok(checked) => checked,
+        Err(error) => {
+            body::refuse(&head.headers, body).await;
+            return Err(error);
+        }
+    };
+    let budget = app.metrics.span_bytes_in_flight();
+    let (body, charge) = body::read_charged(&head.headers, body, app.limits.write_body, budget).await?;
+    let max_decompressed_bytes = apis.write.decode_limits(&tenant).max_decompressed_bytes;
+    // As for samples, the time that a slow uplink takes doesn't count for the write.
+    let deadline = Instant::now() + app.limits.write_timeout;
+    let request = records::Request {
+        caller: Caller { tenant, deadline },
+        charge,
+        encoding,
+        max_decompressed_bytes,
+    };
+    Ok((format, request, body))
+}

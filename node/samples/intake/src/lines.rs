@@ -1,0 +1,55 @@
+//! The steps between the bytes of a request with log lines and their store.
+
+use quorate_api::ApiError;
+use quorate_ingest::lines::{LineContext, LineFormat};
+use quorate_records_api::LineApi;
+
+use crate::records::Request;
+
+/// What the decoder needs to know beside the body.
+pub struct Options<'a> {
+    /// What the body is written in.
+    pub format: LineFormat,
+    /// Names and values from the URL.
+    pub parameters: &'a [(String, String)],
+    /// The node's time, for lines that have none.
+    pub now_ms: i64,
+}
+
+/// Decodes a request and stores its lines, on the caller's task. The body is freed before they are stored. Returns a
+/// warning if lines were truncated.
+///
+/// # Errors
+/// If the request can't be decoded, the node has no memory for it, or not all lines are stored.
+pub async fn receive(
+    lines: &dyn LineApi,
+    mut request: Request,
+    options: Options<'_>,
+    body: impl AsRef<[u8]>,
+) -> Result<Option<String>, ApiError> {
+    let (format, limits) = (options.format, lines.limits(&request.caller.tenant));
+    let decoder = |body: &[u8], max_memory_bytes| {
+        let context = LineContext {
+            limits,
+            max_memory_bytes,
+            now_ns: u64::try_from(options.now_ms)
+                .unwrap_or(0)
+                .saturating_mul(1_000_000),
+            parameters: options.parameters,
+        };
+        format.decode(body, &context)
+    };
+    let decoded = request.read(body, format == LineFormat::Loki, decoder, |decoded| {
+        decoded.memory_bytes
+    })?;
+    lines.store(format.protocol(), &request.caller, &decoded).await?;
+    Ok((decoded.truncated > 0).then(|| {
+        format!(
+            "{} of {} stored lines were truncated to max_line_bytes={}, max_line_fields={} or the limits of their labels and fields",
+            decoded.truncated,
+            decoded.lines.len(),
+            limits.line_bytes,
+            limits.fields
+        )
+    }))
+}
