@@ -194,7 +194,7 @@ fn in_logfmt<'a>(mut rest: &'a [u8], best: &mut Best<'a>) -> Option<()> {
         let value;
         (value, rest) = match after {
             [b'"', ..] => return None,
-            _ if name.is_empty() => return None,
+            _ if name.is_empty() || has_replacement(name) => return None,
             [b'=', b'"', value @ ..] => {
                 quoted::split(value, b'"').filter(|(value, _)| has_valid_escapes(value))?
             }
@@ -210,6 +210,12 @@ fn in_logfmt<'a>(mut rest: &'a [u8], best: &mut Best<'a>) -> Option<()> {
             best.offer(rank, value)?;
         }
     }
+}
+
+/// Whether it has U+FFFD, which stands for invalid UTF-8.
+#[inline]
+fn has_replacement(name: &[u8]) -> bool {
+    !name.is_ascii() && name.windows(3).any(|bytes| bytes == "\u{fffd}".as_bytes())
 }
 
 fn has_valid_escapes(mut value: &[u8]) -> bool {

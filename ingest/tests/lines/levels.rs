@@ -24,6 +24,7 @@ fn a_field_in_the_text_comes_before_a_word() {
         (r#""GET /" level=fatal"#, "unknown"),
         (r#"a="\d" level=fatal"#, "unknown"),
         (r#"lvl=fatal a="open level=trace"#, "fatal"),
+        ("é=1 lvl=trace a\u{fffd}=1 level=fatal", "trace"),
         ("level lvl=fatal", "unknown"),
         ("ERROR: no information", "info"),
         ("WARNING err: a", "error"),
