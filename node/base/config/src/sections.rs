@@ -134,7 +134,7 @@ section! {
         /// A regular expression that must match the whole origin of a web page for it to read responses
         /// (CORS), like Prometheus's `--web.cors.origin`.
         pub http_cors_origin: OriginPattern = OriginPattern(".*".into()),
-        /// A regular expression that must match the whole origin of a web page for it to send spans and metrics by
+        /// A regular expression that must match the whole origin of a web page for it to send any signal by
         /// OTLP, and spans in Zipkin's format. It opens no other route, and the page needs the same credentials as
         /// any sender. If empty, no page of another site may send anything.
         pub http_write_origin: OriginPattern = OriginPattern(String::new()),
@@ -257,7 +257,7 @@ section! {
         /// How a node chooses the peer to forward a write to when it doesn't know the shard's leader.
         pub balance: Balance = Balance::RoundRobin,
         /// Maximum memory for write requests that are being received and decoded. Beyond it, senders get 503.
-        /// Requests with spans have a separate budget of the same size.
+        /// Requests with spans or log lines share a separate budget of the same size.
         pub max_bytes_in_flight: ByteSize = ByteSize::mib(256),
         /// Maximum size of a request body before decompression.
         pub max_request_bytes: ByteSize = ByteSize::mib(32),

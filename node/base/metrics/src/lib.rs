@@ -178,7 +178,7 @@ impl Metrics {
         &self.inflight
     }
 
-    /// The same for spans. It is separate, so that a flood of spans never gets samples refused.
+    /// The same for spans and log lines. It is separate, so that a flood of them never gets samples refused.
     pub fn span_bytes_in_flight(&self) -> &BytesInFlight {
         &self.span_inflight
     }
@@ -304,7 +304,7 @@ impl Collector for Fixed {
             ),
             (
                 "quorate_span_bytes_in_flight",
-                "Memory held by requests with spans that are being received, decoded and stored",
+                "Memory held by requests with spans or log lines that are being received, decoded and stored",
                 &self.span_inflight,
             ),
             (
