@@ -7,6 +7,7 @@
 )]
 
 pub mod lines;
+pub mod stored_lines;
 pub mod traces;
 
 use std::collections::BTreeMap;
