@@ -330,7 +330,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
                 && (metrics.last_quorum_acked.as_ref()).is_none_or(|at| at.elapsed() > oldest)
                 && self.peers.confirmations.holds_lease(metrics.current_term)
         };
-        if !is_due(&self.quiescence.metrics.borrow_watched()) {
+        // The only voter needs no lease, and nobody would answer its heartbeats.
+        if self.contact.is_alone() || !is_due(&self.quiescence.metrics.borrow_watched()) {
             return;
         }
         let mut metrics = self.raft.metrics();

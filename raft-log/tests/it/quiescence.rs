@@ -107,6 +107,28 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
     });
 }
 
+/// Node heartbeats that the other group needs gave this one a lease too. Each write then waited a whole interval for answers to
+/// its renewal, which nobody sends.
+#[test]
+fn a_write_to_the_only_voter_waits_for_no_heartbeat_on_a_node_with_peers() {
+    SimRuntime::with_seed(1).block_on(async {
+        let (cluster, leader) = quiescent().await;
+        let (log, replica) = (cluster.log(leader), cluster.replica(leader));
+        cluster.hub.home(GROUP + 1, replica, leader);
+        let machine = TestMachine::open(MachineDisk::default());
+        let opened = log.open_group(GROUP + 1, replica, machine, cluster.config.clone());
+        let alone = opened.await.unwrap();
+        alone.initialize(&[replica]).await.unwrap();
+        for _ in 0..3 {
+            rest().await;
+            let began = Moment::now();
+            alone.propose("x".into()).await.unwrap();
+            assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
+        }
+        cluster.shutdown().await;
+    });
+}
+
 #[test]
 fn a_write_to_a_quiescent_group_waits_for_no_heartbeat_and_all_apply_it() {
     SimRuntime::with_seed(1).block_on(async {
