@@ -13,7 +13,7 @@ pub enum LineField {
     Text,
     /// A label of the stream.
     Label(Text),
-    /// Structured metadata of the line or of its stream. The test passes if either does.
+    /// Structured metadata of the line, or that of its stream if the line has none of this name.
     Metadata(Text),
 }
 

@@ -3,25 +3,16 @@
 use quorate_api::ApiError;
 use quorate_line::{LineBatch, LineFilter, LineStream};
 use quorate_line_store::{LINES, Lines, Page, PageRequest, Stages};
-use quorate_logql::{MetricPlan, Query, QueryError, Times, parse_lines};
+use quorate_logql::{MetricPlan, Query, Times, parse_lines};
 use quorate_proto::ErrorCode;
 use quorate_record_groups::read_error;
 use quorate_records::{Listing, Reader, StoreError};
-use quorate_records_api::{LineSelection, Listed, MAX_LISTED, Scanned};
+use quorate_records_api::{LineSelection, Listed, MAX_LISTED, Scanned, query_error};
 
 use crate::message::{Aggregated, Paged, ReadQuery, Response};
 
 /// A read also holds row groups, and its response is encoded.
 const QUERY_BYTES_PER_RESULT_BYTE: u64 = 4;
-
-pub(crate) fn query_error(error: QueryError) -> ApiError {
-    let code = match error {
-        QueryError::Invalid(_) => ErrorCode::BadData,
-        QueryError::TooLarge(_) => ErrorCode::QueryLimit,
-        QueryError::Aborted => ErrorCode::Timeout,
-    };
-    ApiError::new(code, error.to_string())
-}
 
 fn failed(error: StoreError) -> ApiError {
     read_error(&LINES, &error)
@@ -113,22 +104,17 @@ fn with_stages(
 }
 
 fn aggregate(lines: &Lines, plan: &MetricPlan, max_bytes: usize) -> Result<Aggregated, ApiError> {
-    let mut all = Aggregated::default();
+    let (mut all, mut held_bytes) = (Aggregated::default(), 0);
     for range in plan.ranges() {
-        let (mut aggregator, mut added) = (
-            range.aggregator(max_bytes.saturating_sub(all.memory_bytes)),
-            Ok(()),
-        );
+        let (mut aggregator, mut added) = (range.aggregator(max_bytes.saturating_sub(held_bytes)), Ok(()));
         let read = lines.scan(&range.filter(), range.window(), &range.needs(), &mut |batch| {
             count(&mut all.scanned, batch);
             added = aggregator.add(batch);
-            added
-                .is_ok()
-                .then(|| all.memory_bytes + aggregator.memory_bytes())
+            added.is_ok().then(|| held_bytes + aggregator.memory_bytes())
         });
         added.map_err(query_error)?;
         read.map_err(failed)?;
-        all.memory_bytes += aggregator.memory_bytes();
+        held_bytes += aggregator.memory_bytes();
         all.partials.push(aggregator.finish());
     }
     Ok(all)

@@ -43,7 +43,5 @@ pub(crate) struct Paged {
 pub(crate) struct Aggregated {
     /// One for each range of the plan.
     pub(crate) partials: Vec<Partial>,
-    /// About the memory that they take.
-    pub(crate) memory_bytes: usize,
     pub(crate) scanned: Scanned,
 }

@@ -21,12 +21,12 @@ use quorate_record_groups::{
 };
 use quorate_records_api::{
     Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, MAX_LINES, MAX_PAGE_BYTES, PendingErasure,
-    Reply, Restored, Scanned,
+    Reply, Restored, Scanned, query_error,
 };
 use quorate_replica::LogSpace;
 use quorate_span::{Text, Window};
 
-use crate::execute::{list_filter, metric_plan, query_error};
+use crate::execute::{list_filter, metric_plan};
 use crate::message::{Aggregated, Paged, ReadQuery, Response};
 use crate::metrics::LineMetrics;
 use crate::signal::LineSignal;
@@ -269,7 +269,11 @@ impl LineApi for Logs {
             };
             let groups: Vec<Aggregated> = replies!(responses, Response::Metrics);
             let scanned = total(groups.iter().map(|group| group.scanned));
-            let held_bytes: usize = groups.iter().map(|group| group.memory_bytes).sum();
+            let held_bytes: usize = groups
+                .iter()
+                .flat_map(|group| &group.partials)
+                .map(Partial::memory_bytes)
+                .sum();
             let mut partials: Vec<Vec<Partial>> = plan.ranges().iter().map(|_| Vec::new()).collect();
             for Aggregated {
                 partials: of_group, ..

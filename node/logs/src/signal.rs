@@ -14,11 +14,11 @@ use quorate_read::ReadKind;
 use quorate_record_groups::{GroupSignal, SignalConfig, SignalSpec};
 use quorate_records::field::Filter;
 use quorate_records::{Options, Reader, Store, StoreError, TableBuilder};
-use quorate_records_api::LineSelection;
+use quorate_records_api::{LineSelection, query_error};
 use quorate_runtime::{Bound, QueueOptions};
 use quorate_span::Window;
 
-use crate::execute::{execute, query_error};
+use crate::execute::execute;
 use crate::message::{ReadQuery, Response};
 
 const MINUTE_NS: u64 = 60_000_000_000;

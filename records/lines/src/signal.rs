@@ -8,7 +8,7 @@ use quorate_records::field::{
     ATTRIBUTE, Field, Filter, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, VisitField,
 };
 use quorate_records::{Items, Numbers, Order, Signal, TableBuilder, decode_stream};
-use quorate_span::{Attribute, Stream, Value};
+use quorate_span::{Attribute, Stream, Test, Value};
 
 /// The number of the field that is the text.
 const TEXT: u8 = 2;
@@ -97,7 +97,9 @@ pub fn stored_filter(filter: &LineFilter) -> Filter {
                 LineField::Text => test(TEXT, ""),
                 LineField::Label(name) => test(RESOURCE_ATTRIBUTE, name),
                 LineField::Metadata(name) => {
-                    Filter::Any(vec![test(SCOPE_ATTRIBUTE, name), test(ATTRIBUTE, name)])
+                    let has_own = Filter::Test(field(ATTRIBUTE, name), Test::Exists);
+                    let shared = vec![test(SCOPE_ATTRIBUTE, name), Filter::Not(Box::new(has_own))];
+                    Filter::Any(vec![test(ATTRIBUTE, name), Filter::All(shared)])
                 }
             }
         }

@@ -124,6 +124,7 @@ fn labels_and_both_kinds_of_metadata_are_filtered_and_read_as_needed() {
     for _ in 0..2 {
         let found = |field, value: &str| texts(replica.find(&LineFilter::equal(field, value)));
         assert_eq!(found(LineField::Metadata("host".into()), "h"), ["one", "two"]);
+        assert_eq!(found(LineField::Metadata("host".into()), "i"), [""; 0]);
         assert_eq!(found(LineField::Metadata("id".into()), "7"), ["one"]);
         assert_eq!(found(LineField::Label("app".into()), "y"), ["three"]);
         assert_eq!(found(LineField::Label("host".into()), "h"), [""; 0]);

@@ -6,6 +6,8 @@ pub(super) const MARKER: u8 = 0xff;
 pub(super) const MAX_DIGITS: usize = 19;
 /// The most digits of a fraction of a second.
 pub(super) const MAX_FRACTION_DIGITS: usize = 9;
+/// Times a byte, it is eight such bytes.
+pub(super) const ONES: u64 = u64::from_ne_bytes([1; 8]);
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
 pub(super) const POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
@@ -165,7 +167,6 @@ fn write_digits(mut number: u64, digits: usize, out: &mut Vec<u8>) {
 
 #[inline]
 fn hex(variable: u64, is_upper: bool) -> [u8; 16] {
-    const ONES: u64 = u64::from_ne_bytes([1; 8]);
     let past_nine = u64::from(if is_upper { b'A' } else { b'a' } - b'0' - 10);
     // Each four bits get a byte, and all eight bytes become digits at once.
     let digits = |half: u32| {

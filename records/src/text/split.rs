@@ -3,7 +3,7 @@
 //! Searches and the index rely on one rule: a letter is in a variable only if all letters next to it are from `a` to `f`, or `x`.
 //! The other choices here affect only the size.
 
-use super::slot::{MARKER, MAX_DIGITS, MAX_FRACTION_DIGITS, POWERS_OF_TEN, SHORTER, Slot};
+use super::slot::{MARKER, MAX_DIGITS, MAX_FRACTION_DIGITS, ONES, POWERS_OF_TEN, SHORTER, Slot};
 
 /// A shorter word with digits and letters is more likely a number with a unit.
 const MIN_HEX_DIGITS: usize = 4;
@@ -30,12 +30,37 @@ pub(crate) fn split(text: &str, template: &mut Vec<u8>, variables: &mut Vec<u64>
         variables,
     };
     // Every variable has a digit, so only the words with one are looked at.
-    while let Some(digit) = text[at..].iter().position(u8::is_ascii_digit) {
+    while let digit = length_until(&text[at..], digits_in, u8::is_ascii_digit)
+        && at + digit < text.len()
+    {
         let letters = text[at..at + digit].iter().rev();
         let start = at + digit - letters.take_while(|byte| byte.is_ascii_alphabetic()).count();
         at = splitter.take_word(start);
     }
     splitter.template.extend_from_slice(&text[splitter.done..]);
+}
+
+/// The place of the first byte that `is_end`, or the length. `ends_in` sets the highest bit of those among eight bytes.
+#[inline]
+pub(super) fn length_until(
+    bytes: &[u8],
+    ends_in: impl Fn(u64) -> u64,
+    is_end: impl Fn(&u8) -> bool,
+) -> usize {
+    let (words, rest) = bytes.as_chunks();
+    for (number, word) in words.iter().enumerate() {
+        let ends = ends_in(u64::from_le_bytes(*word)) & (0x80 * ONES);
+        if ends != 0 {
+            return 8 * number + ends.trailing_zeros() as usize / 8;
+        }
+    }
+    8 * words.len() + length_of(rest, |byte| !is_end(byte))
+}
+
+#[inline]
+fn digits_in(word: u64) -> u64 {
+    let values = word ^ (u64::from(b'0') * ONES);
+    !(((values & (0x7f * ONES)) + (0x80 - 10) * ONES) | values)
 }
 
 fn length_of(bytes: &[u8], is_part: impl Fn(&u8) -> bool) -> usize {

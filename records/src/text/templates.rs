@@ -1,6 +1,7 @@
 //! The templates of a table, with the places of their slots.
 
 use super::slot::{MARKER, Slot};
+use super::split::length_until;
 use crate::dictionary::Dictionary;
 
 /// The checked templates of a table.
@@ -20,9 +21,12 @@ impl Templates {
             slot_starts.push(slots.len());
             let mut at = 0;
             loop {
-                // A marker is invalid UTF-8, so one pass finds it and checks the text before it.
-                let literal = template[at..].utf8_chunks().next();
-                at += literal.map_or(0, |chunk| chunk.valid().len());
+                at += length_until(&template[at..], |word| word, |byte| !byte.is_ascii());
+                if template.get(at).is_some_and(|byte| *byte != MARKER) {
+                    // A marker is invalid UTF-8, so this ends at the next one.
+                    let literal = template[at..].utf8_chunks().next();
+                    at += literal.map_or(0, |chunk| chunk.valid().len());
+                }
                 match template[at..] {
                     [] => break,
                     [MARKER, code, ..] => slots.push((u32::try_from(at).ok()?, Slot::of(code)?)),

@@ -3,7 +3,7 @@
 use quorate_api::{ApiError, Caller, Change, ReadOptions};
 use quorate_ingest::lines::{DecodedLines, LineLimits};
 use quorate_line::{Direction, Entry, Label};
-use quorate_logql::Times;
+use quorate_logql::{QueryError, Times};
 use quorate_promql::value::Value;
 use quorate_proto::ErrorCode;
 use quorate_span::{Text, Window};
@@ -165,6 +165,16 @@ pub trait LineApi: Send + Sync {
     fn pending_erasures<'a>(&'a self, _: &'a Caller) -> Reply<'a, Vec<PendingErasure>> {
         refused()
     }
+}
+
+/// The error of a request whose query has failed.
+pub fn query_error(error: QueryError) -> ApiError {
+    let code = match error {
+        QueryError::Invalid(_) => ErrorCode::BadData,
+        QueryError::TooLarge(_) => ErrorCode::QueryLimit,
+        QueryError::Aborted => ErrorCode::Timeout,
+    };
+    ApiError::new(code, error.to_string())
 }
 
 /// Refuses every call: for tests of frontends.

@@ -13,9 +13,9 @@ use quorate_http_server::query_call::{QueryCall, read_call, within};
 use quorate_http_server::response::{add_retry_after, plain, status_of, with_error_code};
 use quorate_http_server::success::{ResponseBudget, Success, busy};
 use quorate_line::{Direction, Entry};
-use quorate_logql::{Query, QueryError};
+use quorate_logql::Query;
 use quorate_proto::ErrorCode;
-use quorate_records_api::{LineSearch, Listed, MAX_LINES, MAX_LISTED, Scanned};
+use quorate_records_api::{LineSearch, Listed, MAX_LINES, MAX_LISTED, Scanned, query_error};
 use quorate_span::Window;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -265,16 +265,6 @@ fn beyond(search: &LineSearch, time_ns: u64, distance_ns: u64) -> Option<Window>
         Direction::Backward => window.end_ns = time_ns.checked_sub(distance_ns)?,
     }
     (window.start_ns <= window.end_ns).then_some(window)
-}
-
-/// The error that a client gets for one of LogQL.
-pub(crate) fn query_error(error: QueryError) -> ApiError {
-    let code = match error {
-        QueryError::Invalid(_) => ErrorCode::BadData,
-        QueryError::TooLarge(_) => ErrorCode::QueryLimit,
-        QueryError::Aborted => ErrorCode::Timeout,
-    };
-    ApiError::new(code, error.to_string())
 }
 
 /// Says so if a list of `what` may lack entries.

@@ -10,13 +10,13 @@ use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
 use quorate_line::{Direction, Entry, Label, LineBatch, LineStream};
 use quorate_logql::{Pipeline, parse_lines};
-use quorate_records_api::LineSearch;
+use quorate_records_api::{LineSearch, query_error};
 use quorate_runtime::off_worker;
 use quorate_span::Text;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::call::{Call, LONG_WORK_BYTES, query_error, respond};
+use crate::call::{Call, LONG_WORK_BYTES, respond};
 
 const DEFAULT_LIMIT: usize = 1_000;
 const MAX_LIMIT: usize = 10_000;
