@@ -41,6 +41,7 @@ mod limits;
 mod listing;
 mod login;
 mod membership;
+mod output_file;
 mod poll;
 pub mod query;
 mod recover;

@@ -1,11 +1,10 @@
 //! `quorate traces export`.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::{self, BufWriter, IsTerminal as _, Write};
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::PathBuf;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{bail, ensure};
 use clap::Args;
 use futures_util::future::try_join_all;
 use quorate_client::search_traces_request::Query;
@@ -18,6 +17,7 @@ use quorate_terminal::progress::{Progress, warn};
 
 use super::time_range::{RangeArgs, show_time_ns};
 use crate::connect::{ConnectArgs, ReadArgs, needs_newer_node};
+use crate::output_file::Output;
 use crate::print::{self, counted};
 use crate::span_batches::{self, Batch};
 use crate::time::now_ms;
@@ -52,15 +52,10 @@ pub struct ExportArgs {
 pub(super) async fn run(args: ExportArgs) -> anyhow::Result<()> {
     let (start_ns, end_ns) = args.range.bounds_ns(now_ms())?;
     let client = args.connect.client().await?;
-    let out: Option<Box<dyn Write>> = match args.output_file.filter(|path| path.as_os_str() != "-") {
-        Some(path) => Some(Box::new(OutputFile::open(&path)?)),
-        None if io::stdout().is_terminal() => None,
-        None => Some(Box::new(io::stdout())),
-    };
     let mut export = Export {
         client,
         read: args.read.level(),
-        out: out.map(BufWriter::new),
+        out: Output::open(args.output_file.as_deref())?,
         progress: Progress::default(),
         traces: 0,
         spans: 0,
@@ -78,13 +73,7 @@ pub(super) async fn run(args: ExportArgs) -> anyhow::Result<()> {
         None => export.named(&args.ids).await,
     };
     export.progress.end();
-    // An export without any trace replaces the file too.
-    let outcome = outcome.and_then(|()| {
-        Ok(export
-            .out
-            .iter_mut()
-            .try_for_each(|out| out.get_mut().write(&[]).map(drop))?)
-    });
+    let outcome = outcome.and_then(|()| Ok(export.out.finish()?));
     let Err(error) = outcome else {
         print::note(format_args!("Exported {}.", export.done()));
         return Ok(());
@@ -95,46 +84,10 @@ pub(super) async fn run(args: ExportArgs) -> anyhow::Result<()> {
     }
 }
 
-/// A file that keeps its content until the first write, so that an export which is refused destroys no earlier one.
-struct OutputFile {
-    file: File,
-    has_old_content: bool,
-}
-
-impl OutputFile {
-    fn open(path: &Path) -> anyhow::Result<OutputFile> {
-        let file = File::options()
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(path);
-        let file = file.with_context(|| format!("can't write {}", path.display()))?;
-        let has_old_content = file.metadata()?.is_file();
-        Ok(OutputFile {
-            file,
-            has_old_content,
-        })
-    }
-}
-
-impl Write for OutputFile {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if std::mem::take(&mut self.has_old_content) {
-            self.file.set_len(0)?;
-        }
-        self.file.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.file.flush()
-    }
-}
-
 struct Export {
     client: Client,
     read: ReadLevel,
-    /// `None` is a terminal.
-    out: Option<BufWriter<Box<dyn Write>>>,
+    out: Output,
     progress: Progress,
     traces: u64,
     spans: u64,
@@ -225,7 +178,7 @@ impl Export {
                 }
             }
         }
-        self.out.as_mut().map(Write::flush).transpose()?;
+        self.out.flush()?;
         Ok(unknown)
     }
 
@@ -262,27 +215,10 @@ impl Export {
 
     fn write(&mut self, spans: &[Span]) -> anyhow::Result<()> {
         self.spans += spans.len() as u64;
-        let Some(out) = &mut self.out else {
-            return print::line(encode_json(spans));
-        };
-        writeln!(out, "{}", encode_json(spans))?;
-        self.progress.show_text(None, &self.done());
+        self.out.line(encode_json(spans))?;
+        if !matches!(self.out, Output::Terminal) {
+            self.progress.show_text(None, &self.done());
+        }
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_earlier_export_is_replaced_only_by_the_first_write() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, "earlier").unwrap();
-        let mut out = OutputFile::open(file.path()).unwrap();
-        out.flush().unwrap();
-        assert_eq!(std::fs::read_to_string(&file).unwrap(), "earlier");
-        out.write_all(b"a").and_then(|()| out.write_all(b"b")).unwrap();
-        assert_eq!(std::fs::read_to_string(&file).unwrap(), "ab");
     }
 }

@@ -1,0 +1,118 @@
+//! Where an export writes its lines.
+
+use std::fmt::Display;
+use std::fs::File;
+use std::io::{self, BufWriter, IsTerminal as _, Stdout, Write};
+use std::path::Path;
+
+use anyhow::Context as _;
+
+use crate::print;
+
+/// A file or stdout.
+pub(crate) enum Output {
+    /// Control characters are escaped, and no progress is shown between the lines.
+    Terminal,
+    Pipe(BufWriter<Stdout>),
+    File(OutputFile),
+}
+
+impl Output {
+    /// Without a path, and with `-`, the output is stdout.
+    pub(crate) fn open(path: Option<&Path>) -> anyhow::Result<Output> {
+        Ok(match path.filter(|path| path.as_os_str() != "-") {
+            Some(path) => Output::File(OutputFile::open(path)?),
+            None if io::stdout().is_terminal() => Output::Terminal,
+            None => Output::Pipe(BufWriter::new(io::stdout())),
+        })
+    }
+
+    pub(crate) fn line(&mut self, line: impl Display) -> anyhow::Result<()> {
+        match self {
+            Output::Terminal => print::line(line),
+            Output::Pipe(out) => Ok(writeln!(out, "{line}")?),
+            Output::File(out) => Ok(writeln!(out, "{line}")?),
+        }
+    }
+
+    pub(crate) fn flush(&mut self) -> io::Result<()> {
+        match self {
+            Output::Terminal => Ok(()),
+            Output::Pipe(out) => out.flush(),
+            Output::File(out) => out.flush(),
+        }
+    }
+
+    /// Ends an export that has succeeded.
+    pub(crate) fn finish(&mut self) -> io::Result<()> {
+        match self {
+            Output::File(out) => out.finish(),
+            _ => self.flush(),
+        }
+    }
+}
+
+/// A file that keeps its content until the first write, so that an export which is refused destroys no earlier one.
+pub(crate) struct OutputFile {
+    file: BufWriter<File>,
+    has_old_content: bool,
+}
+
+impl OutputFile {
+    pub(crate) fn open(path: &Path) -> anyhow::Result<OutputFile> {
+        let file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(path);
+        let file = file.with_context(|| format!("can't write {}", path.display()))?;
+        let has_old_content = file.metadata()?.is_file();
+        Ok(OutputFile {
+            file: BufWriter::new(file),
+            has_old_content,
+        })
+    }
+
+    /// Ends an export that has succeeded. One that has written nothing replaces the old content too.
+    pub(crate) fn finish(&mut self) -> io::Result<()> {
+        self.drop_old_content()?;
+        self.flush()
+    }
+
+    fn drop_old_content(&mut self) -> io::Result<()> {
+        if std::mem::take(&mut self.has_old_content) {
+            self.file.get_ref().set_len(0)?;
+        }
+        Ok(())
+    }
+}
+
+impl Write for OutputFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.drop_old_content()?;
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_earlier_export_is_replaced_only_by_the_first_write_or_by_success() {
+        for (lines, content) in [(&["a", "b"][..], "a\nb\n"), (&[], "")] {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, "earlier").unwrap();
+            let mut out = Output::open(Some(file.path())).unwrap();
+            out.flush().unwrap();
+            assert_eq!(std::fs::read_to_string(&file).unwrap(), "earlier");
+            lines.iter().for_each(|line| out.line(line).unwrap());
+            out.finish().unwrap();
+            assert_eq!(std::fs::read_to_string(&file).unwrap(), content);
+        }
+    }
+}
