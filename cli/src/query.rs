@@ -43,16 +43,23 @@ pub struct QueryArgs {
     /// The maximum number of series to return. Default: no limit.
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     limit: u64,
-    /// Print JSON in the format of the HTTP API.
-    #[arg(long)]
-    json: bool,
-    /// Print CSV, with a row for each sample and a column for each label.
-    #[arg(long, conflicts_with = "json")]
-    csv: bool,
+    #[command(flatten)]
+    format: FormatArgs,
     #[command(flatten)]
     read: ReadArgs,
     #[command(flatten)]
     connect: ConnectArgs,
+}
+
+/// How series are printed, if not for people.
+#[derive(Debug, Args)]
+pub(crate) struct FormatArgs {
+    /// Print JSON in the format of Prometheus's HTTP API.
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// Print CSV, with a row for each sample and a column for each label.
+    #[arg(long, conflicts_with = "json")]
+    pub(crate) csv: bool,
 }
 
 /// Runs `quorate query`.
@@ -68,11 +75,11 @@ pub async fn run(args: QueryArgs) -> anyhow::Result<()> {
         Some(window) => {
             options.time_ms = None;
             let response = client.range(&args.expression, window, &options).await?;
-            if args.csv {
+            if args.format.csv {
                 table::show_notes(&response.warnings, &response.infos);
                 return csv::print_series(&response.series);
             }
-            if args.json {
+            if args.format.json {
                 print::line(json::matrix(&response))
             } else {
                 print_range(&response, window)
@@ -80,11 +87,11 @@ pub async fn run(args: QueryArgs) -> anyhow::Result<()> {
         }
         None => {
             let response = client.instant(&args.expression, &options).await?;
-            if args.csv {
+            if args.format.csv {
                 table::show_notes(&response.warnings, &response.infos);
                 return csv::print_instant(response);
             }
-            if args.json {
+            if args.format.json {
                 print::line(json::answer(&response))
             } else {
                 print_instant(&response)

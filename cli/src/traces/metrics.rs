@@ -7,7 +7,7 @@ use clap::Args;
 use quorate_client::RangeWindow;
 
 use crate::connect::{ConnectArgs, ReadArgs, needs_newer_node, parse_duration};
-use crate::query::{show_range, step_ms};
+use crate::query::{FormatArgs, show_range, step_ms};
 use crate::time::{millis, now_ms, parse_time};
 use crate::{csv, json, print, table};
 
@@ -29,12 +29,8 @@ pub struct MetricsArgs {
     /// The time that each sample covers. Default: a step that gives about 120 points.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     step: Option<Duration>,
-    /// Print JSON in the format of a PromQL range query.
-    #[arg(long)]
-    json: bool,
-    /// Print CSV, with a row for each sample and a column for each label.
-    #[arg(long, conflicts_with = "json")]
-    csv: bool,
+    #[command(flatten)]
+    format: FormatArgs,
     #[command(flatten)]
     read: ReadArgs,
     #[command(flatten)]
@@ -67,7 +63,7 @@ pub(super) async fn run(args: MetricsArgs) -> anyhow::Result<()> {
     let client = args.connect.client().await?;
     let response = client.trace_metrics(&args.query, window, args.read.level()).await;
     let response = response.map_err(|error| needs_newer_node(error, "run TraceQL metrics queries"))?;
-    if args.json {
+    if args.format.json {
         let mut matrix = json::matrix(&response);
         // Reads of spans don't report their replicas.
         if let Some(fields) = matrix.as_object_mut() {
@@ -76,7 +72,7 @@ pub(super) async fn run(args: MetricsArgs) -> anyhow::Result<()> {
         return print::line(matrix);
     }
     table::show_notes(&response.warnings, &response.infos);
-    if args.csv {
+    if args.format.csv {
         return csv::print_series(&response.series);
     }
     print::styled(show_range(&response, window))

@@ -1,23 +1,25 @@
 //! Reads a file of spans: JSON values, each on one line or on many. Only one of them is in memory at a time.
 
 use std::collections::BTreeMap;
+use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Read};
+use std::ops::Range;
 
 use anyhow::{Context as _, anyhow, bail};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use quorate_config::text_input::TextInput;
 use quorate_ingest::spans::{DecodedSpans, SpanFormat, decode_jaeger};
+use quorate_span::Value;
 use serde::Deserialize as _;
-use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
-use serde_json::{Value, json};
 
 use crate::span_batches::{MAX_MEMORY_BYTES, NO_LIMITS};
 
 /// The largest JSON value.
 pub(super) const MAX_VALUE_BYTES: u64 = 256 << 20;
-/// The fields in which the APIs of Tempo and Jaeger return a trace.
-const WRAPPERS: [&str; 3] = ["batches", "trace", "result"];
+/// The fields in which the APIs of Tempo and Jaeger return a trace, from the outside in.
+const WRAPPERS: [&str; 3] = ["trace", "result", "batches"];
+const ID_FIELDS: [&str; 3] = [r#""traceId""#, r#""spanId""#, r#""parentSpanId""#];
 const EXPECTED: &str =
     "expected OTLP's JSON, a trace from Tempo's API, a download of Jaeger's UI, or a list of Zipkin's spans";
 
@@ -91,12 +93,12 @@ fn decode(value: &str) -> anyhow::Result<DecodedSpans> {
     if value.starts_with('[') {
         return read(SpanFormat::Zipkin);
     }
-    let fields: BTreeMap<String, IgnoredAny> = serde_json::from_str(value)?;
+    let fields = fields_of(value)?;
     let has = |names: &[&str]| names.iter().any(|name| fields.contains_key(*name));
     match fields.keys().next() {
         _ if has(&["data", "spans"]) => Ok(decode_jaeger(value.as_bytes(), &NO_LIMITS, MAX_MEMORY_BYTES)?),
         _ if has(&WRAPPERS) || has_base64_ids(value) => {
-            let otlp = as_otlp(serde_json::from_str(value)?).to_string();
+            let otlp = as_otlp(value)?;
             Ok(SpanFormat::Json.decode(otlp.as_bytes(), &NO_LIMITS, MAX_MEMORY_BYTES)?)
         }
         Some(other) if !has(&["resourceSpans", "resource_spans"]) => {
@@ -113,40 +115,42 @@ fn has_base64_ids(value: &str) -> bool {
     id.is_some_and(|id| id.ends_with("=="))
 }
 
-/// Turns a trace from the APIs of Tempo or Jaeger into OTLP's JSON.
-fn as_otlp(mut value: Value) -> Value {
-    for wrapper in ["trace", "result"] {
-        if let Some(inner) = value.get_mut(wrapper) {
-            value = inner.take();
+/// Turns a trace from the APIs of Tempo or Jaeger into OTLP's JSON. A tree of it would take many times its size.
+fn as_otlp(mut value: &str) -> anyhow::Result<String> {
+    for wrapper in WRAPPERS {
+        if value.starts_with('{') {
+            value = fields_of(value)?.get(wrapper).map_or(value, |inner| inner.get());
         }
     }
-    if let Some(batches) = value.get_mut("batches") {
-        value = json!({"resourceSpans": batches.take()});
+    let (before, after) = if value.starts_with('{') {
+        ("", "")
+    } else {
+        (r#"{"resourceSpans":"#, "}")
+    };
+    let (mut otlp, mut copied) = (before.to_owned(), 0);
+    for (place, id) in base64_ids(value) {
+        write!(otlp, "{}\"{id}\"", &value[copied..place.start])?;
+        copied = place.end;
     }
-    rewrite_ids(&mut value);
-    value
+    Ok(otlp + &value[copied..] + after)
 }
 
-/// The parser has bounded the depth. The keys of attributes are values in this format, so no user's text is taken for a field.
-fn rewrite_ids(value: &mut Value) {
-    match value {
-        Value::Array(items) => items.iter_mut().for_each(rewrite_ids),
-        Value::Object(fields) => {
-            for (key, field) in fields {
-                let is_id = matches!(key.as_str(), "traceId" | "spanId" | "parentSpanId");
-                let text = field.as_str().filter(|text| is_id && text.ends_with('='));
-                match text.and_then(|text| BASE64_STANDARD.decode(text).ok()) {
-                    Some(bytes) => {
-                        *field = Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02x}")))
-                            .concat()
-                            .into()
-                    }
-                    None => rewrite_ids(field),
-                }
-            }
-        }
-        _ => {}
-    }
+/// The ids in base64, and where they are. No user's text is taken for a field, because the quotes in a text are escaped, and
+/// the keys of attributes are values in this format.
+fn base64_ids(value: &str) -> impl Iterator<Item = (Range<usize>, Value)> {
+    value.match_indices("Id\"").filter_map(|(at, end_of_key)| {
+        let (before, rest) = value.split_at(at + end_of_key.len());
+        let is_id = ID_FIELDS.iter().any(|field| before.ends_with(field));
+        let rest = rest.trim_start().strip_prefix(':').filter(|_| is_id)?;
+        let mut texts = serde_json::Deserializer::from_str(rest).into_iter::<String>();
+        let text = texts.next()?.ok().filter(|text| text.ends_with('='))?;
+        let (id, start) = (BASE64_STANDARD.decode(text).ok()?, value.len() - rest.len());
+        Some((start..start + texts.byte_offset(), Value::Bytes(id.into())))
+    })
+}
+
+fn fields_of(object: &str) -> serde_json::Result<BTreeMap<String, &RawValue>> {
+    serde_json::from_str(object)
 }
 
 #[cfg(test)]
@@ -187,6 +191,9 @@ mod tests {
             tempo.replace("resourceSpans", "batches"),
             format!(r#"{{"trace":{tempo},"metrics":{{}}}}"#),
             format!(r#"{{"result":{OTLP}}}"#),
+            format!(r#"{{"trace": {}}}"#, tempo.replace("resourceSpans", "batches"))
+                .replace(':', " : ")
+                .replace("I=", r"I\u003d"),
             tempo.clone(),
         ] {
             assert_eq!(
@@ -194,6 +201,15 @@ mod tests {
                 decode(OTLP).unwrap().spans,
                 "{text}"
             );
+        }
+    }
+
+    #[test]
+    fn a_text_that_looks_like_an_id_is_kept() {
+        for name in ["spanId", r#""spanId":"AAAAAAAAAAI=""#] {
+            let otlp = OTLP.replace(r#""otlp""#, &serde_json::to_string(name).unwrap());
+            let spans = decode(&format!(r#"{{"result":{otlp}}}"#)).unwrap().spans;
+            assert_eq!(&*spans[0].name, name);
         }
     }
 
