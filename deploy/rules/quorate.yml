@@ -257,6 +257,41 @@ groups:
           description: Its senders retry and fall behind. Raise the limit with `quorate cluster limits set`.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSampleRateLimited.md
 
+      # Each deletion is counted by the leader that made it. `sum` keeps the alert when the leader changes.
+      - alert: QuorateRecordDiskLimitReached
+        expr: |
+          label_replace(sum(increase(quorate_line_disk_limit_deletions_total[6h])), "records", "lines", "", "") > 0
+            or label_replace(sum(increase(quorate_span_disk_limit_deletions_total[6h])), "records", "spans", "", "") > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: The oldest {{ $labels.records }} are deleted before their retention ends
+          description: Their history is shorter than the limits promise. Give them more disk space, or store fewer.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordDiskLimitReached.md
+
+      # A compaction is tried again every minute, so a single failure has left the range before `for` ends.
+      - alert: QuorateRecordCompactionsFail
+        expr: |
+          label_replace(sum by (instance) (increase(quorate_line_compaction_failures_total[5m])), "records", "lines", "", "") > 0
+            or label_replace(sum by (instance) (increase(quorate_span_compaction_failures_total[5m])), "records", "spans", "", "") > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Compactions of {{ $labels.records }} keep failing on {{ $labels.instance }}
+          description: Deleted and expired ones may stay on the disk. The node's log gives the reason.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordCompactionsFail.md
+
+      - alert: QuorateLinesTruncated
+        expr: sum by (protocol) (rate(quorate_truncated_lines_total[5m])) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Log lines sent by {{ $labels.protocol }} keep being truncated
+          description: They exceed max_line_bytes or max_line_fields, so a part of each is lost.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinesTruncated.md
+
       - alert: QuorateNotificationsFail
         # Attempts can be up to 10 minutes apart.
         expr: |

@@ -336,6 +336,63 @@ tests:
               description: Its senders retry and fall behind. Raise the limit with `quorate cluster limits set`.
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSampleRateLimited.md
 
+  - name: lines and then spans reach their disk limit, compactions fail all the time or once, and lines are truncated
+    interval: 1m
+    input_series:
+      - series: quorate_line_disk_limit_deletions_total{instance="a:7400"}
+        values: 0x5 1x400
+      - series: quorate_span_disk_limit_deletions_total{instance="b:7400"}
+        values: 0x100 1x300
+      - series: quorate_line_compaction_failures_total{instance="a:7400"}
+        values: 0+1x40
+      - series: quorate_span_compaction_failures_total{instance="a:7400"}
+        values: 0x15 1x25
+      - series: quorate_span_compaction_failures_total{instance="b:7400"}
+        values: 0+1x40
+      - series: quorate_truncated_lines_total{instance="a:7400", protocol="loki"}
+        values: 0+5x40
+      - series: quorate_truncated_lines_total{instance="a:7400", protocol="otlp"}
+        values: 0x32 9x8
+    alert_rule_test:
+      - {eval_time: 4m, alertname: QuorateRecordDiskLimitReached}
+      - eval_time: 7m
+        alertname: QuorateRecordDiskLimitReached
+        exp_alerts:
+          - exp_labels: {severity: warning, records: lines}
+            exp_annotations:
+              summary: The oldest lines are deleted before their retention ends
+              description: Their history is shorter than the limits promise. Give them more disk space, or store fewer.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordDiskLimitReached.md
+      - eval_time: 390m
+        alertname: QuorateRecordDiskLimitReached
+        exp_alerts:
+          - exp_labels: {severity: warning, records: spans}
+            exp_annotations:
+              summary: The oldest spans are deleted before their retention ends
+              description: Their history is shorter than the limits promise. Give them more disk space, or store fewer.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordDiskLimitReached.md
+      - eval_time: 18m
+        alertname: QuorateRecordCompactionsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, records: lines, instance: "a:7400"}
+            exp_annotations:
+              summary: Compactions of lines keep failing on a:7400
+              description: Deleted and expired ones may stay on the disk. The node's log gives the reason.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordCompactionsFail.md
+          - exp_labels: {severity: warning, records: spans, instance: "b:7400"}
+            exp_annotations:
+              summary: Compactions of spans keep failing on b:7400
+              description: Deleted and expired ones may stay on the disk. The node's log gives the reason.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRecordCompactionsFail.md
+      - eval_time: 35m
+        alertname: QuorateLinesTruncated
+        exp_alerts:
+          - exp_labels: {severity: warning, protocol: loki}
+            exp_annotations:
+              summary: Log lines sent by loki keep being truncated
+              description: They exceed max_line_bytes or max_line_fields, so a part of each is lost.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinesTruncated.md
+
   - name: a receiver can't be reached
     interval: 1m
     input_series:
