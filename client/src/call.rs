@@ -10,6 +10,7 @@ use quorate_proto::v1::cleaning_client::CleaningClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
 use quorate_proto::v1::dashboards_client::DashboardsClient;
 use quorate_proto::v1::invitations_client::InvitationsClient;
+use quorate_proto::v1::logs_client::LogsClient;
 use quorate_proto::v1::membership_client::MembershipClient;
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::recovery_client::RecoveryClient;
@@ -116,6 +117,10 @@ impl Attempt {
 
     pub(crate) fn traces(&self) -> TracesClient<Channel> {
         TracesClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
+    }
+
+    pub(crate) fn logs(&self) -> LogsClient<Channel> {
+        LogsClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
     }
 
     pub(crate) fn error(&self, status: &Status) -> ClientError {

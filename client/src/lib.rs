@@ -20,6 +20,7 @@ mod error;
 mod extras;
 mod follow;
 mod invitations;
+mod logs;
 mod membership;
 mod options;
 mod query;
@@ -68,6 +69,10 @@ pub use quorate_proto::v1::{
 };
 pub use quorate_proto::v1::{
     DashboardReport, DashboardSummary, GetDashboardResponse, PanelProblem, SaveDashboardResponse,
+};
+pub use quorate_proto::v1::{
+    DeleteLinesRequest, FollowLinesResponse, LogLine, PendingErasure, RestoreLinesRequest,
+    RestoreLinesResponse, SearchLinesRequest, SearchLinesResponse,
 };
 pub use quorate_proto::v1::{
     DeleteSpansRequest, FoundService, FoundSpan, FoundSpanSet, FoundTrace, GetTraceResponse,

@@ -307,7 +307,10 @@ impl Client {
     }
 }
 
-fn decode_instant(endpoint: &Arc<str>, response: v1::InstantResponse) -> Result<Answer, ClientError> {
+pub(crate) fn decode_instant(
+    endpoint: &Arc<str>,
+    response: v1::InstantResponse,
+) -> Result<Answer, ClientError> {
     let incomplete = |message: &str| ClientError::Protocol {
         endpoint: endpoint.clone(),
         message: message.to_owned(),

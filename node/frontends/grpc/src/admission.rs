@@ -85,6 +85,10 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Traces", "DeleteSpans" | "RestoreSpans") => Need::Tenant(Role::Admin),
         ("quorate.v1.Traces", "GetSpanMetricsSettings") => Need::Tenant(Role::Read),
         ("quorate.v1.Traces", "SetSpanMetricsSettings") => Need::Tenant(Role::Admin),
+        ("quorate.v1.Logs", "SearchLines" | "FollowLines" | "QueryLineMetrics") => Need::Tenant(Role::Read),
+        ("quorate.v1.Logs", "DeleteLines" | "GetPendingErasures" | "RestoreLines") => {
+            Need::Tenant(Role::Admin)
+        }
         ("quorate.v1.Invitations", "Invite") => Need::Cluster(Role::Admin),
         ("grpc.health.v1.Health", _) => Need::Nothing,
         ("grpc.reflection.v1.ServerReflection" | "grpc.reflection.v1alpha.ServerReflection", _) => {

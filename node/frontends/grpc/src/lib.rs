@@ -1,5 +1,5 @@
 //! The gRPC frontend: the public services Write, Query, StreamingQuery, Cluster, Membership, Backups, Recovery, Alerts,
-//! Scrape, Cleaning, Dashboards and Traces, and those of OpenTelemetry.
+//! Scrape, Cleaning, Dashboards, Traces and Logs, and those of OpenTelemetry.
 //!
 //! The node behind them is reached through the traits in [`quorate_api`] alone.
 
@@ -15,11 +15,13 @@ mod gate;
 mod health;
 mod histogram;
 mod labels;
+mod logs;
 mod membership;
 mod otlp;
 mod pieces;
 mod query;
 mod raw;
+mod records;
 mod scrape;
 mod stream_order;
 mod streaming_query;
@@ -41,6 +43,7 @@ use quorate_proto::v1::backups_server::{Backups, BackupsServer};
 use quorate_proto::v1::cleaning_server::{Cleaning, CleaningServer};
 use quorate_proto::v1::cluster_server::{Cluster, ClusterServer};
 use quorate_proto::v1::dashboards_server::{Dashboards, DashboardsServer};
+use quorate_proto::v1::logs_server::{Logs, LogsServer};
 use quorate_proto::v1::membership_server::{Membership, MembershipServer};
 use quorate_proto::v1::query_server::{Query, QueryServer};
 use quorate_proto::v1::recovery_server::{Recovery, RecoveryServer};
@@ -155,6 +158,11 @@ impl Frontend {
     /// `quorate.v1.Traces`.
     pub fn traces(&self) -> TracesServer<impl Traces + use<>> {
         TracesServer::new(traces::TracesService(self.clone())).accept_compressed(Gzip)
+    }
+
+    /// `quorate.v1.Logs`.
+    pub fn logs(&self) -> LogsServer<impl Logs + use<>> {
+        LogsServer::new(logs::LogsService(self.clone())).accept_compressed(Gzip)
     }
 
     fn apis(&self) -> Result<&Apis, ApiError> {

@@ -80,6 +80,39 @@ impl QueryService {
     }
 }
 
+/// A result with at most `limit` series; 0 means all.
+pub(super) fn value_message(value: Value, limit: u64, warnings: &mut Vec<String>) -> instant_response::Value {
+    match value {
+        Value::Scalar { timestamp_ms, value } => instant_response::Value::Scalar(v1::ScalarValue {
+            timestamp: timestamp_ms,
+            value: Some(value),
+        }),
+        Value::String { timestamp_ms, value } => instant_response::Value::String(v1::StringValue {
+            timestamp: timestamp_ms,
+            value,
+        }),
+        Value::Vector(mut samples) => {
+            truncate(&mut samples, limit, warnings);
+            let samples = samples.into_iter().map(|s| v1::VectorSample {
+                labels: labels(&s.labels),
+                timestamp: s.timestamp_ms,
+                value: Some(s.value),
+                histogram: s.histogram.map(|h| message(s.timestamp_ms, &h)),
+            });
+            instant_response::Value::Vector(v1::Vector {
+                samples: samples.collect(),
+            })
+        }
+        Value::Matrix(mut series) => {
+            truncate(&mut series, limit, warnings);
+            let series = series.into_iter().map(histogram::split);
+            instant_response::Value::Matrix(v1::Matrix {
+                series: series.collect(),
+            })
+        }
+    }
+}
+
 #[tonic::async_trait]
 impl Query for QueryService {
     async fn instant(
@@ -96,35 +129,7 @@ impl Query for QueryService {
             read,
         };
         let mut response = queries.instant(caller, params).await?;
-        let value = match response.value {
-            Value::Scalar { timestamp_ms, value } => instant_response::Value::Scalar(v1::ScalarValue {
-                timestamp: timestamp_ms,
-                value: Some(value),
-            }),
-            Value::String { timestamp_ms, value } => instant_response::Value::String(v1::StringValue {
-                timestamp: timestamp_ms,
-                value,
-            }),
-            Value::Vector(mut samples) => {
-                truncate(&mut samples, limit, &mut response.warnings);
-                let samples = samples.into_iter().map(|s| v1::VectorSample {
-                    labels: labels(&s.labels),
-                    timestamp: s.timestamp_ms,
-                    value: Some(s.value),
-                    histogram: s.histogram.map(|h| message(s.timestamp_ms, &h)),
-                });
-                instant_response::Value::Vector(v1::Vector {
-                    samples: samples.collect(),
-                })
-            }
-            Value::Matrix(mut series) => {
-                truncate(&mut series, limit, &mut response.warnings);
-                let series = series.into_iter().map(histogram::split);
-                instant_response::Value::Matrix(v1::Matrix {
-                    series: series.collect(),
-                })
-            }
-        };
+        let value = value_message(response.value, limit, &mut response.warnings);
         Ok(Response::new(v1::InstantResponse {
             value: Some(value),
             warnings: response.warnings,

@@ -1,6 +1,5 @@
 //! `quorate.v1.Traces`: reads, deletes and restores traces.
 
-use prost::Message;
 use quorate_api::ApiError;
 use quorate_ingest::spans::{SpanFormat, encode_protobuf};
 use quorate_proto::v1::traces_server::Traces;
@@ -9,16 +8,15 @@ use quorate_proto::{DEFAULT_TENANT, ErrorCode, NO_BACKUP_HEADER};
 use quorate_records_api::{Deletion, MAX_TRACES, Trace};
 use quorate_runtime::{Clock as _, SystemClock, off_worker};
 use quorate_search::{Found, MetricsQuery, Query, Search, Series, SimpleQuery, SpanSet, Step};
-use quorate_span::{Attribute, IdError, TraceId, Window};
+use quorate_span::{Attribute, IdError, TraceId};
 use tonic::{Request, Response, Status};
 
 use super::Frontend;
 use super::caller::{caller, flag, grant};
 use super::query::QueryService;
+use super::records::{MAX_RESPONSE_BYTES, bad_data, bounded, window};
 use super::trace_pages::{id_page, search_position, span_position, token_after};
 
-/// The largest response. It is half of what the client accepts by default.
-const MAX_RESPONSE_BYTES: usize = 32 << 20;
 const DEFAULT_TRACES: usize = 20;
 const MAX_SPANS_PER_SET: u32 = 100;
 /// Encoding more spans takes too long for a thread that serves connections.
@@ -185,25 +183,12 @@ impl Traces for TracesService {
     }
 }
 
-fn bad_data(message: impl Into<String>) -> ApiError {
-    ApiError::new(ErrorCode::BadData, message.into())
-}
-
 fn not_found(tenant: &str, id: TraceId) -> ApiError {
     ApiError::new(ErrorCode::NotFound, format!("tenant {tenant} has no trace {id}"))
 }
 
 fn trace_id(text: &str) -> Result<TraceId, ApiError> {
     text.parse().map_err(|error: IdError| bad_data(error.to_string()))
-}
-
-fn window(start_ns: Option<u64>, end_ns: Option<u64>) -> Result<Window, ApiError> {
-    let (start_ns, end_ns) = (start_ns.unwrap_or(0), end_ns.unwrap_or(u64::MAX));
-    if start_ns <= end_ns {
-        Ok(Window { start_ns, end_ns })
-    } else {
-        Err(bad_data("the start is after the end"))
-    }
 }
 
 /// The trace, without its later spans if they don't fit into `max_bytes`.
@@ -252,17 +237,6 @@ fn search(request: v1::SearchTracesRequest) -> Result<Search, ApiError> {
         spans_per_set: request.spans_per_set as usize,
         wants_only_ids: false,
     })
-}
-
-fn bounded<M: Message>(response: M, parts: &str) -> Result<Response<M>, Status> {
-    if response.encoded_len() > MAX_RESPONSE_BYTES {
-        let message = format!(
-            "the result exceeds {} MiB; ask for fewer {parts}",
-            MAX_RESPONSE_BYTES >> 20
-        );
-        return Err(ApiError::new(ErrorCode::QueryLimit, message).into());
-    }
-    Ok(Response::new(response))
 }
 
 fn metrics_query(request: v1::QueryTraceMetricsRequest) -> Result<MetricsQuery, ApiError> {

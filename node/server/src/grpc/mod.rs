@@ -77,6 +77,7 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(public.alerts())
         .add_service(public.scrape())
         .add_service(public.traces())
+        .add_service(public.logs())
         .add_service(public.dashboards())
         .add_service(public.cleaning());
     let admission = quorate_transport::AdmissionLayer::new(quorate_grpc::Admission(cells.access));

@@ -1,0 +1,34 @@
+//! What the services of traces and of logs check alike.
+
+use prost::Message;
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use quorate_span::Window;
+use tonic::{Response, Status};
+
+/// The largest response. It is half of what the client accepts by default.
+pub(super) const MAX_RESPONSE_BYTES: usize = 32 << 20;
+
+pub(super) fn bad_data(message: impl Into<String>) -> ApiError {
+    ApiError::new(ErrorCode::BadData, message.into())
+}
+
+pub(super) fn window(start_ns: Option<u64>, end_ns: Option<u64>) -> Result<Window, ApiError> {
+    let (start_ns, end_ns) = (start_ns.unwrap_or(0), end_ns.unwrap_or(u64::MAX));
+    if start_ns <= end_ns {
+        Ok(Window { start_ns, end_ns })
+    } else {
+        Err(bad_data("the start is after the end"))
+    }
+}
+
+pub(super) fn bounded<M: Message>(response: M, parts: &str) -> Result<Response<M>, Status> {
+    if response.encoded_len() > MAX_RESPONSE_BYTES {
+        let message = format!(
+            "the result exceeds {} MiB; ask for fewer {parts}",
+            MAX_RESPONSE_BYTES >> 20
+        );
+        return Err(ApiError::new(ErrorCode::QueryLimit, message).into());
+    }
+    Ok(Response::new(response))
+}
