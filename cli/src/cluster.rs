@@ -36,9 +36,9 @@ enum ClusterCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Compare the data of all replicas of each shard and span group. Fails if any differ or are missing.
+    /// Compare the data of all replicas of each shard, span group and line group. Fails if any differ or are missing.
     ///
-    /// The shards come first. Each span group may then take an hour, or --timeout if that is longer.
+    /// The shards come first. Each other group may then take an hour, or --timeout if that is longer.
     Checksums {
         /// Print JSON.
         #[arg(long)]

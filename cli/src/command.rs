@@ -3,6 +3,7 @@
 use futures_util::future::LocalBoxFuture;
 
 use crate::check::CheckData;
+use crate::logs::LogsCommand;
 
 /// A command with its arguments.
 #[derive(Debug, clap::Subcommand)]
@@ -35,6 +36,9 @@ pub enum Command {
     /// Search for traces, and show, export, import or delete them.
     #[command(subcommand, alias = "trace")]
     Traces(crate::traces::TracesCommand),
+    /// Search and follow log lines, and export, import or delete them.
+    #[command(subcommand)]
+    Logs(LogsCommand),
     /// Write samples in the Prometheus text format.
     ///
     /// Reads stdin. Each line has a metric name, labels, a value, and an optional timestamp in milliseconds.
@@ -104,6 +108,7 @@ impl Command {
                 | Command::Explain(_)
                 | Command::Diagnose(_)
                 | Command::Advise(_)
+                | Command::Logs(LogsCommand::Search(_) | LogsCommand::Export(_))
         );
         Box::pin(async move {
             let outcome = match self {
@@ -118,6 +123,7 @@ impl Command {
                 Command::Diagnose(args) => crate::analysis::diagnose::run(args).await,
                 Command::Advise(args) => crate::analysis::advise::run(args).await,
                 Command::Traces(command) => crate::traces::run(command).await,
+                Command::Logs(command) => crate::logs::run(command).await,
                 Command::Write(args) => crate::write::run(args).await,
                 Command::Import(args) => crate::import::run(args).await,
                 Command::Export(args) => crate::export::run(args).await,

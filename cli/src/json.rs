@@ -56,8 +56,11 @@ pub(super) fn success(data: Value, warnings: &[String], infos: &[String], report
         })
     };
     let shards: Value = report.shards.iter().map(shard).collect();
-    let mut out =
-        json!({"status": "success", "data": data, "read": {"level": report.level, "shards": shards}});
+    let mut out = json!({"status": "success", "data": data});
+    // Reads of spans and lines don't report their replicas.
+    if *report != ReadReport::default() {
+        out["read"] = json!({"level": report.level, "shards": shards});
+    }
     for (key, notes) in [("warnings", warnings), ("infos", infos)] {
         if !notes.is_empty() {
             out[key] = notes.into();
@@ -122,11 +125,15 @@ mod tests {
         let range = SeriesAnswer {
             series: vec![series],
             warnings: vec!["w".into()],
+            report: ReadReport {
+                level: "local",
+                shards: Vec::new(),
+            },
             ..SeriesAnswer::default()
         };
         assert_eq!(
             matrix(&range).to_string(),
-            r#"{"data":{"result":[{"metric":{"__name__":"up"},"values":[[1,"1"],[1.5,"NaN"]]}],"resultType":"matrix"},"read":{"level":"","shards":[]},"status":"success","warnings":["w"]}"#
+            r#"{"data":{"result":[{"metric":{"__name__":"up"},"values":[[1,"1"],[1.5,"NaN"]]}],"resultType":"matrix"},"read":{"level":"local","shards":[]},"status":"success","warnings":["w"]}"#
         );
         let value = QueryValue::Vector(vec![(
             labels,
@@ -151,6 +158,7 @@ mod tests {
             infos: vec![],
             report: ReadReport::default(),
         };
+        assert_eq!(answer(&instant).get("read"), None);
         assert_eq!(
             answer(&instant)["data"]["result"][0]["value"].to_string(),
             r#"[2,"0.5"]"#

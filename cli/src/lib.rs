@@ -20,6 +20,7 @@ pub mod alerts;
 pub mod analysis;
 pub mod audit;
 pub mod backup;
+mod batches;
 pub mod cert;
 mod chart;
 pub mod check;
@@ -38,8 +39,10 @@ mod invite;
 mod json;
 pub mod labels;
 mod limits;
+mod line_batches;
 mod listing;
 mod login;
+pub mod logs;
 mod membership;
 mod output_file;
 mod poll;
@@ -52,12 +55,15 @@ pub mod series;
 mod span_batches;
 mod table;
 mod time;
+mod time_range;
 pub mod traces;
 pub mod tsdb;
 pub mod write;
 
 pub use backup::export::{ReadShard, ShardSelection};
-pub use backup::restore::source::{OmittedSpans, StoredDashboard, TenantReader, TenantRows, TenantSelection};
+pub use backup::restore::source::{
+    OmittedRecords, StoredDashboard, TenantReader, TenantRows, TenantSelection,
+};
 pub use command::Command;
 pub use membership::{HookCommand, ID_STEP, MAX_PODS, pod_of, read_replicas, write_admin_certificate};
 pub use quorate_terminal::print;

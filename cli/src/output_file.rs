@@ -1,4 +1,4 @@
-//! Where an export writes its lines.
+//! Where an export or a search writes its lines.
 
 use std::fmt::Display;
 use std::fs::File;
@@ -50,6 +50,20 @@ impl Output {
             _ => self.flush(),
         }
     }
+
+    /// Reports the outcome of an export that has written `done`.
+    pub(crate) fn end_export(mut self, outcome: anyhow::Result<()>, done: &str) -> anyhow::Result<()> {
+        let outcome = outcome.and_then(|()| Ok(self.finish()?));
+        if outcome.is_ok() {
+            print::note(format_args!("Exported {done}."));
+        }
+        unless_closed(outcome).with_context(|| format!("the export is incomplete, with {done}"))
+    }
+}
+
+/// The outcome of a command that writes to an [`Output`]. A closed pipe has ended it, but is not an error.
+pub(crate) fn unless_closed(outcome: anyhow::Result<()>) -> anyhow::Result<()> {
+    outcome.or_else(|error| print::printed(Err(error.downcast()?)))
 }
 
 /// A file that keeps its content until the first write, so that an export which is refused destroys no earlier one.

@@ -6,11 +6,14 @@ use std::time::Duration;
 use anyhow::ensure;
 use clap::Args;
 use quorate_api::histogram_message;
-use quorate_client::{Answer, Histogram, QueryOptions, RangeWindow, SeriesAnswer, SeriesData, Value};
+use quorate_client::{
+    Answer, Histogram, QueryOptions, RangeWindow, ReadReport, SeriesAnswer, SeriesData, Value,
+};
 
 use super::chart::{self, Frame, legend_mark};
 use super::connect::{ConnectArgs, ReadArgs, parse_duration};
-use super::time::{millis, now_ms, parse_time, show_time};
+use super::time::{millis, now_ms, parse_time, show_time, start_of};
+use super::time_range::RangeArgs;
 use super::{csv, json, table};
 use crate::print;
 
@@ -75,27 +78,11 @@ pub async fn run(args: QueryArgs) -> anyhow::Result<()> {
         Some(window) => {
             options.time_ms = None;
             let response = client.range(&args.expression, window, &options).await?;
-            if args.format.csv {
-                table::show_notes(&response.warnings, &response.infos);
-                return csv::print_series(&response.series);
-            }
-            if args.format.json {
-                print::line(json::matrix(&response))
-            } else {
-                print_range(&response, window)
-            }
+            print_range(&response, window, &args.format)
         }
         None => {
             let response = client.instant(&args.expression, &options).await?;
-            if args.format.csv {
-                table::show_notes(&response.warnings, &response.infos);
-                return csv::print_instant(response);
-            }
-            if args.format.json {
-                print::line(json::answer(&response))
-            } else {
-                print_instant(&response)
-            }
+            print_instant(response, &args.format)
         }
     }
 }
@@ -103,26 +90,36 @@ pub async fn run(args: QueryArgs) -> anyhow::Result<()> {
 impl QueryArgs {
     /// The steps of a range query; none for an instant query.
     fn window(&self, now_ms: i64) -> anyhow::Result<Option<RangeWindow>> {
-        // Round up to a whole second, so that the latest writes are included and the steps have round times.
-        let end_ms = self
-            .end
-            .unwrap_or_else(|| now_ms.div_euclid(1_000).saturating_add(1).saturating_mul(1_000));
-        let before_end = |range: Duration| end_ms.saturating_sub(millis(range));
-        let Some(start_ms) = self.start.or_else(|| self.since.map(before_end)) else {
-            ensure!(
-                self.end.is_none() && self.step.is_none(),
-                "--end and --step need --since or --start"
-            );
-            return Ok(None);
-        };
-        ensure!(start_ms <= end_ms, "the start is after the end");
-        let step_ms = step_ms(self.step, start_ms, end_ms);
-        Ok(Some(RangeWindow {
-            start_ms,
-            end_ms,
-            step_ms,
-        }))
+        let (start, end, since) = (self.start, self.end, self.since);
+        let window = range_window(&RangeArgs { start, end, since }, self.step, now_ms)?;
+        ensure!(
+            window.is_some() || end.is_none() && self.step.is_none(),
+            "--end and --step need --since or --start"
+        );
+        Ok(window)
     }
+}
+
+/// The steps of a range query; none if the range has no start.
+pub(crate) fn range_window(
+    range: &RangeArgs,
+    step: Option<Duration>,
+    now_ms: i64,
+) -> anyhow::Result<Option<RangeWindow>> {
+    // Round up to a whole second, so that the latest writes are included and the steps have round times.
+    let end_ms = range
+        .end
+        .unwrap_or_else(|| now_ms.div_euclid(1_000).saturating_add(1).saturating_mul(1_000));
+    let Some(start_ms) = start_of(range.start, range.since, end_ms) else {
+        return Ok(None);
+    };
+    ensure!(start_ms <= end_ms, "the start is after the end");
+    let step_ms = step_ms(step, start_ms, end_ms);
+    Ok(Some(RangeWindow {
+        start_ms,
+        end_ms,
+        step_ms,
+    }))
 }
 
 /// The given step, or a default of whole seconds, so that the times in the response are round.
@@ -131,8 +128,14 @@ pub(crate) fn step_ms(step: Option<Duration>, start_ms: i64, end_ms: i64) -> i64
     step.map_or_else(default_ms, millis)
 }
 
-fn print_instant(response: &Answer) -> anyhow::Result<()> {
+pub(crate) fn print_instant(response: Answer, format: &FormatArgs) -> anyhow::Result<()> {
+    if format.json {
+        return print::line(json::answer(&response));
+    }
     table::show_notes(&response.warnings, &response.infos);
+    if format.csv {
+        return csv::print_instant(response);
+    }
     let text = match &response.value {
         Value::Scalar(scalar) => table::show_value(scalar.value) + "\n",
         Value::String(_, text) => format!("{text}\n"),
@@ -149,7 +152,15 @@ fn print_instant(response: &Answer) -> anyhow::Result<()> {
         Value::Matrix(matrix) if matrix.is_empty() => "no series\n".to_owned(),
         Value::Matrix(matrix) => matrix.iter().map(show_samples).collect(),
     };
-    print::line(text + &table::show_report(&response.report))
+    print::text(text + &report_line(&response.report))
+}
+
+/// Reads of spans and lines don't report their replicas.
+fn report_line(report: &ReadReport) -> String {
+    if *report == ReadReport::default() {
+        return String::new();
+    }
+    table::show_report(report) + "\n"
 }
 
 /// A series of a range vector with its last samples.
@@ -194,13 +205,23 @@ fn show_histogram(sent: &Histogram) -> String {
     )
 }
 
-fn print_range(response: &SeriesAnswer, window: RangeWindow) -> anyhow::Result<()> {
+pub(crate) fn print_range(
+    response: &SeriesAnswer,
+    window: RangeWindow,
+    format: &FormatArgs,
+) -> anyhow::Result<()> {
+    if format.json {
+        return print::line(json::matrix(response));
+    }
     table::show_notes(&response.warnings, &response.infos);
-    print::styled(show_range(response, window) + &table::show_report(&response.report) + "\n")
+    if format.csv {
+        return csv::print_series(&response.series);
+    }
+    print::styled(show_range(response, window) + &report_line(&response.report))
 }
 
 /// A chart of the series, and a table that sums them up.
-pub(crate) fn show_range(response: &SeriesAnswer, window: RangeWindow) -> String {
+fn show_range(response: &SeriesAnswer, window: RangeWindow) -> String {
     let color = std::io::stdout().is_terminal();
     let RangeWindow {
         start_ms,

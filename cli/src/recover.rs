@@ -190,7 +190,7 @@ async fn await_leaders(client: &Client, lost: &[u64]) -> anyhow::Result<()> {
 }
 
 /// Waits until the nodes have restarted, which changes their `origins`, and the plan's groups have leaders. Without lost
-/// nodes, the status shows neither: it lists no span groups.
+/// nodes, the status shows neither: it lists no record groups.
 async fn await_groups(
     plan: &RecoveryPlan,
     survivors: &BTreeMap<u64, Client>,

@@ -30,6 +30,7 @@ mod large_traces;
 mod lifecycle;
 mod limits;
 mod log_reader;
+mod logs;
 mod membership;
 mod moving;
 mod no_mutants;

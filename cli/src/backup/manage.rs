@@ -114,7 +114,7 @@ pub(super) async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
     print::line(list::as_table(&doomed))?;
     print::line(
         "These can't be restored, exported or brought back afterwards, and a restore that is reading one fails. Samples, \
-         spans and settings that no other backup has are lost, unless the cluster still has them.",
+         spans, log lines and settings that no other backup has are lost, unless the cluster still has them.",
     )?;
     if !args.yes {
         prompt::confirm_deletion(&what)?;

@@ -53,7 +53,7 @@ pub enum BackupCommand {
     ///
     /// It needs disk space for one shard at a time. An interrupted export resumes when you run the same command again.
     Export(Box<export::ExportArgs>),
-    /// Restore one tenant's rules, silences, receivers, dashboards or spans into the running cluster.
+    /// Restore one tenant's rules, silences, receivers, dashboards, spans or log lines into the running cluster.
     ///
     /// It adds what the tenant lacks, and removes nothing. An object that differs from the backup is kept and makes the
     /// command fail, unless you pass --replace. Running the command again is harmless.

@@ -4,9 +4,9 @@ use clap::Args;
 use quorate_client::DeleteSpansRequest;
 use quorate_span::TraceId;
 
-use super::time_range::{RangeArgs, show_time_ns};
 use crate::connect::{ConnectArgs, after_backup};
-use crate::time::{describe_range, now_ms};
+use crate::time::now_ms;
+use crate::time_range::{RangeArgs, show_bounds_ns};
 use crate::{print, prompt};
 
 /// Delete traces or spans.
@@ -67,8 +67,7 @@ fn in_words(request: &DeleteSpansRequest) -> String {
             print::counted(request.trace_ids.len() as u64, "trace")
         );
     }
-    let [start, end] = [request.start_ns, request.end_ns].map(|ns| ns.map(show_time_ns));
-    let range = describe_range(start, end).unwrap_or_else(|| "of all times".to_owned());
+    let range = show_bounds_ns(request.start_ns, request.end_ns);
     format!(
         "the spans {range} that match {}",
         print::one_line(&request.traceql)

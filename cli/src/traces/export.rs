@@ -1,7 +1,6 @@
 //! `quorate traces export`.
 
 use std::collections::BTreeSet;
-use std::io;
 use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
@@ -15,12 +14,13 @@ use quorate_ingest::spans::encode_json;
 use quorate_span::{Span, TraceId};
 use quorate_terminal::progress::{Progress, warn};
 
-use super::time_range::{RangeArgs, show_time_ns};
+use crate::batches::Batch;
 use crate::connect::{ConnectArgs, ReadArgs, needs_newer_node};
 use crate::output_file::Output;
-use crate::print::{self, counted};
-use crate::span_batches::{self, Batch};
+use crate::print::counted;
+use crate::span_batches;
 use crate::time::now_ms;
+use crate::time_range::{RangeArgs, show_time_ns};
 
 /// A line ends once its spans take this much memory, so that it stays below the 1 MiB that the Collector reads by default.
 const LINE_BYTES: usize = 256 << 10;
@@ -73,15 +73,8 @@ pub(super) async fn run(args: ExportArgs) -> anyhow::Result<()> {
         None => export.named(&args.ids).await,
     };
     export.progress.end();
-    let outcome = outcome.and_then(|()| Ok(export.out.finish()?));
-    let Err(error) = outcome else {
-        print::note(format_args!("Exported {}.", export.done()));
-        return Ok(());
-    };
-    match error.downcast::<io::Error>() {
-        Ok(error) => print::printed(Err(error)),
-        Err(error) => Err(error.context(format!("the export is incomplete, with {}", export.done()))),
-    }
+    let done = export.done();
+    export.out.end_export(outcome, &done)
 }
 
 struct Export {
@@ -206,8 +199,8 @@ impl Export {
                 None => bail!("the rest of trace {id} was deleted or has expired meanwhile"),
             }
         }
-        if !line.spans.is_empty() {
-            self.write(&line.spans)?;
+        if !line.records.is_empty() {
+            self.write(&line.records)?;
         }
         self.traces += 1;
         Ok(())

@@ -9,9 +9,10 @@ use clap::Args;
 use quorate_span::Span;
 
 use super::span_file::{MAX_VALUE_BYTES, SpanFile};
+use crate::batches::store_missing;
 use crate::connect::ConnectArgs;
 use crate::print::{self, counted};
-use crate::span_batches::{store_missing, warn_of_truncation};
+use crate::span_batches::warn_of_truncation;
 
 /// Import spans.
 #[derive(Debug, Args)]

@@ -7,9 +7,8 @@ use clap::Args;
 use quorate_client::RangeWindow;
 
 use crate::connect::{ConnectArgs, ReadArgs, needs_newer_node, parse_duration};
-use crate::query::{FormatArgs, show_range, step_ms};
+use crate::query::{FormatArgs, print_range, step_ms};
 use crate::time::{millis, now_ms, parse_time};
-use crate::{csv, json, print, table};
 
 /// Run a TraceQL metrics query.
 #[derive(Debug, Args)]
@@ -63,19 +62,7 @@ pub(super) async fn run(args: MetricsArgs) -> anyhow::Result<()> {
     let client = args.connect.client().await?;
     let response = client.trace_metrics(&args.query, window, args.read.level()).await;
     let response = response.map_err(|error| needs_newer_node(error, "run TraceQL metrics queries"))?;
-    if args.format.json {
-        let mut matrix = json::matrix(&response);
-        // Reads of spans don't report their replicas.
-        if let Some(fields) = matrix.as_object_mut() {
-            fields.remove("read");
-        }
-        return print::line(matrix);
-    }
-    table::show_notes(&response.warnings, &response.infos);
-    if args.format.csv {
-        return csv::print_series(&response.series);
-    }
-    print::styled(show_range(&response, window))
+    print_range(&response, window, &args.format)
 }
 
 #[cfg(test)]

@@ -8,7 +8,6 @@ mod search;
 mod show;
 mod span_file;
 mod span_metrics;
-mod time_range;
 mod tree;
 mod waterfall;
 

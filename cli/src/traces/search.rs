@@ -7,9 +7,9 @@ use quorate_client::{
 };
 use serde_json::{Value, json};
 
-use super::time_range::{RangeArgs, show_duration_ns, show_time_ns};
 use crate::connect::{ConnectArgs, ReadArgs};
 use crate::time::now_ms;
+use crate::time_range::{RangeArgs, show_duration_ns, show_time_ns};
 use crate::{print, table};
 
 /// How many spans of each span set are listed.

@@ -7,10 +7,10 @@ use std::collections::{HashMap, HashSet};
 
 use quorate_span::{Span, Status, find};
 
-use super::time_range::{show_duration_ns, show_time_ns};
 use super::tree::{Root, Tree};
 use crate::print::counted;
 use crate::print::one_line;
+use crate::time_range::{show_duration_ns, show_time_ns};
 
 /// The minimum number of siblings with the same service and name that are folded.
 const MIN_FOLDED: usize = 5;

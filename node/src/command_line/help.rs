@@ -5,7 +5,7 @@ use clap::Command;
 /// Each heading with the names of its commands, separated by spaces.
 pub(super) const GROUPS: &[(&str, &str)] = &[
     ("Basic", "dev server agent"),
-    ("Query", "query series labels traces dashboards"),
+    ("Query", "query series labels traces logs dashboards"),
     ("Analysis", "explain diagnose advise tsdb"),
     ("Ingestion", "write scrape cleaning import export"),
     ("Alerting", "rules alerts silence"),

@@ -17,7 +17,7 @@ use quorate_server::{node, server};
 
 use stateful_set::StatefulSetCommand;
 
-/// Quorate is a replicated monitoring system for metrics, traces, alerts and dashboards.
+/// Quorate is a replicated monitoring system for metrics, traces, logs, alerts and dashboards.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, max_term_width = 100)]
 struct Cli {
@@ -39,7 +39,7 @@ enum Command {
         /// The shell.
         shell: clap_complete::Shell,
     },
-    /// Inspect stored samples and spans. The node must not run; nothing is changed.
+    /// Inspect samples, spans and lines. The node must not run; nothing is changed.
     Storage(offline::storage::StorageArgs),
     /// Run Prometheus's PromQL test scripts.
     Promqltest(offline::promqltest::PromqltestArgs),

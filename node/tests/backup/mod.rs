@@ -4,6 +4,7 @@ mod bucket_faults;
 mod buckets;
 mod faults;
 mod lifecycle;
+mod lines;
 mod mock_bucket;
 mod restore;
 mod runbooks;

@@ -1,9 +1,9 @@
 //! `quorate backup restore`: brings parts of one tenant back from a backup into the running cluster.
 
 mod objects;
+mod records;
 mod report;
 pub(crate) mod source;
-mod spans;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -28,6 +28,8 @@ enum Kind {
     Rules,
     Dashboards,
     Spans,
+    #[value(alias = "logs")]
+    Lines,
 }
 
 /// Flags of `quorate backup restore`.
@@ -53,7 +55,7 @@ pub struct RestoreArgs {
     /// The backup with this name, or the last one that was finished by this time. Default: the newest.
     #[arg(long, value_parser = parse_choice, allow_hyphen_values = true, value_name = "TIME")]
     at: Option<Choice>,
-    /// The directory in which a span group is unpacked. Default: the system's temporary directory.
+    /// The directory in which a group of spans or lines is unpacked. Default: the system's temporary directory.
     #[arg(long, value_name = "DIR")]
     scratch_dir: Option<PathBuf>,
     #[command(flatten)]
@@ -65,8 +67,8 @@ pub struct RestoreArgs {
 pub(super) async fn run(args: RestoreArgs, reader: TenantReader) -> anyhow::Result<()> {
     let kinds = BTreeSet::from_iter(args.kinds.iter().copied());
     ensure!(
-        args.only.is_empty() || !kinds.contains(&Kind::Receivers) && !kinds.contains(&Kind::Spans),
-        "--only selects rules, silences and dashboards; restore receivers and spans without it"
+        args.only.is_empty() || kinds.is_disjoint(&[Kind::Receivers, Kind::Spans, Kind::Lines].into()),
+        "--only selects rules, silences and dashboards; restore receivers, spans and lines without it"
     );
     let tenant = args.connect.tenant();
     let target = args.to_tenant.as_deref().unwrap_or(tenant);
@@ -91,7 +93,10 @@ pub(super) async fn run(args: RestoreArgs, reader: TenantReader) -> anyhow::Resu
         scratch_dir: scratch_dir.join(format!("quorate-restore-{name:016x}")),
     };
     let mut rows = TenantRows::default();
-    if kinds.iter().any(|kind| *kind != Kind::Spans) {
+    if kinds
+        .iter()
+        .any(|kind| !matches!(kind, Kind::Spans | Kind::Lines))
+    {
         let selection = selection.clone();
         rows = tokio::task::spawn_blocking(move || (reader.rows)(&selection))
             .await?
@@ -108,7 +113,8 @@ pub(super) async fn run(args: RestoreArgs, reader: TenantReader) -> anyhow::Resu
             Kind::Receivers => objects::receivers(&client, definitions.config.as_ref(), &mut report).await,
             Kind::Rules => objects::rules(&client, &definitions.groups, &mut report).await,
             Kind::Dashboards => objects::dashboards(&client, &rows.dashboards, &mut report).await,
-            Kind::Spans => spans::restore(&client, target, selection.clone(), reader, &mut report).await,
+            Kind::Spans => records::spans(&client, target, selection.clone(), reader, &mut report).await,
+            Kind::Lines => records::lines(&client, target, selection.clone(), reader, &mut report).await,
         };
         if let Err(error) = restored {
             failures.push(format!(

@@ -48,7 +48,7 @@ pub(super) struct Report {
     pending: Vec<String>,
     /// Of the current kind.
     counts: Counts,
-    /// How many objects and spans of the tenant the backup has, of the kinds so far.
+    /// How many objects, spans and lines of the tenant the backup has, of the kinds so far.
     pub(super) found: u64,
     /// How many objects differ and were not replaced, of the kinds so far.
     pub(super) kept: u64,

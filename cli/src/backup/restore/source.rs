@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use quorate_api::ApiError;
 use quorate_backup_store::{BackupStore, Manifest};
+use quorate_line::Line;
 use quorate_ruler_api::Definitions;
 use quorate_span::Span;
 
@@ -16,7 +17,7 @@ pub struct TenantSelection {
     pub manifest: Manifest,
     /// The tenant.
     pub tenant: String,
-    /// The directory to create for an unpacked span group. An interrupted run may have left it behind.
+    /// The directory to create for an unpacked group of spans or lines. An interrupted run may have left it behind.
     pub scratch_dir: PathBuf,
 }
 
@@ -37,17 +38,17 @@ pub struct StoredDashboard {
     pub text: Box<dyn Fn() -> Result<String, ApiError> + Send>,
 }
 
-/// The spans of a tenant that were not read.
+/// The spans or lines of a tenant that were not read.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct OmittedSpans {
+pub struct OmittedRecords {
     /// These had been deleted or had expired when the backup was made.
     pub deleted: u64,
     /// These arrived before the requested time.
     pub too_old: u64,
 }
 
-/// Takes a span, and returns whether to go on.
-type VisitSpan<'a> = dyn FnMut(Span) -> bool + 'a;
+/// Takes something that was read, and returns whether to go on.
+type Visit<'a, T> = dyn FnMut(T) -> bool + 'a;
 
 /// The functions that read a tenant from a backup. They block.
 #[derive(Clone, Copy)]
@@ -55,5 +56,7 @@ pub struct TenantReader {
     /// Reads the rules group.
     pub rows: fn(&TenantSelection) -> anyhow::Result<TenantRows>,
     /// Visits the spans that arrived from a time on, in Unix milliseconds.
-    pub spans: fn(&TenantSelection, i64, &mut VisitSpan<'_>) -> anyhow::Result<OmittedSpans>,
+    pub spans: fn(&TenantSelection, i64, &mut Visit<'_, Span>) -> anyhow::Result<OmittedRecords>,
+    /// Visits lines likewise. All lines of one stream and time are in one call.
+    pub lines: fn(&TenantSelection, i64, &mut Visit<'_, Vec<Line>>) -> anyhow::Result<OmittedRecords>,
 }

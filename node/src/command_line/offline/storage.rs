@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use super::database;
 
-/// Inspect stored samples and spans. The node must not run; nothing is changed.
+/// Inspect samples, spans and lines. The node must not run; nothing is changed.
 #[derive(Debug, Args)]
 pub(crate) struct StorageArgs {
     #[command(subcommand)]
@@ -27,7 +27,7 @@ pub(crate) struct StorageArgs {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Check every row of samples, labels and state, that they agree with each other, and every file of spans.
+    /// Check every row of samples, labels and state, that they agree with each other, and every file of spans and lines.
     Verify(DirArgs),
     /// Print what is stored: replicas, series, samples.
     Dump(DumpArgs),
@@ -38,7 +38,7 @@ struct DirArgs {
     /// The node's data directory, or a database in one.
     #[arg(value_name = "DIR")]
     dir: PathBuf,
-    /// Only this shard, or for `verify` also this span group.
+    /// Only this shard, or for `verify` also this span group or line group.
     #[arg(long = "group", alias = "shard", value_name = "GROUP")]
     shard: Option<u32>,
 }

@@ -1,14 +1,16 @@
-//! Reads one tenant's rules, silences, notification configuration, dashboards and spans from a backup.
+//! Reads one tenant's rules, silences, notification configuration, dashboards, spans and lines from a backup.
 
 use std::io;
 
 use anyhow::Context as _;
 use quorate_backup::restore::Download;
 use quorate_backup_store::GroupEntry;
-use quorate_cli::{OmittedSpans, StoredDashboard, TenantReader, TenantRows, TenantSelection};
+use quorate_cli::{OmittedRecords, StoredDashboard, TenantReader, TenantRows, TenantSelection};
 use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::table::Received;
-use quorate_records::{Signal, Store, StoreError};
+use quorate_line::Line;
+use quorate_logs::LINE_GROUPS;
+use quorate_records::{Omitted, Signal, Store, StoreError};
 use quorate_server::signals::signal_of;
 use quorate_span::Span;
 use quorate_span_store::{SPANS, Spans};
@@ -17,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use super::backup::{REPLICA, scratch_dir};
 
 /// For `quorate backup restore`.
-pub(crate) const READER: TenantReader = TenantReader { rows, spans };
+pub(crate) const READER: TenantReader = TenantReader { rows, spans, lines };
 
 fn download<'a>(
     selection: &'a TenantSelection,
@@ -74,23 +76,29 @@ fn spans(
     selection: &TenantSelection,
     from_ms: i64,
     visit: &mut (dyn FnMut(Span) -> bool + '_),
-) -> anyhow::Result<OmittedSpans> {
-    let mut omitted = OmittedSpans::default();
+) -> anyhow::Result<OmittedRecords> {
     each_store(selection, &SPANS, &mut |store| {
-        let left_out = Spans::of(store).visit_tenant(&selection.tenant, from_ms, visit)?;
-        omitted.deleted += left_out.hidden;
-        omitted.too_old += left_out.too_old;
-        Ok(())
-    })?;
-    Ok(omitted)
+        Spans::of(store).visit_tenant(&selection.tenant, from_ms, visit)
+    })
+}
+
+fn lines(
+    selection: &TenantSelection,
+    from_ms: i64,
+    visit: &mut (dyn FnMut(Vec<Line>) -> bool + '_),
+) -> anyhow::Result<OmittedRecords> {
+    each_store(selection, LINE_GROUPS.signal, &mut |store| {
+        quorate_line_store::visit_tenant(store, &selection.tenant, from_ms, visit)
+    })
 }
 
 /// Visits the groups of a signal. One at a time is unpacked on the disk.
 fn each_store(
     selection: &TenantSelection,
     signal: &Signal,
-    visit: &mut dyn FnMut(&Store) -> Result<(), StoreError>,
-) -> anyhow::Result<()> {
+    visit: &mut dyn FnMut(&Store) -> Result<Omitted, StoreError>,
+) -> anyhow::Result<OmittedRecords> {
+    let mut omitted = OmittedRecords::default();
     for entry in &selection.manifest.groups {
         let Some(spec) = signal_of(entry.group).filter(|spec| spec.signal.id == signal.id) else {
             continue;
@@ -106,7 +114,9 @@ fn each_store(
         download(selection, entry, &CancellationToken::new())
             .install(&machine)
             .with_context(failed)?;
-        visit(&store).with_context(failed)?;
+        let left_out = visit(&store).with_context(failed)?;
+        omitted.deleted += left_out.hidden;
+        omitted.too_old += left_out.too_old;
     }
-    Ok(())
+    Ok(omitted)
 }

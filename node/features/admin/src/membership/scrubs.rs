@@ -4,7 +4,7 @@ use quorate_cluster::meta::{Cluster, RepairState, is_scrubbed, scrubbed};
 use quorate_controllers::planner::Status;
 use quorate_proto::v1::{Healing, ReplicaScrub, healing};
 
-/// One entry for each voter and learner of a shard or span group.
+/// One entry for each voter and learner of a shard or record group.
 pub(super) fn describe(cluster: &Cluster, plan: &Status) -> Vec<ReplicaScrub> {
     let scrubs = &cluster.members.scrubs;
     let is_up = |node: u64| plan.nodes.iter().any(|found| found.id == node && found.is_up);

@@ -1,4 +1,4 @@
-//! The time range of spans, and times in nanoseconds for people.
+//! The time range of spans or lines, and times in nanoseconds for people.
 
 use std::time::Duration;
 
@@ -7,20 +7,20 @@ use clap::Args;
 
 use crate::connect::parse_duration;
 use crate::table::show_rounded;
-use crate::time::{millis, parse_time, show_time, start_of};
+use crate::time::{describe_range, millis, parse_time, show_time, start_of};
 
-/// The flags that select spans by their start.
+/// The flags that select spans by their start, or lines by their time.
 #[derive(Debug, Args)]
 pub(super) struct RangeArgs {
-    /// Consider only spans that start at or after this time: RFC 3339, Unix seconds, or relative, such as now-1h.
+    /// The earliest start of a span, or time of a line: RFC 3339, Unix seconds, or relative, such as now-1h.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
-    start: Option<i64>,
-    /// Consider only spans that start at or before this time.
+    pub(super) start: Option<i64>,
+    /// The latest start of a span, or time of a line.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
-    end: Option<i64>,
-    /// Consider only spans that start within this duration before --end, or before now. Default: all time.
+    pub(super) end: Option<i64>,
+    /// Consider only the spans or lines within this duration before --end, or before now. Default: all time.
     #[arg(long, alias = "range", value_parser = parse_duration, value_name = "DURATION", conflicts_with = "start")]
-    since: Option<Duration>,
+    pub(super) since: Option<Duration>,
 }
 
 impl RangeArgs {
@@ -40,6 +40,12 @@ impl RangeArgs {
 /// A date and time, to the millisecond.
 pub(super) fn show_time_ns(time_ns: u64) -> String {
     show_time(millis(Duration::from_nanos(time_ns)), true)
+}
+
+/// A range for a sentence about a deletion.
+pub(super) fn show_bounds_ns(start_ns: Option<u64>, end_ns: Option<u64>) -> String {
+    let range = describe_range(start_ns.map(show_time_ns), end_ns.map(show_time_ns));
+    range.unwrap_or_else(|| "of all times".to_owned())
 }
 
 /// A duration with about four digits, in at most seven characters below a year.

@@ -1,0 +1,107 @@
+//! Records in batches of bounded size, and their way into a cluster that leaves out those that it has.
+
+use quorate_client::{Client, ClientError};
+use quorate_terminal::progress::Progress;
+use tokio::sync::mpsc;
+
+use crate::connect::needs_newer_node;
+use crate::print::counted;
+
+/// A batch is sent once it has this size. With one more record of the largest size, it fits into a request.
+pub(crate) const REQUEST_BYTES: usize = 1 << 20;
+/// How many batches wait between the reader and the cluster.
+const QUEUED_BATCHES: usize = 2;
+
+/// What is never divided between requests: a span, or lines that belong together.
+pub(crate) trait Record: Sized + Send + 'static {
+    /// What messages and the names of limits call one.
+    const NOUN: &str;
+
+    /// At least its size in a request, without what it shares with the one before it.
+    fn bytes(&self, previous: Option<&Self>) -> usize;
+
+    /// Sends one request, which may be empty.
+    async fn store(client: &Client, batch: Vec<Self>, dry_run: bool) -> Result<Stored, ClientError>;
+}
+
+/// What has become of some spans or lines.
+#[derive(Debug, Default)]
+pub(crate) struct Stored {
+    pub(crate) added: u64,
+    pub(crate) existing: u64,
+    pub(crate) rejected: u64,
+    pub(crate) truncated: u64,
+    /// For how long the tenant keeps them.
+    pub(crate) retention_ms: u64,
+}
+
+/// The records that are gathered for one request, or one line of a file.
+pub(crate) struct Batch<R> {
+    pub(crate) records: Vec<R>,
+    bytes: usize,
+}
+
+impl<R> Default for Batch<R> {
+    fn default() -> Self {
+        Batch {
+            records: Vec::new(),
+            bytes: 0,
+        }
+    }
+}
+
+impl<R: Record> Batch<R> {
+    /// Adds a record. Once the records take `full_bytes`, it gives them away.
+    pub(crate) fn push(&mut self, record: R, full_bytes: usize) -> Option<Vec<R>> {
+        self.bytes += record.bytes(self.records.last());
+        self.records.push(record);
+        (self.bytes >= full_bytes).then(|| std::mem::take(self).records)
+    }
+}
+
+/// Like [`Record::store`], with a clear message if the node is too old.
+pub(crate) async fn store<R: Record>(
+    client: &Client,
+    batch: Vec<R>,
+    dry_run: bool,
+) -> anyhow::Result<Stored> {
+    let stored = R::store(client, batch, dry_run).await;
+    stored.map_err(|error| needs_newer_node(error, &format!("import or restore {}s", R::NOUN)))
+}
+
+/// Stores the records that `read` passes to its argument, unless the tenant has them, and returns the sum of the responses.
+/// `read` may block, and has to stop when its argument returns false. If it fails, its records until then are stored.
+pub(crate) async fn store_missing<R: Record, T: Send + 'static>(
+    client: &Client,
+    dry_run: bool,
+    read: impl FnOnce(&mut dyn FnMut(R) -> bool) -> T + Send + 'static,
+) -> anyhow::Result<(Stored, T)> {
+    let (out, mut batches) = mpsc::channel(QUEUED_BATCHES);
+    // The runtime would wait for one of its own threads, even after an error and while that thread waits for a pipe.
+    let reading = std::thread::spawn(move || {
+        let send = |records: Vec<R>| out.blocking_send(records).is_ok();
+        let mut batch = Batch::default();
+        let outcome = read(&mut |record| batch.push(record, REQUEST_BYTES).is_none_or(send));
+        if !batch.records.is_empty() {
+            send(batch.records);
+        }
+        outcome
+    });
+    let (mut total, mut progress) = (Stored::default(), Progress::default());
+    while let Some(batch) = batches.recv().await {
+        let response = store(client, batch, dry_run).await;
+        let response = response.inspect_err(|_| progress.end())?;
+        total.added += response.added;
+        total.existing += response.existing;
+        total.rejected += response.rejected;
+        total.truncated += response.truncated;
+        total.retention_ms = response.retention_ms;
+        progress.show_text(None, &counted(total.added + total.existing, R::NOUN));
+    }
+    progress.end();
+    let outcome = reading.join();
+    Ok((
+        total,
+        outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+    ))
+}

@@ -1,0 +1,246 @@
+//! The lines of a stream around those that a search has found.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::ensure;
+use clap::Args;
+use quorate_client::{Label, LogLine, SearchLinesRequest};
+
+use super::format::FormatArgs;
+use super::pages::{Source, request};
+use crate::output_file::Output;
+use crate::time_range::show_time_ns;
+
+/// How far from a line the lines around it are looked for.
+const REACH_NS: u64 = 3_600_000_000_000;
+/// A page has this many more lines than are wanted, since other streams and equal times take some.
+const SPARE_LINES: usize = 50;
+/// The most lines of a stream that are held on one side of a line.
+const MAX_HELD_LINES: usize = 100_000;
+
+/// The flags of `grep` for the lines around a line.
+#[derive(Debug, Clone, Copy, Args)]
+pub(super) struct ContextArgs {
+    /// Also print this many lines of the same stream before and after each line that is found, from within an hour of it.
+    /// The lines are then printed stream by stream, and as they are stored.
+    #[arg(long, short = 'C', value_name = "LINES", value_parser = clap::value_parser!(u16).range(..=1_000))]
+    context: Option<u16>,
+    /// Like --context, but only before each line.
+    #[arg(long, short = 'B', value_name = "LINES", value_parser = clap::value_parser!(u16).range(..=1_000))]
+    before_context: Option<u16>,
+    /// Like --context, but only after each line.
+    #[arg(long, short = 'A', value_name = "LINES", value_parser = clap::value_parser!(u16).range(..=1_000))]
+    after_context: Option<u16>,
+}
+
+impl ContextArgs {
+    pub(super) fn is_given(self) -> bool {
+        self.context
+            .or(self.before_context)
+            .or(self.after_context)
+            .is_some()
+    }
+
+    fn before_and_after(self) -> [usize; 2] {
+        [self.before_context, self.after_context].map(|own| own.or(self.context).unwrap_or(0).into())
+    }
+}
+
+/// Identifies a line in its stream: its time, and how many lines of that time have arrived before it.
+type Place = (u64, usize);
+
+#[derive(Default)]
+struct Shown {
+    line: LogLine,
+    is_found: bool,
+    /// Whether the line before it in the stream is shown too.
+    continues: bool,
+}
+
+/// Prints the lines around those in `found`, which are in the order of their times.
+pub(super) async fn print(
+    source: &impl Source,
+    found: Vec<LogLine>,
+    context: ContextArgs,
+    format: FormatArgs,
+    out: &mut Output,
+) -> anyhow::Result<()> {
+    let mut streams: Vec<Vec<LogLine>> = Vec::new();
+    for line in found {
+        match streams.iter_mut().find(|lines| lines[0].labels == line.labels) {
+            Some(lines) => lines.push(line),
+            None => streams.push(vec![line]),
+        }
+    }
+    let mut is_first = true;
+    for found in streams {
+        for shown in around(source, &found, context.before_and_after()).await? {
+            if !std::mem::take(&mut is_first) && !shown.continues && !format.json {
+                out.line("--")?;
+            }
+            let mark = match shown.is_found {
+                _ if format.json || format.raw => "",
+                true => "> ",
+                false => "  ",
+            };
+            out.line(format_args!("{mark}{}", format.show(shown.line)?))?;
+        }
+    }
+    Ok(())
+}
+
+/// The lines around some lines of one stream, each once.
+async fn around(
+    source: &impl Source,
+    found: &[LogLine],
+    [before, after]: [usize; 2],
+) -> anyhow::Result<Vec<Shown>> {
+    let mut shown = BTreeMap::<Place, Shown>::new();
+    for found in found.chunk_by(|a, b| a.time_ns == b.time_ns) {
+        let (labels, time_ns) = (&found[0].labels, found[0].time_ns);
+        // One more line says whether these continue the lines that are shown.
+        let mut lines = beyond(source, labels, time_ns, false, before + 1).await?;
+        lines.reverse();
+        if after > 0 {
+            let later = beyond(source, labels, time_ns, true, after).await?;
+            lines.extend(later.into_iter().filter(|line| line.time_ns > time_ns));
+        }
+        let by_time = lines.chunk_by(|a, b| a.time_ns == b.time_ns);
+        let places =
+            Vec::from_iter(by_time.flat_map(|lines| (0..lines.len()).map(|at| (lines[0].time_ns, at))));
+        let mut hits = Vec::from_iter((0..lines.len()).filter(|at| lines[*at].time_ns == time_ns));
+        ensure!(
+            !hits.is_empty(),
+            "can't find the stream of the line at {}; a query with --context must neither drop nor change its labels",
+            show_time_ns(time_ns)
+        );
+        // If the query has changed the texts, any line of this time may be the one.
+        let texts = BTreeSet::from_iter(found.iter().map(|line| &line.text));
+        if hits.iter().any(|at| texts.contains(&lines[*at].text)) {
+            hits.retain(|at| texts.contains(&lines[*at].text));
+        }
+        for hit in hits {
+            for at in hit.saturating_sub(before)..lines.len().min(hit + after + 1) {
+                let continues = at > 0 && shown.contains_key(&places[at - 1]);
+                let entry = shown.entry(places[at]).or_insert_with(|| Shown {
+                    line: lines[at].clone(),
+                    ..Shown::default()
+                });
+                entry.is_found |= at == hit;
+                entry.continues |= continues;
+            }
+        }
+    }
+    Ok(shown.into_values().collect())
+}
+
+/// The lines of a stream at a time, and then at least `wanted` in one direction. Each time has all of its lines, so that
+/// their places are known.
+async fn beyond(
+    source: &impl Source,
+    labels: &[Label],
+    time_ns: u64,
+    forward: bool,
+    wanted: usize,
+) -> anyhow::Result<Vec<LogLine>> {
+    let bounds = if forward {
+        (Some(time_ns), Some(time_ns.saturating_add(REACH_NS)))
+    } else {
+        (Some(time_ns.saturating_sub(REACH_NS)), Some(time_ns))
+    };
+    let search = SearchLinesRequest {
+        forward,
+        limit: (wanted + SPARE_LINES) as u32,
+        ..request(&selector(labels), bounds)
+    };
+    let (mut lines, mut others) = (Vec::<LogLine>::new(), 0);
+    let gather = |page: Vec<LogLine>| {
+        for line in page {
+            if others >= wanted && lines.last().is_some_and(|last| last.time_ns != line.time_ns) {
+                return Ok(false);
+            }
+            // The selector also matches streams with further labels.
+            if line.labels == labels {
+                others += usize::from(line.time_ns != time_ns);
+                lines.push(line);
+            }
+        }
+        ensure!(
+            lines.len() <= MAX_HELD_LINES,
+            "a stream has more than {MAX_HELD_LINES} lines of equal times near {}; export them instead",
+            show_time_ns(time_ns)
+        );
+        Ok(true)
+    };
+    source.each_page(search, gather).await?;
+    Ok(lines)
+}
+
+fn selector(labels: &[Label]) -> String {
+    // JSON's escapes are a part of LogQL's.
+    let matcher = |label: &Label| format!("{}={}", label.name, serde_json::Value::from(&*label.value));
+    format!("{{{}}}", Vec::from_iter(labels.iter().map(matcher)).join(","))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_client::SearchLinesResponse;
+
+    use super::*;
+
+    /// Has pages of two lines.
+    impl Source for Vec<LogLine> {
+        async fn page(&self, search: &SearchLinesRequest) -> anyhow::Result<SearchLinesResponse> {
+            assert_eq!(search.query, r#"{a="\"\n"}"#);
+            let mut lines = self.clone();
+            lines.retain(|line| (search.start_ns..=search.end_ns).contains(&line.time_ns));
+            if !search.forward {
+                lines.reverse();
+            }
+            let first = search.cursor.parse().unwrap_or(0);
+            let next = (first + 2 < lines.len()).then(|| (first + 2).to_string());
+            Ok(SearchLinesResponse {
+                lines: lines.into_iter().skip(first).take(2).collect(),
+                next_cursor: next.unwrap_or_default(),
+                position: String::new(),
+            })
+        }
+    }
+
+    #[tokio::test]
+    async fn the_lines_around_are_those_of_grep_also_among_equal_times_and_other_streams() {
+        let line = |(time_ns, text): (u64, char)| {
+            let names = if text == 'X' { &["a", "b"][..] } else { &["a"] };
+            let label = |name: &&str| Label {
+                name: (*name).to_owned(),
+                value: "\"\n".to_owned(),
+            };
+            LogLine {
+                time_ns,
+                text: text.to_string(),
+                labels: names.iter().map(label).collect(),
+                ..LogLine::default()
+            }
+        };
+        let times = [1, 1, 1, 2, 2, 2, 2, 3, 4, 4, 4, 5, 6];
+        let stored = Vec::from_iter(times.into_iter().zip("abbcXdeXfghij".chars()).map(line));
+        let shown = async |found: &[(u64, char)], before, after| {
+            let found = Vec::from_iter(found.iter().copied().map(line));
+            let shown = around(&stored, &found, [before, after]).await?;
+            anyhow::Ok(String::from_iter(shown.iter().map(|shown| {
+                let (gap, mark) = (
+                    if shown.continues { "" } else { " " },
+                    if shown.is_found { ">" } else { "" },
+                );
+                format!("{gap}{mark}{}", shown.line.text)
+            })))
+        };
+        assert_eq!(shown(&[(2, 'd')], 3, 2).await.unwrap(), " bbc>def");
+        assert_eq!(shown(&[(1, 'a'), (6, 'j')], 1, 1).await.unwrap(), " >ab i>j");
+        assert_eq!(shown(&[(2, 'd'), (4, 'g')], 1, 1).await.unwrap(), " c>def>gh");
+        assert_eq!(shown(&[(2, 'e'), (4, 'f')], 2, 2).await.unwrap(), " cd>e>fgh");
+        assert_eq!(shown(&[(2, 'c'), (2, 'e')], 0, 0).await.unwrap(), " >c >e");
+        assert_eq!(shown(&[(5, '?')], 0, 1).await.unwrap(), " >ij");
+        assert!(shown(&[(3, 'a')], 1, 1).await.is_err());
+    }
+}

@@ -1,0 +1,101 @@
+//! `quorate logs import`.
+
+use std::fs::File;
+use std::io::{BufReader, Read};
+use std::path::PathBuf;
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use quorate_client::LogLine;
+
+use super::format::JsonLine;
+use crate::batches::store_missing;
+use crate::connect::ConnectArgs;
+use crate::line_batches::{Together, divide};
+use crate::print::{self, counted};
+
+/// Import lines.
+#[derive(Debug, Args)]
+pub struct ImportArgs {
+    /// The file of an export. `-` reads stdin.
+    file: PathBuf,
+    /// Check the file and count its lines, but store nothing.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+pub(super) async fn run(args: ImportArgs) -> anyhow::Result<()> {
+    let unreadable = || format!("can't import {}", args.file.display());
+    let input: Box<dyn Read + Send> = if args.file.as_os_str() == "-" {
+        Box::new(std::io::stdin())
+    } else {
+        Box::new(File::open(&args.file).with_context(unreadable)?)
+    };
+    let (client, _, tenant) = args.connect.identified().await?;
+    let stored = store_missing(&client, args.dry_run, |store| read(input, store)).await;
+    let (total, outcome) = stored.context("the import has stopped, and can be repeated")?;
+    print::line(format_args!(
+        "{} {}; tenant {tenant} had {} already.",
+        if args.dry_run { "Would import" } else { "Imported" },
+        counted(total.added, "line"),
+        total.existing
+    ))?;
+    outcome.with_context(unreadable)?;
+    ensure!(
+        total.rejected == 0,
+        "left out {}",
+        counted(total.rejected, "line")
+    );
+    Ok(())
+}
+
+fn read(input: impl Read, store: &mut dyn FnMut(Together) -> bool) -> anyhow::Result<()> {
+    let objects = serde_json::Deserializer::from_reader(BufReader::new(input)).into_iter::<JsonLine>();
+    let mut simultaneous = Vec::<LogLine>::new();
+    for (object, number) in objects.zip(1u64..) {
+        let line = object?.into_stored().with_context(|| format!("line {number}"))?;
+        if let Some(last) = simultaneous.last().filter(|last| last.time_ns != line.time_ns) {
+            // Otherwise equal lines could be in different requests, and be taken for one.
+            ensure!(
+                last.time_ns < line.time_ns,
+                "line {number} is older than the one before it; sort the lines, or import each export by itself"
+            );
+            ensure!(
+                divide(std::mem::take(&mut simultaneous), store),
+                "the cluster takes no more lines"
+            );
+        }
+        simultaneous.push(line);
+    }
+    divide(simultaneous, store);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_of_one_time_stay_together_and_an_error_names_its_line() {
+        let parts = |seconds: &[&str]| {
+            let line = |second| format!(r#"{{"time":"1970-01-01T00:00:{second}Z","text":"","labels":{{}}}}"#);
+            let (file, mut parts) = (Vec::from_iter(seconds.iter().map(line)).join("\n"), 0);
+            let outcome = read(file.as_bytes(), &mut |_| {
+                parts += 1;
+                true
+            });
+            outcome.map(|()| parts).map_err(|error| format!("{error:#}"))
+        };
+        assert_eq!(parts(&["01", "01", "02"]), Ok(2));
+        for (wrong, why) in [
+            ("00", "line 2 is older"),
+            ("x", "line 2: expected a time"),
+            ("\"", "at line 2"),
+        ] {
+            let error = parts(&["01", wrong]).unwrap_err();
+            assert!(error.contains(why), "{error}");
+        }
+    }
+}

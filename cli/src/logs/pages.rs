@@ -1,0 +1,64 @@
+//! Reads the lines of a search page by page.
+
+use quorate_client::{Client, LogLine, ReadLevel, SearchLinesRequest, SearchLinesResponse};
+
+use crate::connect::needs_newer_node;
+
+/// The most lines of one page.
+pub(super) const MAX_LINES: u32 = 10_000;
+
+/// Responds to searches. Tests have one without a cluster.
+pub(super) trait Source {
+    async fn page(&self, search: &SearchLinesRequest) -> anyhow::Result<SearchLinesResponse>;
+
+    /// Passes each page to `visit`, until that returns false or the lines end.
+    async fn each_page(
+        &self,
+        mut search: SearchLinesRequest,
+        mut visit: impl FnMut(Vec<LogLine>) -> anyhow::Result<bool>,
+    ) -> anyhow::Result<()> {
+        loop {
+            let page = self.page(&search).await?;
+            if !visit(page.lines)? || page.next_cursor.is_empty() {
+                return Ok(());
+            }
+            search.cursor = page.next_cursor;
+        }
+    }
+
+    /// The lines up to the limit of the search. They need several pages if they are long.
+    async fn first_lines(&self, search: SearchLinesRequest) -> anyhow::Result<Vec<LogLine>> {
+        let (limit, mut lines) = (search.limit as usize, Vec::new());
+        let gather = |page| {
+            lines.extend(page);
+            Ok(lines.len() < limit)
+        };
+        self.each_page(search, gather).await?;
+        lines.truncate(limit);
+        Ok(lines)
+    }
+}
+
+/// The lines of a cluster.
+pub(super) struct Reader {
+    pub(super) client: Client,
+    pub(super) read: ReadLevel,
+}
+
+impl Source for Reader {
+    async fn page(&self, search: &SearchLinesRequest) -> anyhow::Result<SearchLinesResponse> {
+        let page = self.client.search_lines(search, self.read).await;
+        page.map_err(|error| needs_newer_node(error, "search logs"))
+    }
+}
+
+/// A search for the newest lines within the bounds that are given, with the largest pages.
+pub(super) fn request(query: &str, (start_ns, end_ns): (Option<u64>, Option<u64>)) -> SearchLinesRequest {
+    SearchLinesRequest {
+        query: query.to_owned(),
+        start_ns: start_ns.unwrap_or(0),
+        end_ns: end_ns.unwrap_or(u64::MAX),
+        limit: MAX_LINES,
+        ..SearchLinesRequest::default()
+    }
+}
