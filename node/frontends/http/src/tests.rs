@@ -5,6 +5,7 @@ mod alerts;
 mod connections;
 mod endpoints;
 mod line_writes;
+mod logs;
 mod prefix;
 mod pushes;
 mod queries;
