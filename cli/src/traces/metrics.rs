@@ -7,9 +7,8 @@ use clap::Args;
 use quorate_client::RangeWindow;
 
 use crate::connect::{ConnectArgs, ReadArgs, needs_newer_node, parse_duration};
-use crate::query::{show_range, step_ms};
+use crate::query::{FormatArgs, print_range, step_ms};
 use crate::time::{millis, now_ms, parse_time};
-use crate::{csv, json, print, table};
 
 /// Run a TraceQL metrics query.
 #[derive(Debug, Args)]
@@ -29,12 +28,8 @@ pub struct MetricsArgs {
     /// The time that each sample covers. Default: a step that gives about 120 points.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     step: Option<Duration>,
-    /// Print JSON in the format of a PromQL range query.
-    #[arg(long)]
-    json: bool,
-    /// Print CSV, with a row for each sample and a column for each label.
-    #[arg(long, conflicts_with = "json")]
-    csv: bool,
+    #[command(flatten)]
+    format: FormatArgs,
     #[command(flatten)]
     read: ReadArgs,
     #[command(flatten)]
@@ -67,19 +62,7 @@ pub(super) async fn run(args: MetricsArgs) -> anyhow::Result<()> {
     let client = args.connect.client().await?;
     let response = client.trace_metrics(&args.query, window, args.read.level()).await;
     let response = response.map_err(|error| needs_newer_node(error, "run TraceQL metrics queries"))?;
-    if args.json {
-        let mut matrix = json::matrix(&response);
-        // Reads of spans don't report their replicas.
-        if let Some(fields) = matrix.as_object_mut() {
-            fields.remove("read");
-        }
-        return print::line(matrix);
-    }
-    table::show_notes(&response.warnings, &response.infos);
-    if args.csv {
-        return csv::print_series(&response.series);
-    }
-    print::styled(show_range(&response, window))
+    print_range(&response, window, &args.format)
 }
 
 #[cfg(test)]
