@@ -274,6 +274,10 @@ bench-notify: ## Measure the CPU time of 10,000 alerts with inhibition and 1,000
 bench-traces: ## Measure what spans cost and how fast they are found: make bench-traces ARGS="--peer PATH"
 	$(call benchmark,traces,build)
 
+.PHONY: bench-logs
+bench-logs: ## Measure what log lines cost and how fast they are found: make bench-logs ARGS="--peer PATH --loki PATH"
+	$(call benchmark,logs,build)
+
 .PHONY: bench-analysis
 bench-analysis: ## Measure the hit rates and the cost of the analyzer: make bench-analysis ARGS="nab FOLDER"
 	$(call benchmark,analysis,build)
@@ -299,6 +303,10 @@ differential: ## Compare the results of 10,000 random queries with those of a re
 .PHONY: differential-traces
 differential-traces: ## Compare the results of 2,500 random TraceQL queries with those of a real Tempo: make differential-traces ARGS="--tempo PATH"
 	$(call benchmark,differential-traces,build)
+
+.PHONY: differential-logs
+differential-logs: ## Compare the results of 3,000 random LogQL queries with those of a real Loki: make differential-logs ARGS="--loki PATH"
+	$(call benchmark,differential-logs,build)
 
 .PHONY: peers
 peers: ## Count what Quorate, Prometheus and VictoriaMetrics lose to power cuts and SIGKILL (as root)

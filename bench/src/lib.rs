@@ -3,6 +3,7 @@
 
 pub mod analysis;
 pub mod backup;
+mod batches;
 pub mod churn;
 pub mod commands;
 pub mod differential;
@@ -10,7 +11,9 @@ pub mod exporters;
 pub mod fleet;
 pub mod history;
 mod large_node;
+mod lines;
 pub mod load;
+mod loki;
 pub mod measure;
 pub mod peer;
 pub mod pushes;

@@ -10,7 +10,7 @@ use quorate_test_support::{DevCluster, Server, ports, wait};
 use rustix::process::Signal;
 
 use crate::load::{LoadOptions, Sent};
-use crate::{measure, tempo};
+use crate::{loki, measure, tempo};
 
 /// How long a server may take to show what it acknowledged.
 const VISIBLE: Duration = Duration::from_secs(60);
@@ -19,7 +19,7 @@ const RETENTION: &str = "45d";
 const START: Duration = Duration::from_secs(120);
 const STOP: Duration = Duration::from_secs(300);
 /// The largest response, in bytes.
-const MAX_ANSWER: u64 = 1 << 30;
+pub(crate) const MAX_ANSWER: u64 = 1 << 30;
 /// The polling interval. It is short compared with a restart, which it times.
 const POLL: Duration = Duration::from_millis(10);
 /// A server that uses less than this share of a core is neither flushing nor compacting.
@@ -56,6 +56,12 @@ pub enum Product {
     /// Tempo as one process, which is also started by [`Product::start_program`].
     #[value(skip)]
     Tempo,
+    /// VictoriaLogs, single node, which is also started by [`Product::start_program`].
+    #[value(skip)]
+    VictoriaLogs,
+    /// Loki as one process, which is also started by [`Product::start_program`].
+    #[value(skip)]
+    Loki,
     /// Debian's node_exporter, as a source of real pages.
     #[value(skip)]
     NodeExporter,
@@ -78,6 +84,14 @@ impl DataArgs {
             Some(parent) => builder.tempdir_in(parent),
             None => builder.tempdir(),
         }
+    }
+}
+
+/// Fails unless the program that a flag names is a file.
+pub fn check_program(flag: &str, program: Option<&Path>) -> Result<()> {
+    match program.filter(|program| !program.is_file()) {
+        Some(program) => bail!("{flag} names {}, which is no file", program.display()),
+        None => Ok(()),
     }
 }
 
@@ -116,7 +130,7 @@ pub struct Running {
 enum Main {
     Cluster(DevCluster),
     Single(Process),
-    /// A process that is killed at the end. Tempo may not finish its shutdown.
+    /// A process that is killed at the end. Tempo may not finish its shutdown, and Loki's is slow.
     Killed(Process),
 }
 
@@ -134,6 +148,8 @@ impl Product {
             Product::Alertmanager => "alertmanager",
             Product::VictoriaTraces => "victoria-traces",
             Product::Tempo => "tempo",
+            Product::VictoriaLogs => "victoria-logs",
+            Product::Loki => "loki",
             Product::NodeExporter => "node-exporter",
         }
     }
@@ -148,6 +164,8 @@ impl Product {
             | Product::QuorateServer
             | Product::VictoriaTraces
             | Product::Tempo
+            | Product::VictoriaLogs
+            | Product::Loki
             | Product::NodeExporter
             | Product::Alertmanager => 1,
         }
@@ -174,7 +192,7 @@ impl Product {
                 "/usr/bin/prometheus-node-exporter".into(),
                 "apt-get install prometheus-node-exporter",
             ),
-            Product::VictoriaTraces | Product::Tempo => {
+            Product::VictoriaTraces | Product::Tempo | Product::VictoriaLogs | Product::Loki => {
                 bail!("{} has no usual path; name its program", self.name())
             }
         };
@@ -206,6 +224,7 @@ impl Product {
         more: impl FnOnce(&mut Command),
     ) -> Result<Running> {
         let data = directory.join(self.name());
+        std::fs::create_dir_all(&data)?;
         let (mut command, address) = (Command::new(program), ports::free_address()?);
         let mut otlp = address.clone();
         match self {
@@ -241,11 +260,12 @@ impl Product {
                 command.arg(format!("--web.listen-address={address}"));
                 command.arg("--cluster.listen-address=");
             }
-            Product::VictoriaMetrics | Product::VictoriaTraces => {
+            Product::VictoriaMetrics | Product::VictoriaTraces | Product::VictoriaLogs => {
                 command.arg(format!("-storageDataPath={}", data.display()));
                 command.arg(format!("-httpListenAddr={address}"));
                 command.arg(format!("-retentionPeriod={RETENTION}"));
             }
+            Product::Loki => loki::configure(&mut command, &data, &address)?,
             Product::Tempo => otlp = tempo::configure(&mut command, &data, &address)?,
             Product::NodeExporter => {
                 command.arg(format!("--web.listen-address={address}"));
@@ -256,9 +276,9 @@ impl Product {
         more(&mut command);
         let mut process = Process::spawn(self.name(), command, &data.with_extension("log"))?;
         let path = match self {
-            Product::VictoriaMetrics | Product::VictoriaTraces => "/health",
+            Product::VictoriaMetrics | Product::VictoriaTraces | Product::VictoriaLogs => "/health",
             Product::NodeExporter => "/metrics",
-            Product::Tempo => "/ready",
+            Product::Tempo | Product::Loki => "/ready",
             _ => "/-/ready",
         };
         process.await_ok(&address, path, START)?;
@@ -268,7 +288,7 @@ impl Product {
         Ok(Running {
             pids: vec![process.pid()],
             main: match self {
-                Product::Tempo => Main::Killed(process),
+                Product::Tempo | Product::Loki => Main::Killed(process),
                 _ => Main::Single(process),
             },
             targets: vec![address],

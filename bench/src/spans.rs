@@ -1,14 +1,10 @@
 //! A deterministic load of traces over OTLP: 200 pods of 20 services, and 5 to 12 attributes on each span.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, anyhow};
-
-use crate::load::{REQUEST_TIMEOUT, post_with};
 use crate::random::Random;
-use crate::wire::{message, put_varint};
+use crate::wire::{attribute, integer, message, text};
 
 /// The root, and seven calls with a span on either side.
 pub const TRACE_SPANS: u64 = 15;
@@ -66,20 +62,6 @@ pub fn operation_of(number: u64) -> String {
 
 fn operation(route: usize) -> String {
     format!("GET /api/{}", ROUTES[route])
-}
-
-fn attribute(field: u8, key: &str, value: &[u8]) -> Vec<u8> {
-    message(field, &[&message(1, &[key.as_bytes()]), &message(2, &[value])])
-}
-
-fn text(text: &str) -> Vec<u8> {
-    message(1, &[text.as_bytes()])
-}
-
-fn integer(number: u64) -> Vec<u8> {
-    let mut value = vec![0x18];
-    put_varint(&mut value, number);
-    value
 }
 
 impl Traces {
@@ -208,38 +190,4 @@ fn resource(pod: u64) -> Vec<u8> {
     ];
     let attributes = attributes.map(|(key, value)| attribute(1, key, &text(value)));
     message(1, &[&attributes.concat()])
-}
-
-/// Sends requests in their order over connections to these URLs, one for each, and returns the acknowledged bytes. `rate`
-/// is in bytes per second. It ends early when `stop` says so.
-pub fn send(
-    requests: &[Vec<u8>],
-    urls: &[String],
-    rate: Option<f64>,
-    stop: &(dyn Fn() -> bool + Sync),
-) -> Result<usize> {
-    let (next, taken_bytes, began) = (AtomicUsize::new(0), AtomicUsize::new(0), Instant::now());
-    let connection = |url: &str| {
-        let config = ureq::Agent::config_builder().timeout_global(Some(REQUEST_TIMEOUT));
-        let agent: ureq::Agent = config.http_status_as_error(false).build().into();
-        let mut acked_bytes = 0;
-        while let Some(body) = requests.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let before_bytes = taken_bytes.fetch_add(body.len(), Ordering::Relaxed);
-            let due = Duration::from_secs_f64(rate.map_or(0.0, |rate| before_bytes as f64 / rate));
-            std::thread::sleep(due.saturating_sub(began.elapsed()));
-            if stop() {
-                break;
-            }
-            post_with(&agent, url, &[], body)?;
-            acked_bytes += body.len();
-        }
-        Ok(acked_bytes)
-    };
-    std::thread::scope(|scope| {
-        let threads = Vec::from_iter(urls.iter().map(|url| scope.spawn(|| connection(url))));
-        let joined = threads.into_iter().map(|thread| thread.join());
-        joined
-            .map(|sent| sent.map_err(|_| anyhow!("a sender panicked"))?)
-            .sum()
-    })
 }

@@ -51,3 +51,20 @@ pub(crate) fn message(number: u8, pieces: &[&[u8]]) -> Vec<u8> {
     pieces.iter().for_each(|piece| out.extend_from_slice(piece));
     out
 }
+
+/// A field that holds a `KeyValue` of OTLP.
+pub(crate) fn attribute(field: u8, key: &str, value: &[u8]) -> Vec<u8> {
+    message(field, &[&message(1, &[key.as_bytes()]), &message(2, &[value])])
+}
+
+/// An `AnyValue` of OTLP with a string.
+pub(crate) fn text(text: &str) -> Vec<u8> {
+    message(1, &[text.as_bytes()])
+}
+
+/// An `AnyValue` of OTLP with an integer.
+pub(crate) fn integer(number: u64) -> Vec<u8> {
+    let mut value = vec![0x18];
+    put_varint(&mut value, number);
+    value
+}

@@ -11,35 +11,53 @@ pub(super) struct Args {
     /// How many queries.
     #[arg(long, default_value_t = 10_000)]
     queries: u64,
+    #[command(flatten)]
+    shared: SharedArgs,
+}
+
+/// The flags of every comparison.
+#[derive(Debug, clap::Args)]
+pub(super) struct SharedArgs {
     /// The seed of data and queries.
     #[arg(long, default_value_t = 1)]
-    seed: u64,
-    /// Differences printed in full.
+    pub(super) seed: u64,
+    /// The most differences of each list that are printed.
     #[arg(long, default_value_t = 50)]
-    show: usize,
+    pub(super) show: usize,
     /// Keep the servers running until Enter is pressed, for further queries.
     #[arg(long)]
     hold: bool,
     #[command(flatten)]
-    data: DataArgs,
+    pub(super) data: DataArgs,
+}
+
+impl SharedArgs {
+    /// Prints the URLs of Quorate and of a peer, and waits for Enter, if `--hold` asks for that.
+    pub(super) fn hold(&self, ours: &str, peer: &str, theirs: &str) {
+        if self.hold {
+            println!("quorate at {ours}, {peer} at {theirs}; Enter ends the run");
+            let _line = std::io::stdin().read_line(&mut String::new());
+        }
+    }
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
-    let directory = args.data.directory()?;
+    let directory = args.shared.data.directory()?;
     let hold = |ours: &str, theirs: &str| {
-        if args.hold {
-            println!("quorate at http://{ours}, Prometheus at http://{theirs}; Enter ends both");
-            let _line = std::io::stdin().read_line(&mut String::new());
-        }
+        args.shared.hold(
+            &format!("http://{ours}"),
+            "Prometheus",
+            &format!("http://{theirs}"),
+        );
     };
-    let report = differential::run(args.seed, args.queries, directory.path(), hold)?;
-    for one in report.differences.iter().take(args.show) {
+    let report = differential::run(args.shared.seed, args.queries, directory.path(), hold)?;
+    for one in report.differences.iter().take(args.shared.show) {
         println!("{one}");
     }
     println!(
         "{} queries of seed {}, {} refused by both, {} without a result: {} answered differently",
         report.queries,
-        args.seed,
+        args.shared.seed,
         report.refused,
         report.empty,
         report.differences.len()

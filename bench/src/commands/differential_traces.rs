@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 
+use super::differential::SharedArgs;
 use crate::differential::traceql::{self, Count, Report};
-use crate::servers::DataArgs;
+use crate::servers::check_program;
 use crate::table;
 
 const KINDS: [&str; 2] = ["searches", "metrics queries"];
@@ -22,35 +23,19 @@ pub(super) struct Args {
     /// How many metrics queries.
     #[arg(long, default_value_t = 500)]
     metrics: u64,
-    /// The seed of traces and queries.
-    #[arg(long, default_value_t = 1)]
-    seed: u64,
-    /// Differences of each kind printed in full.
-    #[arg(long, default_value_t = 50)]
-    show: usize,
-    /// Keep the servers running until Enter is pressed, for further queries.
-    #[arg(long)]
-    hold: bool,
     #[command(flatten)]
-    data: DataArgs,
+    shared: SharedArgs,
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
-    ensure!(
-        args.tempo.is_file(),
-        "--tempo names {}, which is no file",
-        args.tempo.display()
-    );
-    let directory = args.data.directory()?;
+    check_program("--tempo", Some(&args.tempo))?;
+    let directory = args.shared.data.directory()?;
     let look = |reports: &[Report; 2], ours: &str, theirs: &str| {
-        print(reports, args.show);
-        if args.hold {
-            println!("quorate at {ours}, Tempo at {theirs}; Enter ends both");
-            let _line = std::io::stdin().read_line(&mut String::new());
-        }
+        print(reports, args.shared.show);
+        args.shared.hold(ours, "Tempo", theirs);
     };
     let counts = [args.searches, args.metrics];
-    let reports = traceql::run((args.seed, counts), (&args.tempo, directory.path()), look)?;
+    let reports = traceql::run((args.shared.seed, counts), (&args.tempo, directory.path()), look)?;
     ensure!(
         reports.iter().all(|report| report.differences.is_empty()),
         "answers differ"

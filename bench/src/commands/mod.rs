@@ -4,12 +4,15 @@ mod backup;
 mod cost;
 mod dashboard;
 mod differential;
+mod differential_logs;
 mod differential_traces;
+mod logs;
 mod months;
 mod notify;
 mod protocols;
 mod push_down;
 mod queries;
+mod records;
 mod restart;
 mod rules;
 mod storm;
@@ -29,7 +32,9 @@ enum Command {
     Cost(cost::Args),
     Dashboard(dashboard::Args),
     Differential(differential::Args),
+    DifferentialLogs(differential_logs::Args),
     DifferentialTraces(differential_traces::Args),
+    Logs(logs::Args),
     Notify(notify::Args),
     Protocols(protocols::Args),
     PushDown(push_down::Args),
@@ -54,7 +59,9 @@ pub fn run() -> Result<()> {
         Command::Cost(args) => cost::run(&args),
         Command::Dashboard(args) => dashboard::run(&args),
         Command::Differential(args) => differential::run(&args),
+        Command::DifferentialLogs(args) => differential_logs::run(&args),
         Command::DifferentialTraces(args) => differential_traces::run(&args),
+        Command::Logs(args) => logs::run(&args),
         Command::Notify(args) => notify::run(&args),
         Command::Protocols(args) => protocols::run(&args),
         Command::PushDown(args) => push_down::run(&args),

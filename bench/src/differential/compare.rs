@@ -21,6 +21,11 @@ impl Answer {
     /// Reads a body of Prometheus's API.
     pub(super) fn parse(body: &str) -> Result<Answer> {
         let json: Value = serde_json::from_str(body).with_context(|| format!("not JSON: {body:.200}"))?;
+        Answer::of(&json)
+    }
+
+    /// The same from its JSON.
+    pub(super) fn of(json: &Value) -> Result<Answer> {
         if json["status"] != "success" {
             let text = |key: &str| json[key].as_str().unwrap_or_default().to_owned();
             return Ok(Answer::Refused(text("errorType"), text("error")));
@@ -38,7 +43,12 @@ impl Answer {
                         _ => BTreeMap::from([sample(&series["value"])?]),
                     };
                     // Keys of JSON objects are sorted when parsed.
-                    values.insert(series["metric"].to_string(), samples);
+                    let mut name = series["metric"].to_string();
+                    // A second series with the same labels must not hide the first.
+                    while values.contains_key(&name) {
+                        name.push_str(" again");
+                    }
+                    values.insert(name, samples);
                 }
             }
             other => bail!("a result of type {other:?}"),

@@ -5,6 +5,8 @@ mod data;
 mod generate;
 #[cfg(test)]
 mod in_parts;
+pub(crate) mod logql;
+pub(crate) mod loki_api;
 pub(crate) mod tempo_api;
 pub mod traceql;
 

@@ -15,9 +15,9 @@ use quorate_ingest::spans::encode_protobuf;
 use super::Difference;
 use super::compare::{Answer, difference};
 use super::tempo_api::{Request, Route, TempoApi};
+use crate::batches::{self, Batch};
 use crate::measure::now_ms;
 use crate::servers::Product;
-use crate::spans;
 use generate::{Generator, Query};
 use known::{KNOWN, Known, Remedy};
 
@@ -67,11 +67,8 @@ pub fn run(
     let start_s = (now_ms().cast_unsigned() / 1_000 - AGE_S) / PERIOD_S * PERIOD_S;
     let spans = data::generate(seed, start_s);
     let start = |product: Product, program: &Path| {
-        std::fs::create_dir(directory.join(product.name()))?;
         let running = product.start_program(program, directory, |_| {})?;
-        spans::send(&[encode_protobuf(&spans)], &running.span_urls[..1], None, &|| {
-            false
-        })?;
+        batches::send_all(&[Batch::plain(encode_protobuf(&spans))], &running.span_urls[..1])?;
         anyhow::Ok((TempoApi::new(product, &running), running))
     };
     let (theirs, _tempo) = start(Product::Tempo, tempo)?;

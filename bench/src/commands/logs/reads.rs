@@ -1,0 +1,213 @@
+//! The timed reads of the generated lines, in LogQL and in the LogsQL of VictoriaLogs.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::differential::loki_api::{LokiApi, Request, Response};
+use crate::lines::Source as _;
+use crate::lines::generated::{Generated, JSON_SERVICE, RARE_PART, RARE_WORD};
+use crate::measure::median;
+use crate::servers::{Product, Running};
+
+pub(super) const HOUR_S: u64 = 3_600;
+/// A read is timed this often, or only [`MIN_REPEATS`] times once it has taken [`ENOUGH`] in all.
+const REPEATS: u64 = 11;
+const MIN_REPEATS: u64 = 3;
+const ENOUGH: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Shape {
+    Newest,
+    /// All lines that match. VictoriaLogs gets no limit, which would make it look for the newest ones.
+    Search,
+    ByMinute,
+    Total,
+}
+
+/// One question in both languages. The words in capitals with a `$` are filled in.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Read {
+    pub(super) name: &'static str,
+    shape: Shape,
+    logql: &'static str,
+    /// For a VictoriaLogs that stores the fields of JSON, and for one that stores its text.
+    logsql: [&'static str; 2],
+}
+
+pub(super) const GROUPED: Read = Read {
+    name: "a JSON field, grouped",
+    shape: Shape::Total,
+    logql: "sum by (status) (count_over_time($SERVICE | json [1h]))",
+    logsql: [
+        "$SERVICE | stats by (status) count() n",
+        "$SERVICE | unpack_json fields (status) | stats by (status) count() n",
+    ],
+};
+
+/// VictoriaLogs searches for a whole word wherever that finds the same lines. [`GROUPED`] is the last.
+pub(super) const READS: [Read; 8] = [
+    Read {
+        name: "the newest 100 of a service",
+        shape: Shape::Newest,
+        logql: "$SERVICE",
+        logsql: ["$SERVICE"; 2],
+    },
+    Read {
+        name: "an id",
+        shape: Shape::Search,
+        logql: r#"$ALL |= "$ID""#,
+        logsql: [r#"trace_id:"$ID""#, r#""$ID""#],
+    },
+    Read {
+        name: "a rare word",
+        shape: Shape::Search,
+        logql: r#"$ALL |= "$WORD""#,
+        logsql: ["$WORD"; 2],
+    },
+    Read {
+        name: "a part of a word",
+        shape: Shape::Search,
+        logql: r#"$ALL |= "$PART_OF_WORD""#,
+        logsql: [r#"~"$PART_OF_WORD""#; 2],
+    },
+    Read {
+        name: "a part of an id",
+        shape: Shape::Search,
+        logql: r#"$ALL |= "$PART_OF_ID""#,
+        logsql: [r#"trace_id:~"$PART_OF_ID""#, r#"~"$PART_OF_ID""#],
+    },
+    Read {
+        name: "\"error\" by minute and service",
+        shape: Shape::ByMinute,
+        logql: r#"sum by (service_name) (count_over_time($ALL |= "error" [1m]))"#,
+        logsql: [
+            "(error OR level:error) | stats by (_time:1m, service_name) count() n",
+            "error | stats by (_time:1m, service_name) count() n",
+        ],
+    },
+    Read {
+        name: "a count by minute and service",
+        shape: Shape::ByMinute,
+        logql: "sum by (service_name) (count_over_time($ALL [1m]))",
+        logsql: ["* | stats by (_time:1m, service_name) count() n"; 2],
+    },
+    GROUPED,
+];
+
+/// One read on one product.
+#[derive(Debug, Serialize)]
+pub(super) struct Timed {
+    pub(super) name: &'static str,
+    pub(super) median_ms: f64,
+    /// The lines that it returned or counted.
+    lines: u64,
+}
+
+impl Timed {
+    /// Fails unless the peer has found as many lines.
+    pub(super) fn check(&self, theirs: &Timed, peer: Product) -> Result<()> {
+        let (name, peer, own, theirs) = (self.name, peer.name(), self.lines, theirs.lines);
+        ensure!(
+            own == theirs,
+            "for {name}, quorate finds {own} lines and {peer} {theirs}"
+        );
+        Ok(())
+    }
+}
+
+/// Reads the hour of lines that begins at `start_s`.
+pub(super) struct Reader<'a> {
+    pub(super) load: &'a Generated,
+    pub(super) start_s: u64,
+    pub(super) peer_keeps_json: bool,
+}
+
+impl Reader<'_> {
+    pub(super) fn time(&self, read: &Read, product: Product, running: &Running) -> Result<Timed> {
+        let api = LokiApi::new(&format!("http://{}", running.targets[0]));
+        let (began, mut times_ms, mut counts) = (Instant::now(), Vec::new(), Vec::new());
+        for repeat in (0..REPEATS).take_while(|repeat| *repeat < MIN_REPEATS || began.elapsed() < ENOUGH) {
+            let request = self.request(read, product, repeat);
+            let asked = Instant::now();
+            let response = api.ask(&request)?;
+            times_ms.push(asked.elapsed().as_secs_f64() * 1e3);
+            let lines = count_lines(read, product, &response);
+            counts.push(lines.with_context(|| format!("{} was asked {request}", product.name()))?);
+        }
+        let (name, lines) = (read.name, counts[0]);
+        ensure!(
+            lines > 0 && counts.iter().all(|count| *count == lines),
+            "for {name}, {} finds {counts:?} lines, which should be the same each time and not 0",
+            product.name()
+        );
+        Ok(Timed {
+            name,
+            median_ms: median(times_ms),
+            lines,
+        })
+    }
+
+    /// Each repeat looks for another id.
+    fn request(&self, read: &Read, product: Product, repeat: u64) -> Request {
+        let is_logsql = product == Product::VictoriaLogs;
+        let id = self.load.id_from(self.load.count() * repeat / REPEATS);
+        let query = if is_logsql {
+            read.logsql[usize::from(self.peer_keeps_json)]
+        } else {
+            read.logql
+        };
+        let query = query
+            .replace("$SERVICE", &format!(r#"{{service_name="{JSON_SERVICE}"}}"#))
+            .replace("$ALL", r#"{namespace="shop"}"#)
+            .replace("$ID", &id)
+            .replace("$WORD", RARE_WORD)
+            .replace("$PART_OF_WORD", RARE_PART)
+            .replace("$PART_OF_ID", &id[5..25]);
+        let end_s = self.start_s + HOUR_S;
+        let range = Request::range(&query, self.start_s, end_s);
+        let request = match read.shape {
+            Shape::Newest => range.with("limit", 100),
+            _ if is_logsql => range,
+            Shape::Search => range.with("limit", 5_000),
+            Shape::ByMinute => range.with("step", 60),
+            Shape::Total => Request::instant(&query, end_s),
+        };
+        if is_logsql {
+            Request {
+                path: "/select/logsql/query".to_owned(),
+                ..request
+            }
+        } else {
+            request
+        }
+    }
+}
+
+fn count_lines(read: &Read, product: Product, response: &Response) -> Result<u64> {
+    let body = match response {
+        Response::Answered(body) => body,
+        Response::Refused(text) => bail!("it refused: {text}"),
+    };
+    let is_count = matches!(read.shape, Shape::ByMinute | Shape::Total);
+    let count = |value: &Value| match value.as_str() {
+        _ if !is_count => Ok(1),
+        Some(number) => Ok(number.parse::<u64>()?),
+        None => bail!("{value} is no count"),
+    };
+    if product == Product::VictoriaLogs {
+        return body
+            .lines()
+            .map(|row| count(&serde_json::from_str::<Value>(row)?["n"]))
+            .sum();
+    }
+    let json: Value = serde_json::from_str(body)?;
+    let result = json["data"]["result"].as_array().context("no result")?;
+    let values = result.iter().flat_map(|series| match &series["values"] {
+        Value::Array(values) => values,
+        _ => std::slice::from_ref(&series["value"]),
+    });
+    values.map(|pair| count(&pair[1])).sum()
+}

@@ -1,0 +1,261 @@
+//! Varied and awkward lines, and the requests that send them.
+
+use serde_json::json;
+
+use crate::batches::Batch;
+use crate::lines::{Line, SECOND_NS, push_request};
+use crate::random::Random;
+use crate::wire::{attribute, integer, message, text};
+
+/// There is one line for each second.
+pub(super) const LENGTH_S: u64 = 1_200;
+/// The last one sends by OTLP.
+const APPS: [&str; 6] = ["api", "worker", "nginx", "packed", "console", "shop"];
+const OTLP: usize = APPS.len() - 1;
+/// Each app has a stream in each. Only lines of `dev` have the time of another line.
+const ENVIRONMENTS: [&str; 3] = ["prod", "staging", "dev"];
+const LEVELS: [&str; 8] = ["info", "info", "info", "debug", "warn", "error", "error", "ERROR"];
+const METHODS: [&str; 4] = ["GET", "GET", "POST", "DELETE"];
+const PATHS: [&str; 6] = [
+    "/",
+    "/api/users",
+    "/api/orders/17",
+    "/blog/a%20b?q=1",
+    "/healthz",
+    "/logo.png",
+];
+const STATUSES: [u64; 8] = [200, 200, 200, 201, 401, 404, 500, 503];
+const MESSAGES: [&str; 10] = [
+    "HTTP request",
+    "request completed",
+    "connection timeout",
+    "Connection Refused by peer",
+    "access denied for \"bob\"",
+    "  padded  ",
+    "Größe überschritten: ΣΊΣΥΦΟΣ 日本語 🙂",
+    "C:\\temp\\new",
+    "two\nrows",
+    "panicked at a.rs",
+];
+const ODD_JSON: [&str; 14] = [
+    r#"{"level":"error","msg":"cut off","status":50"#,
+    r#"{"level":"info","status":200} and more"#,
+    r#"{"level":"info","level":"warn","status":"n/a","duration":"soon","size":"big"}"#,
+    r#"{"a b":1,"a-c":2,"1st":3,"é":4,"a":{"b.d":5,"e":{"f":{"g":null}}}}"#,
+    r#" { "level" : "info" , "status" : 2e2 , "ok" : false , "msg" : "" } "#,
+    r#"{"msg":"\u00e9\ud83d\ude42\t\/","status":-0.50,"service_name":"inner"}"#,
+    r#"{"level":"warn","tags":[],"user":{}}"#,
+    r#"{level:"info"}"#,
+    r#"["level","info"]"#,
+    r#""text""#,
+    "{}",
+    "404",
+    "error: no JSON",
+    "",
+];
+const ODD_LOGFMT: [&str; 8] = [
+    r#"level=error msg="never closed status=500"#,
+    r#"level=info standalone empty= quoted="" status=200"#,
+    "level=info level=warn status=n/a duration=soon size=big",
+    "a.b=1 a-c=2 1st=3 é=4 service_name=inner",
+    r#"=nameless level=warn a="b"c d=e"f g=h=i"#,
+    "\tlevel=debug   status=0x1f  duration=1h2m3.5s size=1.5MiB ",
+    r#"msg="tab\there \u00e9" status=1e2 duration=-5ms size=12"#,
+    "only some words",
+];
+
+/// The same lines for any server.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Data(Vec<Line>);
+
+impl Data {
+    pub(super) fn generate(seed: u64, start_s: u64) -> Data {
+        let (random, mut lines) = (&mut Random::new(seed), Vec::<Line>::new());
+        let is_dev = |stream: usize| ENVIRONMENTS[stream % ENVIRONMENTS.len()] == "dev";
+        for second in start_s..start_s + LENGTH_S {
+            let app = *random.pick(&[0, 0, 0, 1, 1, 2, 2, 3, 4, OTLP]);
+            // OTLP has no label `env` by which a query could leave out equal times.
+            let environments = ENVIRONMENTS.len() - usize::from(app == OTLP);
+            let mut line = Line {
+                stream: app * ENVIRONMENTS.len() + random.below(environments as u64) as usize,
+                // Some lines are exactly on the edges of ranges.
+                time_ns: second * SECOND_NS
+                    + if random.percent(30) {
+                        0
+                    } else {
+                        random.below(SECOND_NS)
+                    },
+                text: text_of(APPS[app], random),
+                metadata: metadata(random),
+            };
+            let last = lines.iter().rev().find(|last| is_dev(last.stream));
+            if let Some(last) = last.filter(|_| is_dev(line.stream) && random.percent(40)) {
+                // Loki would drop a line that equals another.
+                let at_once = lines.iter().filter(|other| other.time_ns == last.time_ns);
+                if at_once.map(|other| &other.text).all(|text| *text != line.text) {
+                    line.time_ns = last.time_ns;
+                }
+            }
+            lines.push(line);
+        }
+        Data(lines)
+    }
+
+    /// Each request with its path.
+    pub(super) fn requests(&self) -> [(&'static str, Batch<'static>); 2] {
+        let streams = APPS.iter().flat_map(|app| {
+            (1..).zip(ENVIRONMENTS).map(move |(pod, env)| {
+                let team = if pod == 1 { r#", team="Zürich \"A\"""# } else { "" };
+                format!(r#"{{app="{app}", env="{env}", namespace="default", pod="{app}-{pod}"{team}}}"#)
+            })
+        });
+        let is_otlp = |line: &&Line| line.stream / ENVIRONMENTS.len() == OTLP;
+        let pushed = self.0.iter().filter(|line| !is_otlp(line)).cloned();
+        let exported = self.0.iter().filter(is_otlp).flat_map(resource_logs);
+        [
+            (
+                "/loki/api/v1/push",
+                push_request(&Vec::from_iter(streams), pushed),
+            ),
+            ("/otlp/v1/logs", Batch::plain(exported.collect())),
+        ]
+    }
+}
+
+fn metadata(random: &mut Random) -> Vec<(&'static str, String)> {
+    let mut fields = Vec::new();
+    if random.percent(30) {
+        fields.push((
+            "trace_id",
+            format!("{:032x}", random.below(12) * 0x0123_4567_89ab_cdef),
+        ));
+    }
+    if random.percent(30) {
+        fields.push(("attempt", random.below(5).to_string()));
+    }
+    if random.percent(5) {
+        // Parsers extract this name too.
+        fields.push(("method", "PATCH".to_owned()));
+    }
+    fields
+}
+
+fn text_of(app: &str, random: &mut Random) -> String {
+    let (level, method, path) = (
+        *random.pick(&LEVELS),
+        *random.pick(&METHODS),
+        *random.pick(&PATHS),
+    );
+    let (status, msg) = (*random.pick(&STATUSES), *random.pick(&MESSAGES));
+    let (time_ms, bytes) = (random.below(3_000), random.below(9_000));
+    let (duration, size) = (
+        format!("{time_ms}ms"),
+        format!("{bytes}{}", random.pick(&["B", "kB", "KiB"])),
+    );
+    let (user, address) = (
+        *random.pick(&["alice", "bob", "root"]),
+        format!("192.0.2.{}", random.below(6)),
+    );
+    // No two lines have the same.
+    let ratio = random.unit();
+    let logfmt = format!(
+        "level={level} msg={} method={method} path={} status={status} duration={duration} size={size} ratio={ratio}",
+        json!(msg),
+        json!(path),
+    );
+    match app {
+        "api" if random.percent(12) => (*random.pick(&ODD_JSON)).to_owned(),
+        "api" => json!({
+            "level": level, "msg": msg, "method": method, "path": path, "status": status, "duration": duration, "size": size,
+            "ratio": ratio, "user": {"name": user, "address": {"ip": address}}, "tags": [method, {"n": bytes % 3}], "ok": status < 400,
+        })
+        .to_string(),
+        "worker" if random.percent(12) => (*random.pick(&ODD_LOGFMT)).to_owned(),
+        "nginx" if random.percent(50) => json!({
+            "remote_addr": address, "request_uri": path, "status": status.to_string(), "body_bytes_sent": bytes.to_string(),
+            "request_time": (time_ms as f64 / 1e3).to_string(), "duration_ms": time_ms, "host": user, "message": msg,
+        })
+        .to_string(),
+        "nginx" => format!(
+            r#"{address} - - [01/Jan/2026:00:00:00 +0000] "{method} {path} HTTP/1.1" {status} {bytes} "-" "curl/8.5.0" {duration}"#
+        ),
+        "packed" if random.percent(15) => json!({"container": user, "status": status}).to_string(),
+        "packed" => json!({"_entry": logfmt, "container": user, "service_name": "inner", "n": 1}).to_string(),
+        "console" => match random.below(6) {
+            0 => format!("\x1b[1;31m{level}\x1b[0m {msg} \x1b[38;5;42m{duration}\x1b[m"),
+            3.. => {
+                let events = [
+                    format!("Failed password for invalid user {user} from {address} port {time_ms} ssh2"),
+                    format!("Failed password for {user} from {address} port {time_ms} ssh2"),
+                    format!("Accepted password for {user} from {address} port {time_ms} ssh2"),
+                    format!("Connection closed by authenticating user {user} {address} port {time_ms}"),
+                    format!("pam_unix(sshd:session): session opened for user {user}(uid=0) by (uid=0)"),
+                ];
+                format!("sshd[{bytes}]: {}", random.pick(&events))
+            }
+            2 => format!("[{}] {msg}\njava.io.IOException: {path}\n\tat A.b(A.java:{status})", level.to_uppercase()),
+            1 => format!("{msg} <{user}> took {duration} "),
+        },
+        _ => logfmt,
+    }
+}
+
+/// A `ResourceLogs` of OTLP with one record. Its time decides what it has besides.
+fn resource_logs(line: &Line) -> Vec<u8> {
+    let resource = [
+        attribute(1, "service.name", &text(APPS[OTLP])),
+        attribute(1, "k8s.pod.name", &text(&format!("shop-{}", line.stream))),
+        attribute(1, "host.cpu.count", &integer(2)),
+    ];
+    let random = &mut Random::new(line.time_ns % (LENGTH_S * SECOND_NS));
+    let mut record = [
+        &[0x09][..],
+        &line.time_ns.to_le_bytes(),
+        &message(5, &[&text(&line.text)]),
+    ]
+    .concat();
+    if random.percent(70) {
+        let (number, name) = *random.pick(&[(9, "INFO"), (13, "Warning"), (17, "ERROR"), (21, "")]);
+        record.extend([&[0x10, number][..], &message(3, &[name.as_bytes()])].concat());
+    }
+    if random.percent(50) {
+        record.extend(attribute(
+            6,
+            "http.status_code",
+            &integer(*random.pick(&STATUSES)),
+        ));
+        record.extend(attribute(
+            6,
+            "peer",
+            &message(6, &[&attribute(1, "host.name", &text("db"))]),
+        ));
+        record.extend(message(9, &[&u128::from(random.bits()).to_be_bytes()]));
+        record.extend(message(10, &[&random.bits().to_be_bytes()]));
+    }
+    let scope = message(1, &[&text("shop.logger")]);
+    message(
+        1,
+        &[
+            &message(1, &[&resource.concat()]),
+            &message(2, &[&scope, &message(2, &[&record])]),
+        ],
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn only_lines_of_dev_share_a_time_and_none_repeats_another() {
+        let Data(lines) = Data::generate(1, 7_200);
+        let times = |lines: &[Line]| BTreeSet::from_iter(lines.iter().map(|line| line.time_ns)).len();
+        let others = Vec::from_iter(lines.iter().filter(|line| line.stream % 3 != 2).cloned());
+        assert_eq!(times(&others), others.len());
+        assert!(times(&lines) < lines.len() - 50);
+        let distinct = BTreeSet::from_iter(lines.iter().map(|line| (line.time_ns, &line.text)));
+        assert_eq!(distinct.len() as u64, LENGTH_S);
+    }
+}
