@@ -20,7 +20,8 @@ pub(super) struct Args {
     /// How many random queries.
     #[arg(long, default_value_t = 3_000)]
     count: u64,
-    /// A file with a further query in each line. Lines that begin with # are comments.
+    /// A file with a further query in each line. Lines that begin with # are comments. A query with `line_format` must
+    /// leave out `env="dev"`, where Loki drops lines at random that get the same text at the same time.
     #[arg(long, value_name = "FILE")]
     queries: Option<PathBuf>,
     /// Ask a running node, such as http://127.0.0.1:7400, instead of a new one. It gets the lines and keeps them, so it must

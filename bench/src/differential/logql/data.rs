@@ -44,7 +44,7 @@ const ODD_JSON: [&str; 14] = [
     r#"{"a b":1,"a-c":2,"1st":3,"é":4,"a":{"b.d":5,"e":{"f":{"g":null}}}}"#,
     r#" { "level" : "info" , "status" : 2e2 , "ok" : false , "msg" : "" } "#,
     r#"{"msg":"\u00e9\ud83d\ude42\t\/","status":-0.50,"service_name":"inner"}"#,
-    r#"{"level":"warn","tags":[],"user":{}}"#,
+    r#"{"level":"warn","tags":[],"zone":"parsed","user":{}}"#,
     r#"{level:"info"}"#,
     r#"["level","info"]"#,
     r#""text""#,
@@ -57,7 +57,7 @@ const ODD_LOGFMT: [&str; 8] = [
     r#"level=error msg="never closed status=500"#,
     r#"level=info standalone empty= quoted="" status=200"#,
     "level=info level=warn status=n/a duration=soon size=big",
-    "a.b=1 a-c=2 1st=3 é=4 service_name=inner",
+    "a.b=1 a-c=2 1st=3 é=4 zone=parsed service_name=inner",
     r#"=nameless level=warn a="b"c d=e"f g=h=i"#,
     "\tlevel=debug   status=0x1f  duration=1h2m3.5s size=1.5MiB ",
     r#"msg="tab\there \u00e9" status=1e2 duration=-5ms size=12"#,
@@ -76,6 +76,7 @@ impl Data {
             let app = *random.pick(&[0, 0, 0, 1, 1, 2, 2, 3, 4, OTLP]);
             // OTLP has no label `env` by which a query could leave out equal times.
             let environments = ENVIRONMENTS.len() - usize::from(app == OTLP);
+            let text = text_of(APPS[app], random);
             let mut line = Line {
                 stream: app * ENVIRONMENTS.len() + random.below(environments as u64) as usize,
                 // Some lines are exactly on the edges of ranges.
@@ -85,8 +86,8 @@ impl Data {
                     } else {
                         random.below(SECOND_NS)
                     },
-                text: text_of(APPS[app], random),
-                metadata: metadata(random),
+                metadata: metadata(&text, random),
+                text,
             };
             let last = lines.iter().rev().find(|last| is_dev(last.stream));
             if let Some(last) = last.filter(|_| is_dev(line.stream) && random.percent(40)) {
@@ -122,7 +123,7 @@ impl Data {
     }
 }
 
-fn metadata(random: &mut Random) -> Vec<(&'static str, String)> {
+fn metadata(text: &str, random: &mut Random) -> Vec<(&'static str, String)> {
     let mut fields = Vec::new();
     if random.percent(30) {
         fields.push((
@@ -133,9 +134,9 @@ fn metadata(random: &mut Random) -> Vec<(&'static str, String)> {
     if random.percent(30) {
         fields.push(("attempt", random.below(5).to_string()));
     }
-    if random.percent(5) {
-        // Parsers extract this name too.
-        fields.push(("method", "PATCH".to_owned()));
+    // A parser extracts this name too. All such lines have it, because Loki decides by the first one that it reads.
+    if text.contains("zone") {
+        fields.push(("zone", "sent".to_owned()));
     }
     fields
 }

@@ -5,15 +5,15 @@
 
 use super::data::LENGTH_S;
 use super::stages::{
-    GROUPINGS, INVALID, LABEL_CHANGES, LABEL_FILTERS, PATTERNS, REGEXES, SELECTORS, TEMPLATES, TEXTS,
-    UNWRAPPED,
+    ADDRESSES, GROUPINGS, INVALID, LABEL_CHANGES, LABEL_FILTERS, PATTERNS, REGEXES, SELECTORS, TEMPLATES,
+    TEXTS, UNWRAPPED,
 };
 use crate::differential::loki_api::Request;
 use crate::random::Random;
 
 /// More than there are lines, and the most that Loki allows by default.
 pub(super) const ALL_LINES: u64 = 5_000;
-const RANGES: [&str; 6] = ["10s", "45s", "1m", "1m30s", "5m", "1500ms"];
+const RANGES: [&str; 6] = ["20500ms", "1m", "1m30s", "5m", "5m", "10m"];
 const OF_LINES: [&str; 6] = [
     "count_over_time",
     "count_over_time",
@@ -146,12 +146,12 @@ impl Generator {
             0 => (text(self.pick(INVALID)), Request::range("", from_s, from_s + 60)),
             1..48 => {
                 let limit = *self.random.pick(&[1, 7, 40, ALL_LINES, ALL_LINES]);
-                let request = Request::range("", from_s, from_s + 1 + self.random.below(400));
+                let request = Request::range("", from_s, from_s + 100 + self.random.below(400));
                 let mut request = request
                     .with("limit", limit)
                     .with("direction", self.pick(&["forward", "backward"]));
                 request.categorizes = self.random.percent(30);
-                (self.pipeline(limit < ALL_LINES, 70), request)
+                (self.pipeline(limit < ALL_LINES, 85), request)
             }
             48..70 => {
                 let (query, sort) = (self.metric(), self.pick(&["sort", "sort_desc"]));
@@ -181,19 +181,24 @@ impl Generator {
     }
 
     fn pipeline(&mut self, needs_order: bool, parser_percent: u64) -> Query {
-        let (matchers, parsers) = *self.random.pick(&SELECTORS);
+        let selectors = if self.random.percent(parser_percent - 30) {
+            &SELECTORS[..7]
+        } else {
+            &SELECTORS
+        };
+        let (matchers, parsers) = *self.random.pick(selectors);
         let mut stages = Vec::new();
-        while self.random.percent(30) {
+        while self.random.percent(22) {
             stages.push(self.line_filter());
         }
         if self.random.percent(parser_percent) {
             stages.extend(self.pick(parsers).split(" | ").map(stage));
         }
-        while self.random.percent(55) {
+        while self.random.percent(50) {
             stages.push(match self.random.below(20) {
-                0..8 => optional("label filter", format!(" | {}", self.label_filter())),
-                8..12 => stage(self.pick(LABEL_CHANGES)),
-                12..16 => stage(&format!("line_format `{}`", self.pick(TEMPLATES))),
+                0..7 => optional("label filter", format!(" | {}", self.label_filter())),
+                7..11 => stage(self.pick(LABEL_CHANGES)),
+                11..16 => stage(&format!("line_format `{}`", self.pick(TEMPLATES))),
                 16 => stage(&format!("label_format made=`{}`", self.pick(TEMPLATES))),
                 17 => stage(self.pick(&["decolorize", "logfmt"])),
                 _ => self.line_filter(),
@@ -215,6 +220,9 @@ impl Generator {
         ];
         let (operators, operands) = *self.random.pick(&kinds);
         let operator = self.pick(&operators);
+        if operands == TEXTS && self.random.percent(5) {
+            return optional("ip", format!(" {operator} {}", self.pick(ADDRESSES)));
+        }
         let mut pieces = vec![text(format!(" {operator} {}", self.pick(operands)))];
         while self.random.percent(20) {
             pieces.push(optional("or", format!(" or {}", self.pick(operands))));
@@ -257,7 +265,7 @@ impl Generator {
     fn of_lines(&mut self, function: &str) -> Query {
         let pieces = vec![
             text(format!("{function}(")),
-            self.pipeline(false, 50),
+            self.pipeline(false, 65),
             self.without_errors(),
             self.window(),
             text(")"),
@@ -278,7 +286,7 @@ impl Generator {
             .any(|name| function.starts_with(name));
         let mut pieces = vec![
             text(format!("{function}({quantile}")),
-            self.pipeline(needs_order, 95),
+            self.pipeline(needs_order, 100),
         ];
         let operand = self.pick(UNWRAPPED);
         // The variance of large and nearly equal numbers depends on the order of the additions.

@@ -1,6 +1,6 @@
 //! The pieces of generated pipelines. They name the labels and texts of the lines in `data`.
 
-/// Selectors, each with the parsers that suit its lines.
+/// Selectors, each with the parsers that suit its lines. The first seven have most of the labels that filters name.
 pub(super) const SELECTORS: [(&str, &[&str]); 12] = [
     (r#"app="api""#, JSON),
     (r#"app="api", env="prod""#, JSON),
@@ -94,6 +94,7 @@ pub(super) const REGEXES: &[&str] = &[
     r"`(?m)^\tat`",
     r"`r\w+ c`",
 ];
+pub(super) const ADDRESSES: &[&str] = &[r#"ip("192.0.2.1")"#, r#"ip("192.0.2.0/30")"#, r#"ip("::1")"#];
 pub(super) const PATTERNS: &[&str] = &[
     r#""<_>error<_>""#,
     r#""level=info <_>""#,
@@ -108,13 +109,13 @@ pub(super) const LABEL_FILTERS: &[&str] = &[
     r#"level="error""#,
     r#"level!="info""#,
     r#"level=~"warn|error""#,
-    r#"level=~"(?i)err.*""#,
+    r#"level=~"(?i)error""#,
     r#"msg!~".*request.*""#,
     r#"msg=~"two.*""#,
     r#"msg="""#,
     r#"path!="""#,
     r#"path=~"/api""#,
-    r#"method="PATCH""#,
+    r#"method="GET""#,
     r#"user_name="bob""#,
     r#"ok="true""#,
     r#"env="prod""#,
@@ -127,6 +128,8 @@ pub(super) const LABEL_FILTERS: &[&str] = &[
     r#"__error__="""#,
     r#"__error__!="""#,
     r#"__error__="JSONParserErr""#,
+    r#"ip=ip("192.0.2.0/30")"#,
+    r#"ip!=ip("192.0.2.1-192.0.2.3")"#,
     "status>=500",
     "status==200",
     "status=404",
