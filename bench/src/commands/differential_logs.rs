@@ -24,7 +24,7 @@ pub(super) struct Args {
     /// leave out `env="dev"`, where Loki drops lines at random that get the same text at the same time.
     #[arg(long, value_name = "FILE")]
     queries: Option<PathBuf>,
-    /// Ask a running node, such as http://127.0.0.1:7400, instead of a new one. It gets the lines and keeps them, so it must
+    /// Ask a running node, such as `http://127.0.0.1:7400`, instead of a new one. It gets the lines and keeps them, so it must
     /// have no others than those of the same seed.
     #[arg(long)]
     url: Option<String>,

@@ -37,10 +37,11 @@ const MESSAGES: [&str; 10] = [
     "two\nrows",
     "panicked at a.rs",
 ];
+/// No filter names the key that is there twice: Loki would test its first value, and return its last.
 const ODD_JSON: [&str; 14] = [
     r#"{"level":"error","msg":"cut off","status":50"#,
     r#"{"level":"info","status":200} and more"#,
-    r#"{"level":"info","level":"warn","status":"n/a","duration":"soon","size":"big"}"#,
+    r#"{"level":"info","twice":1,"twice":2,"status":"n/a","duration":"soon","size":"big"}"#,
     r#"{"a b":1,"a-c":2,"1st":3,"é":4,"a":{"b.d":5,"e":{"f":{"g":null}}}}"#,
     r#" { "level" : "info" , "status" : 2e2 , "ok" : false , "msg" : "" } "#,
     r#"{"msg":"\u00e9\ud83d\ude42\t\/","status":-0.50,"service_name":"inner"}"#,
@@ -56,7 +57,7 @@ const ODD_JSON: [&str; 14] = [
 const ODD_LOGFMT: [&str; 8] = [
     r#"level=error msg="never closed status=500"#,
     r#"level=info standalone empty= quoted="" status=200"#,
-    "level=info level=warn status=n/a duration=soon size=big",
+    "level=info twice=1 twice=2 status=n/a duration=soon size=big",
     "a.b=1 a-c=2 1st=3 é=4 zone=parsed service_name=inner",
     r#"=nameless level=warn a="b"c d=e"f g=h=i"#,
     "\tlevel=debug   status=0x1f  duration=1h2m3.5s size=1.5MiB ",

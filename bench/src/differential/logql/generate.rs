@@ -123,7 +123,11 @@ fn optional(name: &str, piece: String) -> Query {
 
 /// A stage that is named after its first word.
 fn stage(stage: &str) -> Query {
-    optional(stage.split(' ').next().unwrap_or_default(), format!(" | {stage}"))
+    let name = match stage.split(' ').next().unwrap_or_default() {
+        "logfmt" if stage.contains(',') => "named logfmt",
+        word => word,
+    };
+    optional(name, format!(" | {stage}"))
 }
 
 pub(super) struct Generator {
@@ -223,9 +227,17 @@ impl Generator {
         if operands == TEXTS && self.random.percent(5) {
             return optional("ip", format!(" {operator} {}", self.pick(ADDRESSES)));
         }
-        let mut pieces = vec![text(format!(" {operator} {}", self.pick(operands)))];
+        let first = self.pick(operands);
+        let mut pieces = vec![text(format!(" {operator} {first}"))];
         while self.random.percent(20) {
-            pieces.push(optional("or", format!(" or {}", self.pick(operands))));
+            let other = self.pick(operands);
+            // Loki forgets an alternative that matches every line.
+            if [first, other]
+                .iter()
+                .all(|operand| ![r#""""#, r#"".*""#].contains(operand))
+            {
+                pieces.push(optional("or", format!(" or {other}")));
+            }
         }
         Query::Row(operator.to_owned(), pieces).or(text(""))
     }

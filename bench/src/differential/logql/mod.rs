@@ -32,7 +32,8 @@ pub(crate) struct Report {
 }
 
 enum Outcome {
-    Equal(String),
+    /// The answers are equal, or differ for a known cause. It has the name under which that is counted.
+    Known(String),
     /// How the answers differ, in a word and in full.
     Different(&'static str, String),
 }
@@ -98,6 +99,9 @@ impl<'a> Comparison<'a> {
                 (outcome, query) = same?;
             }
             request.parameters[0].1 = query.to_string();
+            if let (Outcome::Different(..), Some(cause)) = (&outcome, known::cause(&query.names())) {
+                outcome = Outcome::Known(format!("different because of {cause}"));
+            }
             report.add(&query.names().join(", "), request, outcome);
         }
         Ok(report)
@@ -158,7 +162,7 @@ impl<'a> Comparison<'a> {
         loop {
             let (ours, theirs) = answers(causes)?;
             return Ok(match (difference(&ours, &theirs, values_only), &ours, &theirs) {
-                (None, ..) => Outcome::Equal(match (causes.last(), &ours) {
+                (None, ..) => Outcome::Known(match (causes.last(), &ours) {
                     (Some((cause, _)), _) => format!("equal but for {cause}"),
                     (None, Answer::Refused(..)) => "refused by both".to_owned(),
                     _ if ours.is_empty() => "equal, and empty or 0".to_owned(),
@@ -194,7 +198,7 @@ fn first_surplus(ours: &Answer, theirs: &Answer) -> String {
 impl Report {
     fn add(&mut self, kind: &str, request: Request, outcome: Outcome) {
         match outcome {
-            Outcome::Equal(name) => *self.outcomes.entry(name).or_default() += 1,
+            Outcome::Known(name) => *self.outcomes.entry(name).or_default() += 1,
             Outcome::Different(how, what) => {
                 self.differences
                     .entry(format!("{how}: {kind}"))
