@@ -17,7 +17,7 @@ mod spec;
 mod write;
 
 pub use kind::store_of;
-pub use node::{NodeServices, blocking};
+pub use node::{NodeServices, blocking, stopping};
 pub use placement::Placement;
 pub use quorate_records::Verified;
 pub use read::read_error;

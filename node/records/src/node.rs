@@ -159,6 +159,6 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
 }
 
 /// The error for blocking work that was cancelled.
-pub(crate) fn stopping(_: impl std::error::Error) -> ApiError {
+pub fn stopping(_: impl std::error::Error) -> ApiError {
     ApiError::new(ErrorCode::ShuttingDown, "the node is stopping")
 }

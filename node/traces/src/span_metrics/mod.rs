@@ -23,10 +23,10 @@ use quorate_cluster::groups::Replica;
 use quorate_cluster::{MAX_CLOCK_LAG_MS, level};
 use quorate_fault::{crash_point, mutant};
 use quorate_proto::ErrorCode;
-use quorate_raft_log::GroupId;
-use quorate_record_groups::{blocking, store_of};
+use quorate_raft_log::{GroupId, Lane, run_in_lane};
+use quorate_record_groups::{stopping, store_of};
 use quorate_records::{Checkpoint, Store};
-use quorate_runtime::{at_low_priority, off_worker, tick_time, until_multiple};
+use quorate_runtime::{off_worker, tick_time, until_multiple};
 use tokio::sync::Mutex;
 
 use self::active::Active;
@@ -158,7 +158,8 @@ impl Pass<'_> {
         let counted = {
             let (_counting, store, view) = (self.counting.lock().await, self.store.clone(), view.clone());
             let is_counted = move |tenant: &str| view.limit(&MAX_SPAN_OPERATIONS, tenant) > 0;
-            blocking(move || at_low_priority(|| step.count(&store, &documents, &is_counted))).await??
+            let counted = run_in_lane(Lane::Low, move || step.count(&store, &documents, &is_counted));
+            counted.await.map_err(stopping)??
         };
         let old_spans = counted.values().map(|counted| counted.old_spans).sum();
         for (tenant, Counted { settings, counts, .. }) in counted {
