@@ -250,19 +250,23 @@ impl Ruler {
             .await
     }
 
-    /// Waits until no other node can be sending: each says so, or its process is gone. Once this node's lead is
-    /// confirmed, none of them begins an attempt.
-    pub(crate) async fn others_are_quiet(&self) {
+    /// Waits until no other node can be sending: each says so, its process is gone, or its lease has ended. Once this
+    /// node's lead is confirmed, none of them begins an attempt.
+    pub(crate) async fn others_are_quiet(&self, lease_end: impl Fn(u64) -> Instant) {
         for node in self.client.network().holders() {
-            while self
-                .client
-                .call_node(node, &Message::IsQuiet, Instant::now() + FRESH_WITHIN)
-                .await
-                .is_err()
-                && !self.client.network().is_gone(node).await
-            {
-                tokio::time::sleep(RETRY).await;
-            }
+            let _ = tokio::time::timeout_at(lease_end(node), self.node_is_quiet(node)).await;
+        }
+    }
+
+    async fn node_is_quiet(&self, node: u64) {
+        while self
+            .client
+            .call_node(node, &Message::IsQuiet, Instant::now() + FRESH_WITHIN)
+            .await
+            .is_err()
+            && !self.client.network().is_gone(node).await
+        {
+            tokio::time::sleep(RETRY).await;
         }
     }
 

@@ -12,12 +12,19 @@ use quorate_cluster::groups::Replica;
 use quorate_cluster::table::Table;
 use quorate_cluster::{CurrentView, level, propose_error};
 use quorate_notifier::{Attempt, Outcome};
-use quorate_raft_log::{GroupConfig, GroupStatus, Role};
+use quorate_raft_log::{GroupConfig, GroupStatus, Leadership, Role};
 
 use crate::rows::Formats;
 
 /// The rows and the log of this node's replica.
 pub(crate) type LocalReplica = (Table, Arc<dyn Log>);
+
+/// A node was elected for a term.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Election {
+    pub(crate) term: u64,
+    pub(crate) node: u64,
+}
 
 /// The log of the rules group, at one replica.
 pub(crate) trait Log: Send + Sync {
@@ -40,6 +47,9 @@ pub(crate) trait Log: Send + Sync {
 
     /// Waits until [`Log::lead_term`] isn't `known` any more. Returns `false` if the replica is closed.
     fn changed(&self, known: Option<u64>) -> BoxFuture<'_, bool>;
+
+    /// Waits until this replica knows the leader of a later term. It may miss terms, and never returns once it is closed.
+    fn election_after(&self, term: u64) -> BoxFuture<'_, Election>;
 
     /// The formats that the cluster allows.
     fn formats(&self) -> Formats;
@@ -90,6 +100,29 @@ impl Log for RaftLog {
                 biased;
                 () = self.replica.closed() => false,
                 changed = status.wait_for(|status| lead_term(status) != known) => changed.is_ok(),
+            }
+        }
+        .boxed()
+    }
+
+    fn election_after(&self, term: u64) -> BoxFuture<'_, Election> {
+        let mut leadership = self.replica.group().watch_leadership();
+        let election = move |known: Leadership| {
+            let node = self.view.get()?.node_of(self.replica.id(), known.leader?)?;
+            (known.term > term).then_some(Election {
+                term: known.term,
+                node,
+            })
+        };
+        async move {
+            loop {
+                let known = *leadership.borrow_and_update();
+                if let Some(election) = election(known) {
+                    return election;
+                }
+                if leadership.changed().await.is_err() {
+                    return std::future::pending().await;
+                }
             }
         }
         .boxed()

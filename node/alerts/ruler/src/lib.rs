@@ -23,6 +23,7 @@ mod ruler;
 mod run;
 mod schedule;
 mod send;
+mod succession;
 mod tenant;
 #[cfg(test)]
 mod tests;

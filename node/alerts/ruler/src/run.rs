@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream};
+use parking_lot::Mutex;
 use quorate_api::{RuleQueries, WriteApi};
 use quorate_cluster::table::Table;
 use quorate_ruler_api::ExternalAlerting;
@@ -16,6 +17,7 @@ use crate::evaluate::Evaluator;
 use crate::group::RULES_TABLE;
 use crate::message::Call;
 use crate::ruler::Ruler;
+use crate::succession::Succession;
 use crate::{leader, no_majority, record};
 
 /// The pause after a failure, before the leader starts again.
@@ -69,7 +71,14 @@ impl Ruler {
         };
         while let Some(replica) = replicas.next().await {
             *self.replica.lock() = Some(replica.clone());
-            let leading = self.lead_whenever_elected(&evaluator, &replica, &mut calls);
+            let succession = Mutex::new(Succession::new());
+            let leading = async {
+                tokio::select! {
+                    biased;
+                    () = follow_elections(&*replica.1, &succession) => {}
+                    () = self.lead_whenever_elected(&evaluator, &replica, &succession, &mut calls) => {}
+                }
+            };
             match self.options.no_majority_after {
                 Some(after) => tokio::select! {
                     () = leading => {}
@@ -87,6 +96,7 @@ impl Ruler {
         self: &Arc<Self>,
         evaluator: &Evaluator,
         (table, log): &LocalReplica,
+        succession: &Mutex<Succession>,
         calls: &mut mpsc::Receiver<Call>,
     ) {
         loop {
@@ -96,12 +106,23 @@ impl Ruler {
                 }
                 return;
             };
-            if let Err(error) = leader::lead(self, evaluator.clone(), table, (log, term), calls).await {
+            let led = leader::lead(self, evaluator.clone(), table, (log, term), succession, calls);
+            if let Err(error) = led.await {
                 tracing::warn!(%error, "the evaluation of rules restarts from what is committed");
                 tokio::time::sleep(RETRY).await;
             }
             // Dropping a call makes its sender look for the leader again.
             while calls.try_recv().is_ok() {}
         }
+    }
+}
+
+/// Never returns.
+async fn follow_elections(log: &dyn Log, succession: &Mutex<Succession>) {
+    let mut term = 0;
+    loop {
+        let election = log.election_after(term).await;
+        succession.lock().saw(election);
+        term = election.term;
     }
 }

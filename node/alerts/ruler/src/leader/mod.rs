@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use commit::Committer;
+use parking_lot::Mutex;
 use quorate_api::ApiError;
 use quorate_cluster::table::{Row, Table};
 use quorate_fault::mutant;
@@ -32,10 +33,10 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use worker::Worker;
 
-use crate::backend::Log;
+use crate::backend::{Election, Log};
 use crate::evaluate::Evaluator;
-use crate::group::LEASE;
 use crate::message::Call;
+use crate::succession::Succession;
 use crate::{Ruler, rows};
 
 /// How long an election may take to be confirmed.
@@ -69,6 +70,7 @@ pub(crate) async fn lead(
     evaluator: Evaluator,
     table: &Table,
     (log, term): (&Arc<dyn Log>, u64),
+    succession: &Mutex<Succession>,
     calls: &mut mpsc::Receiver<Call>,
 ) -> Result<(), ApiError> {
     log.catch_up(CONFIRM_TIMEOUT).await?;
@@ -114,7 +116,11 @@ pub(crate) async fn lead(
         workers.serve(calls).await
     };
     let handover = async {
-        let _ = tokio::time::timeout(LEASE, ruler.others_are_quiet()).await;
+        let node = ruler.client.network().own();
+        succession.lock().saw(Election { term, node });
+        ruler
+            .others_are_quiet(|other| succession.lock().lease_end(other))
+            .await;
         leadership.handed_over.send_replace(true);
         std::future::pending().await
     };

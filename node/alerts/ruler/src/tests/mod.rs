@@ -17,6 +17,7 @@ use quorate_alerting::notify::show_time;
 use quorate_alerting::rules::{Reading, RuleGroup, read_rule_group};
 use world::{Delivery, Setting, Storage, Trouble, World};
 
+use crate::group::LEASE;
 use crate::rows::Formats;
 
 /// How long a notification may be on its way.
@@ -92,6 +93,31 @@ fn the_message_follows_its_tick_within_two_seconds_though_leaders_die() {
         }
     }
     println!("from a tick to its message: at most {longest_ms} ms");
+}
+
+/// Each new leader used to wait a whole lease for a node that it couldn't ask, so the balancing of leaders after a partition
+/// held a notification back for up to twice as long.
+#[test]
+fn a_second_change_of_leader_does_not_prolong_the_wait_for_one_that_is_cut_off() {
+    let setting = Setting {
+        respond_after_ms: 3_000,
+        ..Setting::USUAL
+    };
+    World::with(1, setting, async |world| {
+        world.set_up("default", world::CONFIG, world::RULES).await;
+        world.cut_off_sending_leader().await;
+        let replaced_ms = world.now_ms();
+        world.transfer_lead();
+        tokio::time::sleep(LEASE * 4 / 5).await;
+        world.transfer_lead();
+        tokio::time::sleep(2 * LEASE).await;
+        let held = world
+            .deliveries()
+            .into_iter()
+            .find(|delivery| delivery.began_ms > replaced_ms);
+        let waited_ms = held.unwrap().began_ms - replaced_ms;
+        assert!((10_000..10_500).contains(&waited_ms), "{waited_ms} ms");
+    });
 }
 
 /// Every outage has one message when it begins and one when it ends. Another may only follow if nobody could note that

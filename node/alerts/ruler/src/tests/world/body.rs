@@ -124,6 +124,23 @@ impl Log for Body {
         .boxed()
     }
 
+    fn election_after(&self, term: u64) -> BoxFuture<'_, Election> {
+        async move {
+            let (mut elected, mut health) = {
+                let state = self.world.state.lock();
+                (
+                    state.elected.subscribe(),
+                    state.nodes[self.node].health.subscribe(),
+                )
+            };
+            drop(elected.wait_for(|election| election.term > term).await);
+            drop(health.wait_for(|health| *health == Health::Well).await);
+            self.alive().await;
+            *elected.borrow()
+        }
+        .boxed()
+    }
+
     fn formats(&self) -> Formats {
         self.world.setting.formats
     }

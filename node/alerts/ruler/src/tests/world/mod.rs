@@ -29,7 +29,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::backend::{Log, Notifier, Recorder, Refusal, Sample};
+use crate::backend::{Election, Log, Notifier, Recorder, Refusal, Sample};
 use crate::message::Message;
 use crate::rows::Formats;
 use crate::{RULES_TABLE, Ruler, RulerOptions};
@@ -138,6 +138,7 @@ struct State {
     entries: Vec<Bytes>,
     leader: Option<usize>,
     term: u64,
+    elected: watch::Sender<Election>,
     dice: StdRng,
     /// Steps of the leader until it fails.
     steps_left: u32,
@@ -277,6 +278,7 @@ impl World {
                     entries: Vec::new(),
                     leader: None,
                     term: 0,
+                    elected: watch::channel(Election { term: 0, node: 0 }).0,
                     dice: StdRng::seed_from_u64(seed),
                     steps_left: u32::MAX,
                     is_calm: false,
@@ -368,6 +370,18 @@ impl World {
         let next = (state.leader.unwrap() + 1) % NODES;
         state.lead(next);
         (0..NODES).for_each(|node| state.learn(node));
+    }
+
+    /// Cuts the leader off for good, a second after it has decided on a notification.
+    pub(super) async fn cut_off_sending_leader(&self) {
+        let leader = self.state.lock().leader.unwrap();
+        while self.any_ruler(leader).sending.lock().is_empty() {
+            sleep(Duration::from_millis(10)).await;
+        }
+        sleep(Duration::from_secs(1)).await;
+        self.state.lock().nodes[leader]
+            .health
+            .send_replace(Health::CutOff);
     }
 
     /// No node leads for the given time.
@@ -555,6 +569,8 @@ impl State {
     fn lead(&mut self, node: usize) {
         self.leader = Some(node);
         self.term += 1;
+        let (term, node) = (self.term, node as u64);
+        self.elected.send_replace(Election { term, node });
     }
 
     /// A node hears whether it leads.

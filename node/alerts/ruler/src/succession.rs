@@ -1,0 +1,69 @@
+//! Who has led the rules group lately, and so may still be sending notifications.
+
+use std::collections::HashMap;
+
+use tokio::time::Instant;
+
+use crate::backend::Election;
+use crate::group::LEASE;
+
+/// The elections that one replica has seen. A term has at most one leader, and no leader is confirmed after the election of
+/// a later one. So a lease ends at most [`LEASE`] after the next election, however many follow.
+pub(crate) struct Succession {
+    last: Option<Election>,
+    /// Any node may have led until then, in a term whose leader this replica doesn't know.
+    unknown_until: Instant,
+    /// When each known leader was last replaced.
+    replaced: HashMap<u64, Instant>,
+}
+
+impl Succession {
+    pub(crate) fn new() -> Succession {
+        Succession {
+            last: None,
+            unknown_until: Instant::now(),
+            replaced: HashMap::new(),
+        }
+    }
+
+    /// Notes an election that has taken place.
+    pub(crate) fn saw(&mut self, election: Election) {
+        let now = Instant::now();
+        match self.last {
+            Some(last) if last.term >= election.term => return,
+            Some(last) if last.term + 1 == election.term => _ = self.replaced.insert(last.node, now),
+            _ => self.unknown_until = now,
+        }
+        self.replaced.retain(|_, at| now < *at + LEASE);
+        self.last = Some(election);
+    }
+
+    /// When a node has ended all attempts that it began before the last election.
+    pub(crate) fn lease_end(&self, node: u64) -> Instant {
+        let replaced = self.replaced.get(&node).copied();
+        replaced.map_or(self.unknown_until, |at| at.max(self.unknown_until)) + LEASE
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lease_runs_from_the_next_election_and_anybody_may_have_led_in_an_unseen_term() {
+        let (began, mut succession) = (Instant::now(), Succession::new());
+        let mut ends_s = async |term, node| {
+            tokio::time::advance(Duration::from_secs(1)).await;
+            succession.saw(Election { term, node });
+            [1, 2, 3].map(|node| (succession.lease_end(node) - LEASE - began).as_secs())
+        };
+        assert_eq!(ends_s(5, 2).await, [1, 1, 1]);
+        assert_eq!(ends_s(6, 3).await, [1, 2, 1]);
+        assert_eq!(ends_s(7, 1).await, [1, 2, 3]);
+        assert_eq!(ends_s(7, 1).await, [1, 2, 3]);
+        assert_eq!(ends_s(9, 1).await, [5, 5, 5]);
+        assert_eq!(ends_s(8, 2).await, [5, 5, 5]);
+    }
+}
