@@ -5,6 +5,7 @@ pub mod files;
 pub mod metrics;
 pub mod model;
 pub mod orders;
+mod plan;
 
 use std::fmt;
 
