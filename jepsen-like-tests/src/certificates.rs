@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use quorate_client::{ClientBuilder, TlsConfig};
+use tonic::transport::{self, ClientTlsConfig, Identity};
 use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, parse_pem};
 
 /// Runs `quorate cert` with these words and `--out`. The certificates outlast clocks that jump a year ahead.
@@ -29,6 +30,7 @@ pub fn make(program: &Path, words: &[&str], out: &Path) -> Result<()> {
 pub struct Login {
     folder: PathBuf,
     pub(crate) http: ureq::tls::TlsConfig,
+    pub(crate) grpc: ClientTlsConfig,
 }
 
 impl Login {
@@ -52,6 +54,9 @@ impl Login {
         Ok(Login {
             folder: folder.to_owned(),
             http: http.build(),
+            grpc: ClientTlsConfig::new()
+                .ca_certificate(transport::Certificate::from_pem(read("ca.crt")?))
+                .identity(Identity::from_pem(read("tls.crt")?, read("tls.key")?)),
         })
     }
 

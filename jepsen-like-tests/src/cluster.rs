@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 use quorate_client::{Client, ClientBuilder, StatusResponse};
 use quorate_test_support::{DevCluster, DevNode};
 use tempfile::TempDir;
+use tonic::transport::Channel;
 
 use crate::certificates::Login;
 use crate::history::Orphan;
@@ -52,6 +53,21 @@ impl Node {
     /// A client of its HTTP; each request may take `timeout`.
     pub fn http_client(&self, timeout: Duration) -> Http {
         Http::with_login(&self.http, timeout, self.login.as_ref())
+    }
+
+    /// A channel for generated gRPC clients; each request may take `timeout`.
+    pub fn channel(&self, timeout: Duration) -> Result<Channel> {
+        let endpoint = match &self.login {
+            Some(login) => {
+                Channel::from_shared(format!("https://{}", self.grpc))?.tls_config(login.grpc.clone())?
+            }
+            None => Channel::from_shared(format!("http://{}", self.grpc))?,
+        };
+        // A connection that a fault has broken without a word is replaced.
+        let endpoint = endpoint
+            .http2_keep_alive_interval(timeout)
+            .keep_alive_timeout(timeout);
+        Ok(endpoint.connect_timeout(timeout).timeout(timeout).connect_lazy())
     }
 
     /// Waits until it says that it is ready.

@@ -16,6 +16,7 @@ pub mod cluster;
 pub mod failover;
 pub mod history;
 pub mod http;
+pub mod lines;
 pub mod membership;
 pub mod mutants;
 pub mod nemesis;

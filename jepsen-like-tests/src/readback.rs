@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::checker::{self, Verdict};
 use crate::cluster::{Node, client_of};
 use crate::history::{
-    Action, Found, GroupSum, Level, Observation, Operation, Outcomes, Recorder, Sorter, Stage,
+    Action, Found, GroupSum, Level, Observation, Operation, Outcomes, Recorder, Signal, Sorter, Stage,
 };
 use crate::retention::Extent;
 use crate::values::SeriesId;
@@ -48,7 +48,7 @@ pub async fn check(nodes: &[Node], level: ReadLevel, history: &[Operation]) -> R
 pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -> Result<Verdict> {
     let outcomes = Outcomes::of(&recorder.operations());
     let keeps = recorder.any_since(0, |operation| matches!(operation.action, Action::Keep { .. }));
-    let has_spans = recorder.any_since(0, |operation| matches!(operation.action, Action::Spans(_)));
+    let has_spans = recorder.any_since(0, |operation| operation.action.call_of(Signal::Spans).is_some());
     let has_services = recorder.any_since(0, |operation| {
         matches!(
             operation.action,
@@ -70,7 +70,7 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
             }
         }
         let span_metrics = match nodes.first().filter(|_| has_spans) {
-            Some(node) => Some(workload::spans::metrics_size(node, recorder).await?),
+            Some(node) => Some(workload::records::metrics_size(node, recorder).await?),
             None => None,
         };
         let of_services = match nodes.first().filter(|_| has_services) {
@@ -219,7 +219,7 @@ fn record_sums(sums: &Sums, recorder: &Recorder) {
     }
 }
 
-/// Waits until all nodes have applied the same entries of every shard and span group, and compares what storage holds there.
+/// Waits until all nodes have applied the same entries of every shard and record group, and compares what storage holds there.
 /// Returns the samples of all shards, each counted once.
 pub async fn compare_replicas(nodes: &[Node], limit: Duration) -> Result<u64> {
     let mut samples = 0;
@@ -231,14 +231,14 @@ pub async fn compare_replicas(nodes: &[Node], limit: Duration) -> Result<u64> {
             equal,
             "replicas of shard {group} differ at the same index: {sums:#?}"
         );
-        if !crate::spans::GROUPS.contains(&group) {
+        if !Signal::all_groups().contains(&group) {
             samples += first.map_or(0, |(_, _, samples)| samples);
         }
     }
     Ok(samples)
 }
 
-/// Checksums of every shard and span group from every node that holds it, once all of them have applied the same.
+/// Checksums of every shard and record group from every node that holds it, once all of them have applied the same.
 async fn settled_sums(nodes: &[Node], limit: Duration) -> Result<Sums> {
     let mut clients = Vec::new();
     for node in nodes {
@@ -252,11 +252,8 @@ async fn settled_sums(nodes: &[Node], limit: Duration) -> Result<Sums> {
                 let nodes = group.replicas.iter().map(|replica| replica.node);
                 holders.entry(group.group).or_default().extend(nodes);
             }
-            let of_spans = client
-                .checksum(&Vec::from_iter(crate::spans::GROUPS))
-                .await?
-                .groups;
-            for sum in client.checksum(&[]).await?.groups.into_iter().chain(of_spans) {
+            let of_records = client.checksum(&Signal::all_groups()).await?.groups;
+            for sum in client.checksum(&[]).await?.groups.into_iter().chain(of_records) {
                 by_group.entry(sum.group).or_default().push((*node, sum));
             }
         }
@@ -264,7 +261,7 @@ async fn settled_sums(nodes: &[Node], limit: Duration) -> Result<Sums> {
         ensure!(!by_group.is_empty(), "no node reports a data shard");
         for (group, sums) in &by_group {
             let own: BTreeSet<u64> = sums.iter().map(|(node, _)| *node).collect();
-            // The status doesn't list span groups. A node that lacks its replica of one gives no checksums at all.
+            // The status doesn't list record groups. A node that lacks its replica of one gives no checksums at all.
             let expected = holders.remove(group).unwrap_or_else(|| own.clone());
             ensure!(
                 own == expected,

@@ -21,6 +21,7 @@ fn nothing_acknowledged_is_lost_in_chaos() -> Result<()> {
     if let Some(result) = run_faults(CHAOS, 60)? {
         assert!(result.fired.contains_key(&FaultKind::PowerCutAll));
         assert!(result.spans > 0, "no span was acknowledged");
+        assert!(result.lines > 0, "no line was acknowledged");
     }
     Ok(())
 }

@@ -14,6 +14,7 @@ mod mistakes;
 mod notifications;
 mod order;
 mod placement;
+mod records;
 mod replicas;
 mod replicated;
 mod resends;
@@ -21,7 +22,6 @@ mod results;
 mod retention;
 pub mod scrapes;
 mod sessions;
-mod spans;
 mod stored;
 mod terms;
 #[cfg(test)]
@@ -32,7 +32,7 @@ mod violation;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::history::{Action, Found, Level, Operation, Outcomes, Stage, State, read_file};
+use crate::history::{Action, Found, Level, Operation, Outcomes, Signal, Stage, State, read_file};
 
 pub use availability::{Availability, MAX_DELAY, RECOVERY, REQUEST_TIMEOUT, check_availability};
 pub use coverage::{check_coverage, fired};
@@ -41,13 +41,13 @@ pub use mistakes::{Aftermath, Allowance, Breach, Reading, Span, check_mistake};
 pub use notifications::{AlertEvent, Notification, check_notifications};
 pub use order::check_order;
 pub use placement::Placement;
+pub use records::check_records;
 pub use replicas::check_replicas;
 pub use replicated::{Comeback, META_GROUP, NodeReport, RULES_GROUP, Survey, check_replicated};
 pub use resends::check_resends;
 pub use results::{SeenSamples, check_results};
 pub use retention::check_retention;
 pub use sessions::check_sessions;
-pub use spans::check_spans;
 pub use stored::{check_found, check_samples, check_seen};
 pub use terms::check_terms;
 pub use verdict::Verdict;
@@ -71,9 +71,11 @@ pub fn check_history(history: &[Operation]) -> Verdict {
     let (kept_wrong, deleted) = check_retention(history);
     verdict.deleted = deleted;
     verdict.blame_all(kept_wrong);
-    let (spans_wrong, spans) = check_spans(history);
-    verdict.spans = spans;
-    verdict.blame_all(spans_wrong);
+    [verdict.spans, verdict.lines] = Signal::ALL.map(|signal| {
+        let (wrong, acked) = check_records(history, signal);
+        verdict.blame_all(wrong);
+        acked
+    });
     verdict.blame_all(check_availability(history).violations);
     verdict.blame_all(check_coverage(history));
     verdict

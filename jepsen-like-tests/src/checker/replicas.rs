@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Violation;
-use crate::history::{Action, Found, GroupSum, Observation, Operation, SpanCall};
+use crate::history::{Action, Found, GroupSum, Observation, Operation, RecordCall, Signal};
 use crate::retention::Extent;
 
 /// Checks the newest checksums in a history.
@@ -40,7 +40,7 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
     // One full copy of everything is every shard once, whichever replica is looked at.
     let mut copy: BTreeMap<u32, &GroupSum> = BTreeMap::new();
     let all = newest.values().copied().flatten();
-    for sum in all.filter(|sum| !crate::spans::GROUPS.contains(&sum.shard)) {
+    for sum in all.filter(|sum| !Signal::all_groups().contains(&sum.shard)) {
         copy.insert(sum.shard, sum);
     }
     violations.extend(check_owners(history, &copy));
@@ -64,8 +64,8 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
             }
             Action::Strangers { series, .. } => strangers += series.len(),
             Action::Kept(own) if own.extent == Extent::All => kept = Some(own),
-            Action::Spans(spans) => {
-                if let SpanCall::MetricsSize { series, samples } = spans.call {
+            Action::Records(spans) => {
+                if let RecordCall::MetricsSize { series, samples } = spans.call {
                     of_spans = (series, samples);
                 }
             }

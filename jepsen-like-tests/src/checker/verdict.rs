@@ -21,6 +21,8 @@ pub struct Verdict {
     pub deleted: u64,
     /// Spans that were acknowledged.
     pub spans: u64,
+    /// Lines that were acknowledged.
+    pub lines: u64,
     /// How many acknowledged samples are lost.
     pub lost: u64,
     /// How many samples are invented.

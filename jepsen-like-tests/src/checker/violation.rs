@@ -260,9 +260,9 @@ pub enum Violation {
         /// The faults, the time, and what failed.
         detail: String,
     },
-    /// A node's response about spans is wrong.
-    Spans {
-        /// The rule of [`super::check_spans`] that is broken.
+    /// A node's response about spans or lines is wrong.
+    Records {
+        /// The rule of [`super::check_records`] that is broken.
         rule: &'static str,
         /// The node that responded.
         node: u64,
@@ -272,7 +272,7 @@ pub enum Violation {
 }
 
 /// Every name that [`Violation::checker`] gives.
-pub const CHECKERS: [&str; 45] = [
+pub const CHECKERS: [&str; 55] = [
     "lost",
     "invented",
     "altered",
@@ -314,6 +314,16 @@ pub const CHECKERS: [&str; 45] = [
     "span_unfound",
     "span_miscounted",
     "span_refused",
+    "line_lost",
+    "line_altered",
+    "line_repeated",
+    "line_invented",
+    "line_undeleted",
+    "line_stale",
+    "line_diverged",
+    "line_unfound",
+    "line_unfollowed",
+    "line_refused",
     "ready_but_failing",
     "nobody_ready",
     "not_relayed",
@@ -350,7 +360,7 @@ impl Violation {
             Violation::NeverFired(_) | Violation::Idle(_) => "void",
             Violation::Crashed { .. } => "crashed",
             Violation::Cycle { rule, .. }
-            | Violation::Spans { rule, .. }
+            | Violation::Records { rule, .. }
             | Violation::Unavailable { rule, .. } => rule,
             Violation::NotNotified(_) => "untold",
             Violation::NotifiedTwice(_) => "told_twice",

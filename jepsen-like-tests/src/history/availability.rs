@@ -74,6 +74,8 @@ pub enum Service {
     Query,
     /// A write of spans, and a linearizable read of one of their traces.
     Spans,
+    /// A write of lines, and a linearizable search.
+    Lines,
 }
 
 /// Background work that some node has to do about once a second.

@@ -16,7 +16,7 @@ mod found;
 mod outcomes;
 mod read;
 mod recorder;
-mod spans;
+mod records;
 mod zstd;
 
 pub use availability::{Impairment, Latency, Link, Observation, Service, Task};
@@ -28,7 +28,7 @@ pub use read::{
     BOUND_US, Form, Level, Matcher, Pattern, Query, QueryResult, Read, STEPS, SeriesPoints, ShardRead,
 };
 pub use recorder::Recorder;
-pub use spans::{FoundTrace, Moment, SpanCall, SpanOperation, SpanSearch};
+pub use records::{FoundTrace, Moment, RecordCall, RecordOperation, Signal, SpanSearch};
 
 /// A line of the history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -109,8 +109,9 @@ pub enum Action {
     },
     /// What a node returned of the tenants to whom that is done; recorded when the read ended.
     Kept(Box<Kept>),
-    /// Spans are written, deleted or read.
-    Spans(Box<SpanOperation>),
+    /// Spans or lines are written, deleted or read.
+    #[serde(alias = "spans")]
+    Records(Box<RecordOperation>),
     /// The state of the links, or a probe of availability.
     Availability {
         /// What was seen.
@@ -180,6 +181,16 @@ pub enum Action {
         /// Which one.
         node: u64,
     },
+}
+
+impl Action {
+    /// The request, if it is about this signal.
+    pub fn call_of(&self, signal: Signal) -> Option<&RecordCall> {
+        match self {
+            Action::Records(operation) if operation.signal == signal => Some(&operation.call),
+            _ => None,
+        }
+    }
 }
 
 /// What a node returned of [`crate::retention::TENANTS`].

@@ -13,10 +13,11 @@ use super::survey;
 use crate::checker::scrapes::has_two_kills;
 use crate::checker::{Verdict, Violation, check_notifications};
 use crate::cluster::client_of_all;
-use crate::history::Recorder;
+use crate::history::{Recorder, Signal};
 use crate::report::say;
 use crate::workload::alerts::Alerts;
 use crate::workload::deltas::Deltas;
+use crate::workload::records::{self, Records};
 use crate::workload::scrapes::Scrapes;
 use crate::workload::{self, Load, RetentionWorkload, Workload, WorkloadOptions, now_ms};
 use crate::{readback, wait};
@@ -25,6 +26,8 @@ use crate::{readback, wait};
 const TENANT: &str = "monitored";
 /// The part of the load that the small writers and their queries make up.
 const BASE_RATE: u64 = 800;
+/// Between two requests of a client of lines.
+const LINE_PAUSE: Duration = Duration::from_millis(400);
 
 /// How much load a run has.
 #[derive(Debug, Clone, Copy)]
@@ -34,7 +37,7 @@ pub(super) struct Demand {
     pub(super) targets: u64,
     /// How many alerts are beginning or ending at any time.
     pub(super) alerts: u64,
-    /// Whether series are deleted too, which would distort a measurement.
+    /// Whether series are deleted and lines are sent too, which would distort a measurement.
     pub(super) deletes: bool,
     pub(super) seed: u64,
 }
@@ -49,6 +52,7 @@ pub(super) struct Run {
     workload: Workload,
     bulk: Option<Load>,
     retention: Option<RetentionWorkload>,
+    lines: Option<Records>,
     scrapes: Scrapes,
     alerts: Alerts,
     deltas: Deltas,
@@ -90,6 +94,12 @@ impl Run {
             machines.upgrade(&programs.binary).await.context("the upgrade")?;
             scrapes.await_up(&client, now_ms()).await?;
         }
+        // Lines are refused until the upgrade is finalized.
+        let lines = if demand.deletes {
+            Some(Records::start(Signal::Lines, &nodes, LINE_PAUSE, demand.seed, &recorder).await?)
+        } else {
+            None
+        };
         Ok(Run {
             alerts: Alerts::start(&client, "127.0.0.1", demand.alerts).await?,
             deltas: Deltas::start(&nodes, TENANT),
@@ -100,6 +110,7 @@ impl Run {
             workload,
             bulk,
             retention,
+            lines,
             scrapes,
         })
     }
@@ -187,6 +198,10 @@ impl Run {
         violations.extend(cycles.violations);
         self.client.set_rules("rules.yml", "").await?;
         self.scrapes.remove().await?;
+        if let Some(lines) = self.lines {
+            lines.stop().await?;
+            records::read_back(Signal::Lines, &self.machines.running(), &self.recorder, LIMIT).await?;
+        }
         violations.extend(survey::check(&self.machines).await?);
 
         let events = self.alerts.events();

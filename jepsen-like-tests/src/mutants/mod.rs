@@ -6,8 +6,8 @@
 mod links;
 mod operated;
 mod play;
+mod records;
 mod simulated;
-mod spans;
 mod stage;
 mod table;
 mod tested;

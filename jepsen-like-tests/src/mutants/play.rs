@@ -8,7 +8,7 @@ use quorate_client::{QueryOptions, RangeWindow, Series, StatusResponse};
 
 use super::stage::{READY, SETTLE, Stage, between};
 use super::table::Scenario;
-use super::{links, spans};
+use super::{links, records};
 use crate::cluster::{client_of, client_of_all};
 use crate::history::{Action, Level, Stage as Outcome};
 use crate::http::Http;
@@ -60,9 +60,10 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
         Scenario::ManySeries => extra.max_series = Some(many_series(stage).await?),
         Scenario::LateSamples => extra.outdated = late_samples(stage).await?,
         Scenario::Months => months(stage).await?,
-        Scenario::SpanPartsFail => spans::parts_fail(stage).await?,
-        Scenario::SpansCutOff => spans::cut_off(stage).await?,
-        Scenario::CrashInSpanMetrics => spans::crash_in_metrics(stage).await?,
+        Scenario::SpanPartsFail => records::parts_fail(stage).await?,
+        Scenario::SpansCutOff => records::cut_off(stage).await?,
+        Scenario::CrashInSpanMetrics => records::crash_in_metrics(stage).await?,
+        Scenario::FlushedLines => records::flushed_lines(stage).await?,
         Scenario::UndialledLeader => links::undialled_leader(stage).await?,
         Scenario::NodeCannotDial => links::node_that_cannot_dial(stage).await?,
         Scenario::RefusalsInACircle => links::refusals_in_a_circle(stage).await?,

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::workload::{MONTHS_SETTINGS, spans};
+use crate::workload::{MONTHS_SETTINGS, records};
 
 /// How long followers in [`Scenario::ForgottenLease`] wait for their leader: the longest election timeout.
 pub(super) const LEASE: Duration = Duration::from_secs(5);
@@ -66,6 +66,8 @@ pub enum Scenario {
     SpansCutOff,
     /// A leader dies between the write of span metrics and the entry that marks them as written.
     CrashInSpanMetrics,
+    /// Nothing but the load of lines, with frequent flushes.
+    FlushedLines,
     /// Dials to a leader are refused, while its own work.
     UndialledLeader,
     /// The dials of a node are refused, while those to it work.
@@ -75,7 +77,7 @@ pub enum Scenario {
 }
 
 /// Every scenario.
-pub const SCENARIOS: [Scenario; 25] = [
+pub const SCENARIOS: [Scenario; 26] = [
     Scenario::Calm,
     Scenario::Overwrites,
     Scenario::PowerCuts,
@@ -98,6 +100,7 @@ pub const SCENARIOS: [Scenario; 25] = [
     Scenario::SpanPartsFail,
     Scenario::SpansCutOff,
     Scenario::CrashInSpanMetrics,
+    Scenario::FlushedLines,
     Scenario::UndialledLeader,
     Scenario::NodeCannotDial,
     Scenario::RefusalsInACircle,
@@ -113,7 +116,7 @@ const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) 
 
 /// The planted bugs that real nodes show, each with the invariant that it breaks. Where something else would hide a
 /// bug, that is switched off too.
-pub const MUTANTS: [Mutant; 38] = [
+pub const MUTANTS: [Mutant; 43] = [
     // ACK-1: the leader responds when the entry is in its own log.
     mutant("ack_before_quorum", Scenario::DeafLeader, "lost"),
     // ACK-1, RFT-3: the log writer reports entries as synced that are only written.
@@ -205,6 +208,20 @@ pub const MUTANTS: [Mutant; 38] = [
         Scenario::CrashInSpanMetrics,
         "span_miscounted",
     ),
+    // LIN-2: parts don't have the fingerprint of their request, so a true line that another request has too is lost.
+    mutant("line_salt_ignored", Scenario::FlushedLines, "line_lost"),
+    // LIN-2: every request gets a random fingerprint.
+    mutant("line_resend_doubled", Scenario::FlushedLines, "line_repeated"),
+    // LIN-3: the index of flushed lines lacks ids of 16 or more hexadecimal digits.
+    mutant("line_index_lacks_ids", Scenario::FlushedLines, "line_lost"),
+    // LIN-4: a page that ends among the lines of one stream and time loses the rest of them.
+    mutant("line_cursor_skips_ties", Scenario::FlushedLines, "line_unfound"),
+    // LIN-4: the position of a follower skips an entry.
+    mutant(
+        "line_follow_skips_entry",
+        Scenario::FlushedLines,
+        "line_unfollowed",
+    ),
     // AVL-2: a leader that the other nodes can't dial goes on leading.
     mutant(
         "unreachable_leader_stays",
@@ -243,7 +260,10 @@ impl Scenario {
             Scenario::Months => {
                 settings.extend(MONTHS_SETTINGS.into_iter().chain([("enable_admin_api", "true")]))
             }
-            _ if self.has_spans() => settings.extend(spans::SETTINGS),
+            Scenario::FlushedLines => {
+                settings.extend(records::SETTINGS.into_iter().chain([("flush.interval", "1s")]))
+            }
+            _ if self.has_spans() => settings.extend(records::SETTINGS),
             // A lease that outlasts the restart of a process.
             Scenario::ForgottenLease => settings.extend([
                 ("raft.election_timeout_min", "4s"),
@@ -279,7 +299,7 @@ impl Scenario {
     pub(super) fn has_load(self) -> bool {
         let has_own = matches!(
             self,
-            Scenario::ForgottenLease | Scenario::ReadsInTurn | Scenario::Months
+            Scenario::ForgottenLease | Scenario::ReadsInTurn | Scenario::Months | Scenario::FlushedLines
         );
         !has_own && !self.has_spans() && !self.checks_availability()
     }

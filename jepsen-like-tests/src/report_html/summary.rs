@@ -103,7 +103,7 @@ pub struct Coverage {
 }
 
 /// Every checker, with what it verifies.
-pub const CHECKERS: [(&str, &str); 35] = [
+pub const CHECKERS: [(&str, &str); 45] = [
     ("lost", "Every acknowledged sample is returned by every node."),
     (
         "invented",
@@ -191,8 +191,42 @@ pub const CHECKERS: [(&str, &str); 35] = [
         "No valid write or deletion of spans is refused permanently.",
     ),
     (
+        "line_lost",
+        "Every acknowledged line is returned by every node, and each of several equal ones.",
+    ),
+    ("line_altered", "Every line is as it was sent."),
+    (
+        "line_repeated",
+        "A request that was sent again is stored once, and no read repeats a line.",
+    ),
+    ("line_invented", "No line is returned that nobody sent."),
+    (
+        "line_undeleted",
+        "A deleted line is gone on every node and stays gone.",
+    ),
+    (
+        "line_stale",
+        "A linearizable read has all lines that were acknowledged before it began.",
+    ),
+    (
+        "line_diverged",
+        "After healing, all nodes return the same lines at all read levels.",
+    ),
+    (
+        "line_unfound",
+        "The pages of a query have every line that matches.",
+    ),
+    (
+        "line_unfollowed",
+        "A follower gets every line, whichever nodes it asks.",
+    ),
+    (
+        "line_refused",
+        "No valid write or deletion of lines is refused permanently.",
+    ),
+    (
         "ready_but_failing",
-        "A ready node serves writes, linearizable queries and spans.",
+        "A ready node serves writes, linearizable queries, spans and lines.",
     ),
     ("nobody_ready", "Some node of a connected majority is ready."),
     (

@@ -21,21 +21,21 @@ use anyhow::{Context as _, Result, anyhow};
 use tokio::runtime::Runtime;
 
 use crate::cluster::Node;
-use crate::history::{Action, Recorder, Stage};
+use crate::history::{Action, Recorder, Signal, Stage};
 use crate::nemesis::context::FaultContext;
 use crate::nemesis::mixes::Mix;
 use crate::nemesis::{Injected, Nemesis, RESERVE_BYTES};
 use crate::report_html;
 use crate::testbed::{Medium, Testbed, TestbedOptions};
+use crate::workload::records::{self, Records};
 use crate::workload::services::{Brokers, Services};
-use crate::workload::spans::{self, Spans};
 use crate::workload::{self, MONTHS_SETTINGS, RetentionWorkload, Workload, WorkloadOptions};
 
 /// Of each node, in MiB: far more than a run writes, so that a full disk is always the nemesis's doing.
 const DISK_MIB: u64 = 1_024;
 
-/// Between two requests of a client of spans. Together they send about 50 spans a second.
-const SPAN_PAUSE: Duration = Duration::from_millis(400);
+/// Between two requests of a client of records. Together they send about 50 spans and 50 lines a second.
+const RECORD_PAUSE: Duration = Duration::from_millis(400);
 
 /// What to run.
 #[derive(Debug, Clone)]
@@ -104,7 +104,7 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
 fn testbed_options(options: &RunOptions) -> TestbedOptions {
     let mut settings = vec![("disk_reserve_bytes".to_owned(), RESERVE_BYTES.to_string())];
     // They enable the admin API, which deletions of series need too.
-    settings.extend(spans::SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    settings.extend(records::SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
     if options.mix.small_logs {
         settings.push(("flush.interval".to_owned(), "4s".to_owned()));
         settings.push(("flush.log_bytes".to_owned(), "1MiB".to_owned()));
@@ -149,8 +149,17 @@ fn inject_and_check(
     let services = services.map(|start| runtime.block_on(start)).transpose()?;
     let (workload, retention) = runtime.block_on(start_load(options, &nodes, shards, recorder))?;
     // The shards of `months` have no room for span metrics.
-    let spans = (!options.mix.months).then(|| Spans::start(&nodes, SPAN_PAUSE, options.seed, recorder));
-    let spans = spans.map(|start| runtime.block_on(start)).transpose()?;
+    let signals = Signal::ALL.into_iter().filter(|_| !options.mix.months);
+    let start = |signal| {
+        runtime.block_on(Records::start(
+            signal,
+            &nodes,
+            RECORD_PAUSE,
+            options.seed,
+            recorder,
+        ))
+    };
+    let records = signals.map(start).collect::<Result<Vec<_>>>()?;
     let (over, injected, mut troubles) = run_faults(options, &context);
     let mut result = RunResult::new(options, &injected);
     // Whatever went wrong, the cluster has to come together now.
@@ -165,7 +174,9 @@ fn inject_and_check(
     let probed = services.map_or(Ok(()), |services| runtime.block_on(services.stop()));
     let (stopped, concluded) = runtime.block_on(async { tokio::join!(workload.stop(), retention.stop()) });
     stopped?;
-    let sent = spans.map_or(Ok(()), |spans| runtime.block_on(spans.stop()));
+    let sent = records
+        .into_iter()
+        .try_for_each(|load| runtime.block_on(load.stop()));
     result.loaded_s = recorder.now_us() as f64 / 1e6;
     result.troubles.append(&mut troubles);
     let errors = [writes, probed, concluded, sent]

@@ -30,6 +30,9 @@ pub struct RunResult {
     pub deleted: u64,
     /// Spans that were acknowledged.
     pub spans: u64,
+    /// Lines that were acknowledged.
+    #[serde(default)]
+    pub lines: u64,
     /// Samples of unknown outcome that are there.
     pub unknown_stored: u64,
     /// Samples of unknown outcome that are not.
@@ -62,6 +65,7 @@ impl RunResult {
             acked: 0,
             deleted: 0,
             spans: 0,
+            lines: 0,
             unknown_stored: 0,
             unknown_absent: 0,
             lasting_faults: 0,
@@ -114,6 +118,7 @@ impl RunResult {
         self.acked = self.acked.max(verdict.acked);
         self.deleted = self.deleted.max(verdict.deleted);
         self.spans = self.spans.max(verdict.spans);
+        self.lines = self.lines.max(verdict.lines);
         self.unknown_stored = verdict.unknown_stored;
         self.unknown_absent = verdict.unknown_absent;
         for (checker, count) in &verdict.by_checker {
@@ -215,13 +220,14 @@ impl fmt::Display for RunResult {
             .collect();
         write!(
             f,
-            "mix {} seed {}: {} acknowledged samples in {:.0} s, {} deleted, {} spans, {} faults ({}); ",
+            "mix {} seed {}: {} acknowledged samples in {:.0} s, {} deleted, {} spans, {} lines, {} faults ({}); ",
             self.mix,
             self.seed,
             self.acked,
             self.loaded_s,
             self.deleted,
             self.spans,
+            self.lines,
             self.faults(),
             fired.join(", ")
         )?;

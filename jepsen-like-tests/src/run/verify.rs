@@ -7,10 +7,10 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::checker::Verdict;
 use crate::cluster::{Node, client_of_all};
-use crate::history::{Action, Recorder, Stage};
+use crate::history::{Action, Recorder, Signal, Stage};
 use crate::nemesis::context::FaultContext;
 use crate::testbed::{Clock, DiskFault, Testbed};
-use crate::workload::spans;
+use crate::workload::records;
 use crate::{readback, wait};
 
 /// How long a healed cluster may take until it is whole.
@@ -84,9 +84,12 @@ pub(super) async fn await_writes(recorder: &Recorder, from: usize, shards: u32) 
 
 /// Reads everything back from every node in every way.
 pub(super) async fn read_all(nodes: &[Node], recorder: &Recorder) -> Result<Verdict> {
-    if recorder.any_since(0, |operation| matches!(operation.action, Action::Spans(_))) {
-        spans::read_back(nodes, recorder, HEAL).await?;
-        spans::stop_metrics(nodes).await?;
+    // A run sends all signals or none.
+    if recorder.any_since(0, |operation| matches!(operation.action, Action::Records(_))) {
+        for signal in Signal::ALL {
+            records::read_back(signal, nodes, recorder, HEAL).await?;
+        }
+        records::stop_metrics(nodes).await?;
     }
     readback::final_check(nodes, recorder, HEAL).await
 }

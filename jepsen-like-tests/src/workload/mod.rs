@@ -11,11 +11,11 @@ mod pages;
 pub mod probes;
 mod queries;
 mod readers;
+pub mod records;
 mod retention;
 pub mod scrapes;
 mod send;
 pub mod services;
-pub mod spans;
 mod storm;
 
 use std::time::{SystemTime, UNIX_EPOCH};

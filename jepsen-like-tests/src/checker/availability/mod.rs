@@ -228,8 +228,10 @@ impl Check<'_> {
             }
             violations.extend(self.serves_if_ready(node, Service::Write));
             violations.extend(self.serves_if_ready(node, Service::Query));
-            // Readiness is about shards, so it promises nothing about span groups without a majority.
-            violations.extend(majority.and_then(|_| self.serves_if_ready(node, Service::Spans)));
+            // Readiness is about shards, so it promises nothing about record groups without a majority.
+            for service in [Service::Spans, Service::Lines] {
+                violations.extend(majority.and_then(|_| self.serves_if_ready(node, service)));
+            }
             if !self.period.impairments.is_empty() && self.links.can_relay_all(&nodes) {
                 violations.extend(self.one_is_ready("not_relayed", &[node]));
             }

@@ -77,7 +77,7 @@ impl Run {
             let is_unready = self.unready.0.contains(&node) && self.unready.1.contains(&second);
             let error = is_unready.then(|| "no leader".to_owned());
             all.push((now_us, Observation::Readiness { node, error }));
-            for service in [Service::Write, Service::Query, Service::Spans] {
+            for service in [Service::Write, Service::Query, Service::Spans, Service::Lines] {
                 let (nodes, failing, seconds) = &self.failing;
                 let fails = nodes.contains(&node) && *failing == service && seconds.contains(&second);
                 let is_slow = node == 1 && self.slow.0.contains(&second);
@@ -157,7 +157,7 @@ fn a_cluster_that_recovers_within_ten_seconds_passes() {
 
 #[test]
 fn a_ready_node_has_to_serve_every_kind_of_request() {
-    for service in [Service::Write, Service::Query, Service::Spans] {
+    for service in [Service::Write, Service::Query, Service::Spans, Service::Lines] {
         // These are the first second that counts, a relapse, and a failure after the healing.
         for seconds in [0..11, 25..26, 45..46] {
             let run = isolated().failing(&[1], service, seconds.clone());
@@ -170,7 +170,7 @@ fn a_ready_node_has_to_serve_every_kind_of_request() {
 
 #[test]
 fn a_request_that_hangs_until_the_healing_has_failed() {
-    assert_eq!(isolated().slow(22..23, 9).broken(), ["ready_but_failing"; 3]);
+    assert_eq!(isolated().slow(22..23, 9).broken(), ["ready_but_failing"; 4]);
     assert!(isolated().slow(22..23, 4).broken().is_empty());
     assert!(isolated().slow(27..28, 9).broken().is_empty());
     let distant = run(&Impairment::distant(1, &[1, 2, 3], 2_000));

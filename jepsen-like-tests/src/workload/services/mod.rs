@@ -1,5 +1,5 @@
 //! A little of everything that a cluster is used for, to check its availability. Each node is asked whether it is ready,
-//! and gets writes, queries and spans. Meanwhile the cluster evaluates a rule, sends notifications, scrapes discovered
+//! and gets writes, queries, spans and lines. Meanwhile the cluster evaluates a rule, sends notifications, scrapes discovered
 //! targets and consumes from Kafka.
 
 mod kafka;
@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::alerts::Alerts;
-use super::{now_ms, pages, spans};
+use super::{now_ms, pages, records};
 use crate::cluster::{Node, client_of, client_of_all};
 use crate::history::{Observation, Recorder, Service, Task};
 use crate::testbed::Testbed;
@@ -42,10 +42,11 @@ const CONSUMED: &str = "consumed";
 const TARGETS: u32 = 16;
 const TASK_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval of each kind of request at each node.
-const INTERVALS: [(Service, Duration); 3] = [
+const INTERVALS: [(Service, Duration); 4] = [
     (Service::Write, Duration::from_millis(200)),
     (Service::Query, Duration::from_millis(500)),
     (Service::Spans, Duration::from_secs(1)),
+    (Service::Lines, Duration::from_secs(1)),
 ];
 /// How long the services may take to start on a healthy cluster.
 const START: Duration = Duration::from_secs(60);
@@ -70,7 +71,7 @@ impl Services {
         let client = client_of_all(&nodes).tenant(TENANT);
         let client = client.attempt_timeout(ATTEMPT_TIMEOUT).connect()?;
         // Span metrics would go on changing the shards while their replicas are compared.
-        spans::stop_metrics_of(&nodes, TENANT).await?;
+        records::stop_metrics_of(&nodes, TENANT).await?;
         let servers = start_scraping(&client, &host).await?;
         let alerts = Alerts::start(&client, &host, 1).await?;
         let rules = format!(

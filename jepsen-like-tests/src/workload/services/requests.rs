@@ -16,6 +16,7 @@ use crate::checker::REQUEST_TIMEOUT;
 use crate::cluster::Node;
 use crate::history::{Observation, Recorder, Service, Task};
 use crate::http::Http;
+use crate::lines;
 use crate::spans::RequestKey;
 use crate::workload::now_ms;
 
@@ -107,6 +108,7 @@ impl Prober {
             Service::Write => self.write().await,
             Service::Query => self.query().await,
             Service::Spans => self.store_spans(number).await,
+            Service::Lines => self.store_lines(number).await,
         }
     }
 
@@ -165,6 +167,28 @@ impl Prober {
         let trace = request.traces().next().context("a request without traces")?;
         self.client.trace(&trace.id(), ReadLevel::Linearizable).await?;
         Ok(())
+    }
+
+    async fn store_lines(&self, round: u32) -> Result<()> {
+        let writer = u8::try_from(self.node)?;
+        let (content_type, body) = lines::body(RequestKey {
+            writer,
+            round,
+            part: 0,
+        })?;
+        let (http, tenant) = (self.http.clone(), ("x-scope-orgid", TENANT));
+        let [start, end] = [round, round + 1].map(lines::time_before_s);
+        let search =
+            format!("/loki/api/v1/query_range?query=%7Bwriter%3D%22{writer}%22%7D&start={start}&end={end}");
+        spawn_blocking(move || {
+            let pushed = http.post(lines::PUSH, &[("content-type", content_type), tenant], &body)?;
+            ensure!(pushed.status == 204, "{} {}", pushed.status, pushed.text());
+            let found = http.get_with(&search, &[tenant])?;
+            let is_found = found.status == 200 && found.text().contains("trace=");
+            ensure!(is_found, "{} {}", found.status, found.text());
+            Ok(())
+        })
+        .await?
     }
 }
 

@@ -7,8 +7,9 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 
 use crate::cluster::Node;
-use crate::history::{Action, Recorder, SpanCall, SpanOperation, Stage};
+use crate::history::{Action, RecordCall, RecordOperation, Recorder, Signal, Stage};
 use crate::http::{Http, Response};
+use crate::lines;
 use crate::spans::{DELETED, PARTS, RequestKey, TRACES, TraceKey, tenant_of};
 
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -19,6 +20,7 @@ const LAST_CHANGE: Duration = Duration::from_secs(60);
 const RESENT_ROUNDS: u32 = 3;
 
 pub(super) struct Writer {
+    signal: Signal,
     next: RequestKey,
     /// Whether a deletion comes before the next request.
     is_deletion_due: bool,
@@ -29,9 +31,16 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(writer: u8, nodes: &[Node], recorder: &Recorder, rng: StdRng) -> Writer {
+    pub(super) fn new(
+        signal: Signal,
+        writer: u8,
+        nodes: &[Node],
+        recorder: &Recorder,
+        rng: StdRng,
+    ) -> Writer {
         let client = |node: &Node| (node.id, node.http_client(ATTEMPT_TIMEOUT));
         Writer {
+            signal,
             next: RequestKey {
                 writer,
                 round: 0,
@@ -78,25 +87,41 @@ impl Writer {
     }
 
     fn write(&mut self, request: RequestKey, is_stopped: &dyn Fn() -> bool) -> Result<()> {
+        let (path, (content_type, body)) = match self.signal {
+            Signal::Spans => ("/v1/traces", ("application/json", request.body().into_bytes())),
+            Signal::Lines => (lines::PUSH, lines::body(request)?),
+        };
         let headers = [
-            ("content-type", "application/json"),
+            ("content-type", content_type),
             ("x-scope-orgid", tenant_of(request.writer)),
         ];
-        let body = request.body();
-        let send = |node: &Http| node.post("/v1/traces", &headers, body.as_bytes());
-        self.repeat(&SpanCall::Write(request), is_stopped, send)
+        let send = |node: &Http| node.post(path, &headers, &body);
+        self.repeat(&RecordCall::Write(request), is_stopped, send)
     }
 
     fn delete(&mut self, trace: TraceKey, is_stopped: &dyn Fn() -> bool) -> Result<()> {
-        let path = format!("/api/v1/admin/traces/delete?trace_id={}", trace.id());
+        let path = match self.signal {
+            Signal::Spans => format!("/api/v1/admin/traces/delete?trace_id={}", trace.id()),
+            Signal::Lines => {
+                let query = form_urlencoded::Serializer::new(String::new())
+                    .append_pair(
+                        "query",
+                        &format!(r#"{{writer="{}"}} |= "{}""#, trace.writer, trace.id()),
+                    )
+                    .append_pair("start", &lines::time_before_s(0).to_string())
+                    .append_pair("end", &lines::time_before_s(trace.round + 1).to_string())
+                    .finish();
+                format!("/loki/api/v1/delete?{query}")
+            }
+        };
         let send = |node: &Http| node.post(&path, &[("x-scope-orgid", tenant_of(trace.writer))], &[]);
-        self.repeat(&SpanCall::Delete(trace), is_stopped, send)
+        self.repeat(&RecordCall::Delete(trace), is_stopped, send)
     }
 
     /// Asks one node after another until one acknowledges the change or refuses it for good.
     fn repeat(
         &mut self,
-        call: &SpanCall,
+        call: &RecordCall,
         is_stopped: &dyn Fn() -> bool,
         send: impl Fn(&Http) -> Result<Response>,
     ) -> Result<()> {
@@ -107,13 +132,14 @@ impl Writer {
             let (node, http) = &self.nodes[at.context("there is no node")?];
             let began_us = self.recorder.now_us();
             let record = |stage, error| {
-                let operation = SpanOperation {
+                let operation = RecordOperation {
+                    signal: self.signal,
                     node: *node,
                     began_us,
                     call: call.clone(),
                     error,
                 };
-                self.recorder.record(stage, Action::Spans(Box::new(operation)));
+                self.recorder.record(stage, Action::Records(Box::new(operation)));
             };
             if std::mem::take(&mut is_first) {
                 record(Stage::Invoke, None);

@@ -1,4 +1,4 @@
-//! Spans: what was acknowledged is returned, found and counted once, and what was deleted stays gone.
+//! Spans and lines: what was acknowledged is returned, found and counted once, and what was deleted stays gone.
 
 #[cfg(test)]
 mod tests;
@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::Violation;
 use crate::history::{
-    Action, FoundTrace, Level, Moment, Operation, SpanCall, SpanOperation, SpanSearch, Stage,
+    Action, FoundTrace, Level, Moment, Operation, RecordCall, RecordOperation, Signal, SpanSearch, Stage,
 };
 use crate::spans::{COUNTED, PARTS, RequestKey, SPANS, TRACES, TraceKey, part_of, spans_of, tenant_of};
 
@@ -49,29 +49,50 @@ struct Changes {
 /// One read, and all changes before, during and after it.
 struct Reading<'a> {
     changes: &'a Changes,
-    request: &'a SpanOperation,
+    request: &'a RecordOperation,
     moment: Moment,
     ended_us: u64,
 }
 
-fn of_spans(history: &[Operation]) -> impl Iterator<Item = (&Operation, &SpanOperation)> {
-    history.iter().filter_map(|operation| match &operation.action {
-        Action::Spans(spans) => Some((operation, &**spans)),
-        _ => None,
-    })
+/// The names of a rule, for spans and for lines.
+type Rule = [&'static str; 2];
+
+const LOST: Rule = ["span_lost", "line_lost"];
+const ALTERED: Rule = ["span_altered", "line_altered"];
+const REPEATED: Rule = ["span_repeated", "line_repeated"];
+const INVENTED: Rule = ["span_invented", "line_invented"];
+const UNDELETED: Rule = ["span_undeleted", "line_undeleted"];
+const STALE: Rule = ["span_stale", "line_stale"];
+const DIVERGED: Rule = ["span_diverged", "line_diverged"];
+const REFUSED: Rule = ["span_refused", "line_refused"];
+const UNFOUND: Rule = ["span_unfound", "line_unfound"];
+const UNFOLLOWED: Rule = ["line_unfollowed"; 2];
+const MISCOUNTED: Rule = ["span_miscounted"; 2];
+
+fn of_signal(history: &[Operation], signal: Signal) -> impl Iterator<Item = (&Operation, &RecordOperation)> {
+    history
+        .iter()
+        .filter_map(move |operation| match &operation.action {
+            Action::Records(request) if request.signal == signal => Some((operation, &**request)),
+            _ => None,
+        })
 }
 
-fn blame(rule: &'static str, node: u64, detail: String) -> Violation {
-    Violation::Spans { rule, node, detail }
+fn blame(rule: Rule, request: &RecordOperation, detail: String) -> Violation {
+    Violation::Records {
+        rule: rule[request.signal as usize],
+        node: request.node,
+        detail,
+    }
 }
 
-/// Checks all operations on spans, and says how many spans were acknowledged.
-pub fn check_spans(history: &[Operation]) -> (Vec<Violation>, u64) {
-    let changes = Changes::of(history);
+/// Checks all operations on a signal, and says how many of its records were acknowledged.
+pub fn check_records(history: &[Operation], signal: Signal) -> (Vec<Violation>, u64) {
+    let changes = Changes::of(history, signal);
     let mut violations = Vec::new();
     // The first settled read, and the newest of each node.
     let (mut first, mut newest) = (None, BTreeMap::new());
-    for (operation, request) in of_spans(history) {
+    for (operation, request) in of_signal(history, signal) {
         let reading = |moment: &Moment| Reading {
             changes: &changes,
             request,
@@ -79,9 +100,9 @@ pub fn check_spans(history: &[Operation]) -> (Vec<Violation>, u64) {
             ended_us: operation.time_us,
         };
         match &request.call {
-            SpanCall::Read(moment, traces) => {
-                let reading = reading(moment);
-                violations.extend(traces.iter().flat_map(|found| reading.check_trace(found)));
+            RecordCall::Read(moment, traces) => {
+                let missing = if moment.is_settled { LOST } else { STALE };
+                violations.extend(reading(moment).check_traces(traces, missing));
                 if moment.is_settled {
                     violations.extend(differences(
                         *first.get_or_insert((request.node, &**traces)),
@@ -91,17 +112,27 @@ pub fn check_spans(history: &[Operation]) -> (Vec<Violation>, u64) {
                     newest.insert(request.node, traces);
                 }
             }
-            SpanCall::Search(moment, search) => violations.extend(reading(moment).check_search(search)),
-            SpanCall::Calls(calls) => {
+            RecordCall::Pages(moment, traces) => {
+                violations.extend(reading(moment).check_traces(traces, UNFOUND))
+            }
+            RecordCall::Followed(traces) => {
+                let moment = Moment {
+                    level: Level::Linearizable,
+                    is_settled: true,
+                };
+                violations.extend(reading(&moment).check_traces(traces, UNFOLLOWED));
+            }
+            RecordCall::Search(moment, search) => violations.extend(reading(moment).check_search(search)),
+            RecordCall::Calls(calls) => {
                 let stored = stored_by_part(newest.get(&request.node).map_or(&[], |traces| traces));
                 if *calls != stored {
                     let detail = format!("the parts have {stored:?} spans, and the metrics count {calls:?}");
-                    violations.push(blame("span_miscounted", request.node, detail));
+                    violations.push(blame(MISCOUNTED, request, detail));
                 }
             }
             call if operation.stage == Stage::Fail => {
                 let detail = format!("{call:?}: {}", request.error.as_deref().unwrap_or_default());
-                violations.push(blame("span_refused", request.node, detail));
+                violations.push(blame(REFUSED, request, detail));
             }
             _ => {}
         }
@@ -113,7 +144,9 @@ pub fn check_spans(history: &[Operation]) -> (Vec<Violation>, u64) {
     let acked = acked.map(|(request, _)| u64::from(TRACES) * spans_of(request.part).len() as u64);
     let acked = acked.sum();
     if !changes.writes.is_empty() && (acked == 0 || first.is_none()) {
-        violations.push(Violation::Idle("no span was acknowledged and read back"));
+        violations.push(Violation::Idle(
+            "no record of a signal was acknowledged and read back",
+        ));
     }
     (violations, acked)
 }
@@ -121,7 +154,7 @@ pub fn check_spans(history: &[Operation]) -> (Vec<Violation>, u64) {
 /// Nothing changes once the cluster has settled, so all nodes have to give the same response at all levels.
 fn differences<'a>(
     (other, expected): (u64, &'a [FoundTrace]),
-    request: &'a SpanOperation,
+    request: &'a RecordOperation,
     traces: &'a [FoundTrace],
 ) -> impl Iterator<Item = Violation> {
     let different = expected
@@ -130,7 +163,7 @@ fn differences<'a>(
         .filter(|(expected, found)| expected != found);
     different.map(move |(expected, found)| {
         let detail = format!("it has {found:?}, and node {other} had {expected:?}");
-        blame("span_diverged", request.node, detail)
+        blame(DIVERGED, request, detail)
     })
 }
 
@@ -140,7 +173,7 @@ fn stored_by_part(traces: &[FoundTrace]) -> Vec<u64> {
         .filter(|found| tenant_of(found.trace.writer) == COUNTED);
     let mut stored = vec![0; PARTS.into()];
     for found in counted {
-        for span in (0..SPANS).filter(|span| found.spans.contains(span)) {
+        for span in (0..SPANS).filter(|span| found.records.contains(span)) {
             stored[usize::from(part_of(span))] += 1;
         }
     }
@@ -148,17 +181,17 @@ fn stored_by_part(traces: &[FoundTrace]) -> Vec<u64> {
 }
 
 impl Changes {
-    fn of(history: &[Operation]) -> Changes {
+    fn of(history: &[Operation], signal: Signal) -> Changes {
         let mut changes = Changes::default();
-        for (operation, request) in of_spans(history) {
+        for (operation, request) in of_signal(history, signal) {
             let new = Change {
                 began_us: request.began_us,
                 acked_us: None,
                 over_us: 0,
             };
             let change = match &request.call {
-                SpanCall::Write(key) => changes.writes.entry(*key).or_insert(new),
-                SpanCall::Delete(trace) => {
+                RecordCall::Write(key) => changes.writes.entry(*key).or_insert(new),
+                RecordCall::Delete(trace) => {
                     let attempts = changes.deletions.entry(*trace).or_default();
                     attempts.entry(new.began_us).or_insert(new)
                 }
@@ -202,33 +235,49 @@ impl Reading<'_> {
         }
     }
 
-    fn blame(&self, rule: &'static str, what: &str) -> Violation {
+    fn blame(&self, rule: Rule, what: &str) -> Violation {
         let (level, began_us) = (self.moment.level, self.request.began_us);
         blame(
             rule,
-            self.request.node,
+            self.request,
             format!("{what}, read {level:?} at {began_us} µs"),
         )
     }
 
-    fn check_trace(&self, found: &FoundTrace) -> Vec<Violation> {
-        let altered = found.altered.iter().map(|span| self.blame("span_altered", span));
-        let invented = found
-            .strangers
+    /// A record that is due and absent breaks the rule `missing`.
+    fn check_traces(&self, traces: &[FoundTrace], missing: Rule) -> Vec<Violation> {
+        traces
             .iter()
-            .map(|span| self.blame("span_invented", span));
+            .flat_map(|found| self.check_trace(found, missing))
+            .collect()
+    }
+
+    fn check_trace(&self, found: &FoundTrace, missing: Rule) -> Vec<Violation> {
+        let altered = found.altered.iter().map(|record| self.blame(ALTERED, record));
+        let invented = found.strangers.iter().map(|record| self.blame(INVENTED, record));
         let mut violations: Vec<Violation> = altered.chain(invented).collect();
-        for span in 0..SPANS {
-            let times = found.spans.iter().filter(|other| **other == span).count();
-            let rule = match (self.due(found.trace, part_of(span)), times) {
-                (Due::NeverSent, 1..) => "span_invented",
-                (Due::Deleted, 1..) => "span_undeleted",
-                (_, 2..) => "span_repeated",
-                (Due::Present, 0) if self.moment.is_settled => "span_lost",
-                (Due::Present, 0) => "span_stale",
-                _ => continue,
+        let signal = self.request.signal;
+        for index in 0..SPANS {
+            let equal = signal.equal_to(found.trace, index);
+            if equal.start != index {
+                continue;
+            }
+            let dues = Vec::from_iter(equal.clone().map(|index| self.due(found.trace, part_of(index))));
+            let count = |due| dues.iter().filter(|other| **other == due).count();
+            let (least, most) = (count(Due::Present), count(Due::Present) + count(Due::Either));
+            let times = found.records.iter().filter(|other| equal.contains(other)).count();
+            let rule = match times {
+                _ if times < least => missing,
+                _ if times <= most => continue,
+                _ if count(Due::Deleted) > 0 => UNDELETED,
+                _ if most == 0 => INVENTED,
+                _ => REPEATED,
             };
-            violations.push(self.blame(rule, &format!("span {span} of {:?}", found.trace)));
+            let what = format!(
+                "{signal} {index} of {:?} {times} times, not {least} to {most}",
+                found.trace
+            );
+            violations.push(self.blame(rule, &what));
         }
         violations
     }
@@ -241,22 +290,19 @@ impl Reading<'_> {
         let mut traces: Vec<TraceKey> = sent.filter(covers).chain(search.found.iter().copied()).collect();
         traces.sort_unstable();
         traces.dedup();
-        let invented = search
-            .strangers
-            .iter()
-            .map(|trace| self.blame("span_invented", trace));
+        let invented = search.strangers.iter().map(|trace| self.blame(INVENTED, trace));
         let mut violations: Vec<Violation> = invented.collect();
         for trace in traces {
             let parts = search.part.map_or(0..PARTS, |part| part..part + 1);
             let has = |due| covers(&trace) && parts.clone().any(|part| self.due(trace, part) == due);
             let from = search.found.partition_point(|other| *other < trace);
             let rule = match search.found.partition_point(|other| *other <= trace) - from {
-                0 if has(Due::Present) => "span_unfound",
+                0 if has(Due::Present) => UNFOUND,
                 0 => continue,
                 1 if has(Due::Present) || has(Due::Either) => continue,
-                1 if has(Due::Deleted) => "span_undeleted",
-                1 => "span_invented",
-                _ => "span_repeated",
+                1 if has(Due::Deleted) => UNDELETED,
+                1 => INVENTED,
+                _ => REPEATED,
             };
             violations.push(self.blame(rule, &format!("{trace:?} in a search for part {:?}", search.part)));
         }

@@ -1,6 +1,9 @@
-//! Writes, deletes and reads [traces](crate::spans), and reads all of them back in the end.
+//! Writes, deletes and reads [spans](crate::spans) or [lines](crate::lines), and reads all of them back in the end.
 
+mod lines;
 mod read;
+mod reader;
+mod spans;
 mod write;
 
 use std::sync::Arc;
@@ -10,31 +13,37 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
 use parking_lot::Mutex;
+use quorate_proto::v1::ReadLevel;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 
 use crate::cluster::{Node, client_of_all};
-use crate::history::{Action, Level, Moment, Recorder, SpanCall, Stage};
-use crate::spans::{COUNTED, DELETED, PARTS, TraceKey, WRITERS, tenant_of};
+use crate::history::{RecordCall, Recorder, Signal, Stage};
+use crate::spans::{COUNTED, DELETED, TraceKey, WRITERS};
 use crate::wait;
-use read::Reader;
+use lines::Follower;
+use read::{finish_following, read_near};
+use reader::Reader;
 use write::Writer;
 
-pub use read::{metrics_size, read_back};
+pub use read::read_back;
+pub use spans::metrics_size;
 
 /// The configuration that the nodes need.
 pub const SETTINGS: [(&str, &str); 2] = [("traces.metrics_interval", "1s"), ("enable_admin_api", "true")];
 /// How long a read may take while faults go on.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
-/// The rounds that a search covers while faults go on.
-const RECENT_ROUNDS: u32 = 8;
+/// How long the follower of lines may take to begin, and to catch up in the end.
+const FOLLOWER_LIMIT: Duration = Duration::from_secs(60);
 
 /// Running writers and readers. They end soon after it is dropped.
 #[derive(Debug)]
-pub struct Spans {
+pub struct Records {
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<Result<()>>>,
+    follower: Option<tokio::task::JoinHandle<Follower>>,
+    recorder: Recorder,
 }
 
 #[derive(Debug, Default)]
@@ -50,15 +59,32 @@ impl Shared {
     }
 }
 
-impl Spans {
-    /// Starts the writers, and a reader for each node. Each pauses for `pause` after a request.
-    pub async fn start(nodes: &[Node], pause: Duration, seed: u64, recorder: &Recorder) -> Result<Spans> {
-        stop_metrics_of(nodes, DELETED).await?;
+impl Records {
+    /// Starts the writers, a reader for each node, and a follower of lines. Each pauses for `pause` after a request.
+    pub async fn start(
+        signal: Signal,
+        nodes: &[Node],
+        pause: Duration,
+        seed: u64,
+        recorder: &Recorder,
+    ) -> Result<Records> {
         let (shared, mut rng) = (Arc::<Shared>::default(), StdRng::seed_from_u64(seed));
+        let follower = match signal {
+            Signal::Spans => stop_metrics_of(nodes, DELETED).await.map(|()| None)?,
+            Signal::Lines => {
+                let mut follower = Follower::new(nodes, READ_TIMEOUT)?;
+                wait::until_async("a position among lines", FOLLOWER_LIMIT, async || {
+                    follower.begin().await
+                })
+                .await?;
+                let rng = StdRng::seed_from_u64(rng.random());
+                Some(tokio::spawn(follow(follower, shared.clone(), pause, rng)))
+            }
+        };
         let mut threads = Vec::new();
         for writer in (0..).take(WRITERS.len()) {
             let (own, rng) = (shared.clone(), StdRng::seed_from_u64(rng.random()));
-            let mut writer = Writer::new(writer, nodes, recorder, rng);
+            let mut writer = Writer::new(signal, writer, nodes, recorder, rng);
             threads.push(std::thread::spawn(move || {
                 let is_stopped = || own.is_stopped();
                 while !is_stopped() {
@@ -71,7 +97,7 @@ impl Spans {
         }
         for node in nodes {
             let (own, mut rng) = (shared.clone(), StdRng::seed_from_u64(rng.random()));
-            let reader = Reader::new(node, READ_TIMEOUT, recorder);
+            let reader = Reader::new(signal, node, READ_TIMEOUT, recorder);
             threads.push(std::thread::spawn(move || {
                 while !own.is_stopped() {
                     let newest = own.newest.lock().choose(&mut rng).copied().flatten();
@@ -82,54 +108,59 @@ impl Spans {
                 Ok(())
             }));
         }
-        Ok(Spans { shared, threads })
+        Ok(Records {
+            shared,
+            threads,
+            follower,
+            recorder: recorder.clone(),
+        })
     }
 
     /// Stops, once every change that was begun is acknowledged. The cluster must be healed.
     pub async fn stop(mut self) -> Result<()> {
         let threads = std::mem::take(&mut self.threads);
+        let (follower, recorder) = (self.follower.take(), self.recorder.clone());
         drop(self);
-        let join =
-            |thread: JoinHandle<_>| thread.join().map_err(|_| anyhow!("a client of spans panicked"))?;
-        tokio::task::spawn_blocking(move || threads.into_iter().try_for_each(join)).await?
+        let join = |thread: JoinHandle<_>| {
+            thread
+                .join()
+                .map_err(|_| anyhow!("a client of records panicked"))?
+        };
+        tokio::task::spawn_blocking(move || threads.into_iter().try_for_each(join)).await??;
+        match follower {
+            Some(follower) => finish_following(follower.await?, &recorder, FOLLOWER_LIMIT).await,
+            None => Ok(()),
+        }
     }
 }
 
-impl Drop for Spans {
+impl Drop for Records {
     fn drop(&mut self) {
         self.shared.is_stopped.store(true, Ordering::Relaxed);
     }
 }
 
-/// Reads the trace or an earlier one, or searches the rounds up to it.
-fn read_near(reader: &Reader, newest: TraceKey, rng: &mut StdRng) -> Result<()> {
-    let moment = Moment {
-        level: if rng.random_ratio(1, 8) {
-            Level::Local
+async fn follow(mut follower: Follower, shared: Arc<Shared>, pause: Duration, mut rng: StdRng) -> Follower {
+    while !shared.is_stopped() {
+        // A local replica may be behind the position that another one has given.
+        let level = if rng.random() {
+            ReadLevel::Local
         } else {
-            Level::Linearizable
-        },
-        is_settled: false,
-    };
-    let round = match rng.random_range(0..4) {
-        0 => {
-            let rounds = newest.round.saturating_sub(RECENT_ROUNDS)..newest.round + 1;
-            let part = Some(rng.random_range(0..PARTS));
-            return reader.search(moment, tenant_of(newest.writer), rounds, part);
-        }
-        1 => rng.random_range(0..=newest.round),
-        _ => newest.round,
-    };
-    reader.read(moment, &[TraceKey { round, ..newest }])
+            ReadLevel::Linearizable
+        };
+        let _answered = follower.poll(level).await;
+        tokio::time::sleep(pause).await;
+    }
+    follower
 }
 
 /// Waits until `wanted` more writes are acknowledged.
-pub async fn await_writes(recorder: &Recorder, wanted: usize, limit: Duration) -> Result<()> {
+pub async fn await_writes(signal: Signal, recorder: &Recorder, wanted: usize, limit: Duration) -> Result<()> {
     let from = recorder.len();
-    wait::until_async("acknowledged spans", limit, async || {
-        let acked = recorder.count_since(from, |operation| match &operation.action {
-            Action::Spans(spans) => operation.stage == Stage::Ok && matches!(spans.call, SpanCall::Write(_)),
-            _ => false,
+    wait::until_async(format_args!("acknowledged {signal}s"), limit, async || {
+        let acked = recorder.count_since(from, |operation| {
+            operation.stage == Stage::Ok
+                && matches!(operation.action.call_of(signal), Some(RecordCall::Write(_)))
         });
         ensure!(acked >= wanted, "only {acked} of {wanted} writes");
         Ok(())

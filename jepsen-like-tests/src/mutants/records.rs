@@ -1,4 +1,4 @@
-//! The scenarios of spans. Each ends by reading all spans back into the history.
+//! The scenarios of spans and lines. Each ends by reading all records back into the history.
 
 use std::time::Duration;
 
@@ -6,52 +6,49 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::stage::{READY, SETTLE, Stage, between};
 use crate::cluster::client_of;
-use crate::history::{Action, SpanCall, Stage as Outcome};
-use crate::spans::GROUPS;
+use crate::history::Signal::{Lines, Spans};
+use crate::history::{RecordCall, Signal, Stage as Outcome};
 use crate::wait;
-use crate::workload::spans::{self, Spans};
+use crate::workload::records::{self, Records};
 
 const PAUSE: Duration = Duration::from_millis(50);
 const CRASH_POINT: &str = "span_metrics_before_mark";
+const LINES_ON_DISK: &str = "quorate_line_disk_bytes";
 
 /// Each node reaches the leaders of two groups, but not that of the third.
 pub(super) async fn parts_fail(stage: &Stage) -> Result<()> {
-    let load = start(stage).await?;
-    for (group, node) in GROUPS.zip(stage.testbed.ids()) {
+    let load = start(stage, Spans).await?;
+    for (group, node) in Spans.groups().zip(stage.testbed.ids()) {
         move_leader(stage, group, node).await?;
     }
     stage.refuse_in_a_circle(1, 2)?;
     let from = stage.recorder.len();
     // No node can acknowledge a request that concerns all groups, so failed attempts count too.
     wait::until_async("attempts to write spans", READY, async || {
-        let ended = stage
-            .recorder
-            .count_since(from, |operation| match &operation.action {
-                Action::Spans(spans) => {
-                    operation.stage != Outcome::Invoke && matches!(spans.call, SpanCall::Write(_))
-                }
-                _ => false,
-            });
+        let ended = stage.recorder.count_since(from, |operation| {
+            operation.stage != Outcome::Invoke
+                && matches!(operation.action.call_of(Spans), Some(RecordCall::Write(_)))
+        });
         ensure!(ended >= 12, "only {ended} have ended");
         Ok(())
     })
     .await?;
-    finish(stage, load).await
+    finish(stage, Spans, load).await
 }
 
 /// Clients read from a node that the others don't reach, while the others take writes.
 pub(super) async fn cut_off(stage: &Stage) -> Result<()> {
-    let load = start(stage).await?;
+    let load = start(stage, Spans).await?;
     for other in stage.others(1) {
         stage.testbed.cut(&between(1, other))?;
     }
-    spans::await_writes(&stage.recorder, 18, READY).await?;
-    finish(stage, load).await
+    records::await_writes(Spans, &stage.recorder, 18, READY).await?;
+    finish(stage, Spans, load).await
 }
 
 /// A leader dies after it has written counts, and before its group knows that.
 pub(super) async fn crash_in_metrics(stage: &Stage) -> Result<()> {
-    let (load, testbed) = (start(stage).await?, &stage.testbed);
+    let (load, testbed) = (start(stage, Spans).await?, &stage.testbed);
     testbed.kill_all()?;
     for id in testbed.ids() {
         testbed.start_node_with(id, &[("QUORATE_CRASH_AT".into(), CRASH_POINT.into())])?;
@@ -66,20 +63,33 @@ pub(super) async fn crash_in_metrics(stage: &Stage) -> Result<()> {
     ensure!(has_reached, "node {dead} ended otherwise");
     testbed.kill_all()?;
     stage.start(&testbed.ids()).await?;
-    finish(stage, load).await
+    finish(stage, Spans, load).await
 }
 
-async fn start(stage: &Stage) -> Result<Spans> {
-    let load = Spans::start(&stage.testbed.nodes(), PAUSE, stage.seed, &stage.recorder).await?;
-    spans::await_writes(&stage.recorder, 20, READY).await?;
+/// Lines are written, sent again, deleted, paged through and followed, and read back once they are flushed.
+pub(super) async fn flushed_lines(stage: &Stage) -> Result<()> {
+    let load = start(stage, Lines).await?;
+    records::await_writes(Lines, &stage.recorder, 150, READY).await?;
+    let http = stage.node(1)?.http_client(READY);
+    wait::until_async("a flush of lines", READY, async || {
+        ensure!(http.figure(LINES_ON_DISK)? > 0.0, "none is on the disk");
+        Ok(())
+    })
+    .await?;
+    finish(stage, Lines, load).await
+}
+
+async fn start(stage: &Stage, signal: Signal) -> Result<Records> {
+    let load = Records::start(signal, &stage.testbed.nodes(), PAUSE, stage.seed, &stage.recorder).await?;
+    records::await_writes(signal, &stage.recorder, 20, READY).await?;
     Ok(load)
 }
 
-async fn finish(stage: &Stage, load: Spans) -> Result<()> {
+async fn finish(stage: &Stage, signal: Signal, load: Records) -> Result<()> {
     stage.heal_network()?;
-    spans::await_writes(&stage.recorder, 10, READY).await?;
+    records::await_writes(signal, &stage.recorder, 10, READY).await?;
     load.stop().await?;
-    spans::read_back(&stage.testbed.nodes(), &stage.recorder, SETTLE).await
+    records::read_back(signal, &stage.testbed.nodes(), &stage.recorder, SETTLE).await
 }
 
 async fn move_leader(stage: &Stage, group: u32, to: u64) -> Result<()> {

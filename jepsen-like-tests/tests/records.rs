@@ -1,14 +1,13 @@
-//! Spans are written, resent, deleted and read while their leaders, and then all nodes, are killed.
+//! Spans and lines are written, resent, deleted and read while their leaders, and then all nodes, are killed.
 
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use quorate_jepsen_like_tests::checker::check_history;
-use quorate_jepsen_like_tests::history::Recorder;
+use quorate_jepsen_like_tests::history::{Recorder, Signal};
 use quorate_jepsen_like_tests::report::{say, seed};
 use quorate_jepsen_like_tests::server::{Server, start_all};
-use quorate_jepsen_like_tests::spans::GROUPS;
-use quorate_jepsen_like_tests::workload::spans::{self, Spans};
+use quorate_jepsen_like_tests::workload::records::{self, Records};
 use quorate_jepsen_like_tests::{turn, wait};
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -19,10 +18,20 @@ const WRITES: usize = 20;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn spans_are_kept_and_counted_once_when_leaders_and_all_nodes_die() -> Result<()> {
+    kill_leaders_and_all_nodes(Signal::Spans).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
+async fn lines_are_kept_and_followed_once_when_leaders_and_all_nodes_die() -> Result<()> {
+    kill_leaders_and_all_nodes(Signal::Lines).await
+}
+
+async fn kill_leaders_and_all_nodes(signal: Signal) -> Result<()> {
     let _turn = turn::take()?;
     let directory = tempfile::tempdir()?;
     let mut servers = Server::cluster(3, directory.path())?;
-    let settings = spans::SETTINGS.into_iter();
+    let settings = records::SETTINGS.into_iter();
     let settings = settings.chain([("shards", "2"), ("flush.interval", "2s")]);
     let settings = Vec::from_iter(settings.map(|(key, value)| (key.to_owned(), value.to_owned())));
     for server in &mut servers {
@@ -33,30 +42,28 @@ async fn spans_are_kept_and_counted_once_when_leaders_and_all_nodes_die() -> Res
         Vec::from_iter(servers.iter().map(Server::as_node)),
         Recorder::default(),
     );
-    let load = Spans::start(&nodes, PAUSE, seed("spans"), &recorder).await?;
-    for group in GROUPS.take(2) {
-        spans::await_writes(&recorder, WRITES, LIMIT).await?;
+    let load = Records::start(signal, &nodes, PAUSE, seed("records"), &recorder).await?;
+    for group in signal.groups().take(2) {
+        records::await_writes(signal, &recorder, WRITES, LIMIT).await?;
         let leader = leader_of(&servers, group).await?;
         processes[leader].kill()?;
-        spans::await_writes(&recorder, WRITES, LIMIT).await?;
+        records::await_writes(signal, &recorder, WRITES, LIMIT).await?;
         processes[leader] = start_all(&servers[leader..=leader], LIMIT)?.remove(0);
     }
-    spans::await_writes(&recorder, WRITES, LIMIT).await?;
+    records::await_writes(signal, &recorder, WRITES, LIMIT).await?;
     processes.iter_mut().try_for_each(|process| process.kill())?;
     processes = start_all(&servers, LIMIT)?;
-    spans::await_writes(&recorder, WRITES, LIMIT).await?;
+    records::await_writes(signal, &recorder, WRITES, LIMIT).await?;
     load.stop().await?;
 
-    spans::read_back(&nodes, &recorder, LIMIT).await?;
+    records::read_back(signal, &nodes, &recorder, LIMIT).await?;
     processes
         .iter_mut()
         .try_for_each(|process| process.check_running())?;
     let verdict = check_history(&recorder.operations()).into_result()?;
-    say(format_args!(
-        "spans: {} acknowledged, no violation",
-        verdict.spans
-    ));
-    ensure!(verdict.spans > 0, "no span was acknowledged");
+    let acked = verdict.spans + verdict.lines;
+    say(format_args!("{signal}s: {acked} acknowledged, no violation"));
+    ensure!(acked > 0, "no {signal} was acknowledged");
     Ok(())
 }
 
