@@ -15,7 +15,8 @@ use crate::operator;
 use crate::plan::{Client, Duty};
 use crate::random::Random;
 use crate::records::metrics;
-use crate::records::orders::{Choice, RecordOrder, Sender, TENANTS};
+use crate::records::orders::{RecordOrder, Sender};
+use crate::records::record::{Choice, TENANTS};
 use crate::runtime::NodeRuntime as R;
 use crate::world::World;
 use crate::world::node::{self, Query, Running, WriteResponse};
@@ -28,8 +29,8 @@ const CALL_LIMIT: Duration = Duration::from_millis(1_300);
 const TRY_LIMIT: Duration = Duration::from_secs(6);
 /// How long a healed node may take until it answers a linearizable read.
 const SERVE_LIMIT: Duration = Duration::from_secs(10);
-/// After how many milliseconds of virtual time spans may expire.
-const SPAN_RETENTION_MS: i64 = 4_000;
+/// After how many milliseconds of virtual time records may expire.
+const RECORD_RETENTION_MS: i64 = 4_000;
 
 /// A running client.
 pub struct Worker {
@@ -37,7 +38,7 @@ pub struct Worker {
     client: Client,
     random: Random,
     batches: Batches,
-    spans: Sender,
+    records: Sender,
     requests: u64,
     target: Address,
     /// How long it waits for a response.
@@ -52,11 +53,11 @@ impl Worker {
         let random = Random::new(world.plan.seed).fork("client", client.number);
         let batches = Batches::new(&world.plan, client.number);
         Self {
+            records: Sender::new(client.number, world.plan.signal),
             world,
             client,
             random,
             batches,
-            spans: Sender::new(client.number),
             requests: 0,
             target: 1,
             wait_limit: CALL_LIMIT,
@@ -140,14 +141,16 @@ impl Worker {
     fn order(&mut self) -> Order {
         let now_ms = self.world.now_ms();
         match self.client.duty {
-            Duty::Write if self.world.plan.has_records => Order::Records(self.spans.write(&mut self.random)),
+            Duty::Write if self.world.plan.has_records => {
+                Order::Records(self.records.write(&mut self.random))
+            }
             Duty::Write => Order::Write(self.batches.next(now_ms)),
             _ if self.world.plan.has_records => {
                 let store = self
                     .world
                     .running(self.target)
                     .and_then(|running| running.held.records());
-                let expired_ms = now_ms - SPAN_RETENTION_MS * self.world.plan.pace;
+                let expired_ms = now_ms - RECORD_RETENTION_MS * self.world.plan.pace;
                 Order::Records(RecordOrder::of_operator(
                     &mut self.random,
                     store.as_deref(),

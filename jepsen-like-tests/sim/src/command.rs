@@ -59,7 +59,7 @@ struct Arguments {
     /// nodes, and the others random cuts of five.
     #[arg(long, conflicts_with_all = ["faults", "clients", "for_ms"])]
     network: bool,
-    /// Simulate a group of records in place of the shard.
+    /// Simulate a group of spans or, for half of the seeds, of lines in place of the shard.
     #[arg(long, conflicts_with = "network")]
     records: bool,
 }

@@ -10,6 +10,7 @@ use quorate_storage::{
 };
 
 use crate::records::orders::RecordOrder;
+use crate::records::record::SimulatedSignal;
 use crate::series::{Catalogue, Selector, Series, TENANTS};
 use crate::value::{Value, histogram_of};
 
@@ -89,14 +90,14 @@ pub struct Content {
 
 impl Content {
     /// The entry's bytes.
-    pub fn encode(&self, catalogue: &Catalogue) -> Bytes {
+    pub fn encode(&self, catalogue: &Catalogue, signal: &dyn SimulatedSignal) -> Bytes {
         let now_ms = self.now_ms;
         match &self.order {
             Order::Write(parts) => {
                 let parts: Vec<Bytes> = parts.iter().map(|part| encode_part(part, catalogue)).collect();
                 encode_write_entry(now_ms, &parts)
             }
-            Order::Records(order) => order.encode(now_ms),
+            Order::Records(order) => order.encode(signal, now_ms),
             Order::Limits(limits) => encode_limits_entry(now_ms, limits),
             Order::Quota(tenant, quota) => encode_quota_entry(now_ms, TENANTS[*tenant], *quota),
             Order::Return(tenant, epoch) => encode_quota_return_entry(now_ms, TENANTS[*tenant], *epoch),

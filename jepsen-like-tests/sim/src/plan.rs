@@ -11,6 +11,8 @@ use crate::network::{Address, Conditions};
 use crate::network_case::Case;
 use crate::random::Random;
 use crate::records::files::Work;
+use crate::records::record::SimulatedSignal;
+use crate::records::spans::SimulatedSpans;
 use crate::runtime::Death;
 
 /// The node that a fault hits.
@@ -279,9 +281,9 @@ pub enum Fault {
 /// What a client does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Duty {
-    /// It writes samples, or spans.
+    /// It writes samples, or records.
     Write,
-    /// It deletes samples, and changes limits, quotas and retentions. Of spans, it deletes some and lets others expire.
+    /// It deletes samples, and changes limits, quotas and retentions. Of records, it deletes some and lets others expire.
     Operate,
     /// It has the leader take the steps of span metrics.
     Count,
@@ -332,6 +334,8 @@ pub struct Plan {
     pub network: Option<Case>,
     /// Whether the group holds records, and not the samples of a shard.
     pub has_records: bool,
+    /// The signal of these records.
+    pub signal: &'static dyn SimulatedSignal,
 }
 
 /// Which parts of a plan to keep; `None` keeps all.
@@ -408,6 +412,7 @@ impl Plan {
             clients,
             network: None,
             has_records: false,
+            signal: &SimulatedSpans,
         }
     }
 

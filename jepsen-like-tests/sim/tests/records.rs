@@ -1,5 +1,6 @@
 //! A group of records in place of the shard.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use quorate_sim::plan::Plan;
@@ -37,6 +38,8 @@ fn check_seeds(seeds: Range<u64>, threads: usize) -> Summary {
 
 #[test]
 fn the_first_seeds_of_records_break_no_rule() {
+    let signals = (0..QUICK_SEEDS).map(|seed| Plan::of_records(seed).signal.signal().records);
+    assert_eq!(BTreeSet::from_iter(signals), BTreeSet::from(["lines", "spans"]));
     check_seeds(0..QUICK_SEEDS, 1);
 }
 

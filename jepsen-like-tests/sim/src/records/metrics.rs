@@ -1,4 +1,5 @@
 //! Takes the steps of span metrics as a leader does: it commits a step, counts its spans, and commits that it is done.
+//! Checkpoints belong to the store, so runs with lines take such steps too.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,10 +52,11 @@ pub async fn step(world: Arc<World>, node: Address, group: Group<R>, store: Arc<
     world.trace(format_args!("node {node} counts {step:?}"));
     verify(&world, node, &store, "a step of span metrics", |model, index| {
         model.counted(step)?;
-        model.check_spans(
+        model.check_records(
+            world.plan.signal,
             index,
             (step.index, through),
-            &arrivals(&store, (step.index, through))?,
+            &arrivals(&world, &store, (step.index, through))?,
         )
     });
     R::sleep(Duration::from_millis(random.below(100))).await;

@@ -1,11 +1,14 @@
-//! A group of records in place of the shard: production's store of spans under its state machine, in the same world and
+//! A group of records in place of the shard: production's store of spans or of lines under its state machine, in the same world and
 //! under the same faults. Its files lose what was not synced, and a process can end before any sync.
 
 pub mod files;
+mod lines;
 pub mod metrics;
 pub mod model;
 pub mod orders;
 mod plan;
+pub mod record;
+pub(crate) mod spans;
 
 use std::fmt;
 
@@ -16,9 +19,9 @@ use files::Work;
 pub struct RecordCounts {
     /// Parts that came again and were not stored.
     pub repeats: u64,
-    /// Spans that deletions have hidden.
+    /// Records that deletions have hidden.
     pub deleted: u64,
-    /// Spans that watermarks have hidden.
+    /// Records that watermarks have hidden.
     pub expired: u64,
     /// Steps of compaction.
     pub compactions: u64,
@@ -49,7 +52,7 @@ impl fmt::Display for RecordCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} parts repeated, {} spans deleted, {} expired; {} compactions, {} snapshots resumed, {} steps of span \
+            "{} parts repeated, {} records deleted, {} expired; {} compactions, {} snapshots resumed, {} steps of span \
              metrics repeated; crashes before a sync: {:?}",
             self.repeats,
             self.deleted,

@@ -1,12 +1,12 @@
 //! What a group of records must hold after each index, and the checks against that.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use quorate_records::Checkpoint;
-use quorate_span::{Span, TraceId};
 
 use super::RecordCounts;
-use super::orders::{Choice, Part, RecordOrder, span, trace_of};
+use super::orders::{Part, RecordOrder};
+use super::record::{Choice, Shown, SimulatedSignal};
 use crate::violation::Violation;
 
 /// A part that comes again within this time of the log is stored once.
@@ -14,10 +14,7 @@ const REMEMBERED_MS: u64 = 3_600_000;
 /// The stores remember at most this many parts.
 pub const REMEMBERED_PARTS: usize = 200;
 
-/// Spans by tenant and number, each with the first entry that has brought it.
-pub type Arrived = BTreeMap<(String, u64), (u64, Span)>;
-
-/// One stored copy of a span.
+/// One stored copy of a record.
 struct Row {
     tenant: &'static str,
     number: u64,
@@ -26,7 +23,7 @@ struct Row {
     hidden: Option<(u64, &'static str)>,
 }
 
-/// The spans and the checkpoint of a group, through all of its log.
+/// The records and the checkpoint of a group, through all of its log.
 #[derive(Default)]
 pub struct RecordModel {
     rows: Vec<Row>,
@@ -95,7 +92,7 @@ impl RecordModel {
         if self.remembered.len() > REMEMBERED_PARTS {
             self.remembered.pop_front();
         }
-        self.rows.extend(part.numbers.clone().map(|number| Row {
+        self.rows.extend(part.records().map(|number| Row {
             tenant: part.tenant,
             number,
             index,
@@ -126,7 +123,7 @@ impl RecordModel {
         arrived.filter(move |row| row.hidden.is_none_or(|(at, _)| at > index))
     }
 
-    /// Checks how many spans a replica has stored of an entry.
+    /// Checks how many records a replica has stored of an entry.
     pub fn check_stored(&self, index: u64, stored: u64) -> Result<(), Violation> {
         let before = |index| self.rows.partition_point(|row| row.index < index) as u64;
         let expected = before(index + 1) - before(index);
@@ -134,7 +131,7 @@ impl RecordModel {
             return Ok(());
         }
         let checker = if stored > expected { "repeated" } else { "lost" };
-        broken(checker, format!("it has stored {stored} spans, not {expected}"))
+        broken(checker, format!("it has stored {stored} records, not {expected}"))
     }
 
     /// Checks a replica's checkpoint after an index.
@@ -146,24 +143,36 @@ impl RecordModel {
         broken("wrong_checkpoint", format!("it has {got:?}, not {expected:?}"))
     }
 
-    /// Checks the spans of the entries after `after` through `through` that a replica shows after `index`.
-    pub fn check_spans(
+    /// Checks the records of the entries after `after` through `through` that a replica shows after `index`.
+    pub fn check_records(
         &self,
+        signal: &dyn SimulatedSignal,
         index: u64,
         (after, through): (u64, u64),
-        got: &Arrived,
+        got: &[Shown],
     ) -> Result<(), Violation> {
-        let mut expected = BTreeMap::new();
+        // The entries that have brought the copies of each record.
+        let mut expected: BTreeMap<_, Vec<u64>> = BTreeMap::new();
         for row in self
             .visible(index)
             .filter(|row| row.index > after && row.index <= through)
         {
-            expected.entry((row.tenant, row.number)).or_insert(row.index);
+            let entries = expected.entry((row.tenant, row.number)).or_default();
+            if entries.is_empty() || signal.keeps_equal_records() {
+                entries.push(row.index);
+            }
         }
-        for ((tenant, number), (arrival, found)) in got {
+        for Shown {
+            tenant,
+            number,
+            index: arrival,
+            altered,
+        } in got
+        {
             let key = (tenant.as_str(), *number);
-            let what = || format!("span {number} of tenant {tenant}, from entry {arrival}");
-            if expected.remove(&key) != Some(*arrival) {
+            let what = || format!("record {number} of tenant {tenant}, from entry {arrival}");
+            let entries = expected.entry(key).or_default();
+            let Some(at) = entries.iter().position(|entry| entry == arrival) else {
                 let row = self
                     .rows
                     .iter()
@@ -172,45 +181,55 @@ impl RecordModel {
                     Some(Some((at, checker))) => {
                         broken(checker, format!("it shows {}, which entry {at} hides", what()))
                     }
+                    Some(None) if signal.keeps_equal_records() => {
+                        broken("repeated", format!("it repeats {}", what()))
+                    }
                     Some(None) => broken("lost", format!("it lacks an earlier copy of {}", what())),
                     None => broken("invented", format!("it shows {}", what())),
                 };
-            }
-            if *found != span(*number) {
-                return broken("altered", format!("{} is {found:?}", what()));
+            };
+            entries.remove(at);
+            if let Some(found) = altered {
+                return broken("altered", format!("{} is {found}", what()));
             }
         }
-        match expected.first_key_value() {
-            Some(((tenant, number), arrival)) => broken(
+        match expected.iter().find(|(_, entries)| !entries.is_empty()) {
+            Some(((tenant, number), entries)) => broken(
                 "lost",
-                format!("it lacks span {number} of tenant {tenant}, from entry {arrival}"),
+                format!("it lacks record {number} of tenant {tenant}, from the entries {entries:?}"),
             ),
             None => Ok(()),
         }
     }
 
-    /// Checks how many spans a replica has after an index, with the copies that reads leave out.
+    /// Checks how many records a replica has after an index, with the copies that reads leave out.
     pub fn check_copies(&self, index: u64, got: u64) -> Result<(), Violation> {
         let expected = self.visible(index).count() as u64;
         if got == expected {
             return Ok(());
         }
         let checker = if got > expected { "repeated" } else { "lost" };
-        broken(checker, format!("it has {got} copies of spans, not {expected}"))
+        broken(checker, format!("it has {got} copies of records, not {expected}"))
     }
 
-    /// Checks the traces that a search has found after an index.
+    /// Checks what a search has found after an index.
     pub fn check_search(
         &self,
+        signal: &dyn SimulatedSignal,
         index: u64,
         choice: &Choice,
-        got: &BTreeSet<TraceId>,
+        mut got: Vec<u64>,
     ) -> Result<(), Violation> {
         let chosen = self
             .visible(index)
             .filter(|row| choice.takes(row.tenant, row.number));
-        let expected = BTreeSet::from_iter(chosen.map(|row| trace_of(row.number)));
-        if *got == expected {
+        let mut expected = Vec::from_iter(chosen.map(|row| signal.found_as(row.number)));
+        expected.sort_unstable();
+        if !signal.keeps_equal_records() {
+            expected.dedup();
+        }
+        got.sort_unstable();
+        if got == expected {
             return Ok(());
         }
         broken(

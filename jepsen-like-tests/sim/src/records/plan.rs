@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use super::files::Work;
+use super::lines::SimulatedLines;
+use super::spans::SimulatedSpans;
 use crate::plan::{Client, Duty, Fault, Plan, SyncCrash, crash, millis};
 use crate::random::Random;
 
 impl Plan {
-    /// The plan of a seed for a group of records. It has the faults of [`Plan::new`], and more that hit the store's files.
+    /// The plan of a seed for a group of spans or of lines. It has the faults of [`Plan::new`], and more that hit the store's files.
     pub fn of_records(seed: u64) -> Self {
         let (mut plan, r) = (Plan::new(seed), &mut Random::new(seed).fork("records", 0));
         let last_ms = plan.lasts.as_millis() as u64;
@@ -56,6 +58,11 @@ impl Plan {
             keep_entries: *r.pick(&[0, 0, 5, 50]),
             clients: clients.collect(),
             has_records: true,
+            signal: if r.permille(500) {
+                &SimulatedSpans
+            } else {
+                &SimulatedLines
+            },
             ..plan
         }
     }

@@ -27,7 +27,7 @@ use crate::network::{Address, Attached, GROUP, Link};
 use crate::plan::Point;
 use crate::random::Random;
 use crate::records::files::Work;
-use crate::records::orders::Choice;
+use crate::records::record::Choice;
 use crate::runtime::{Life, NodeRuntime as R, abort};
 use crate::series::{Selector, TENANTS};
 use crate::value::Value;
@@ -51,7 +51,7 @@ pub struct Running {
 pub enum Held {
     /// Samples.
     Shard(Arc<Shard>),
-    /// Spans.
+    /// Spans or lines.
     Records(Arc<Store>),
 }
 
@@ -119,7 +119,10 @@ pub async fn open(
     let mounted = disk.mount().context("opening the database")?;
     world.mounted(node, mounted.db.clone());
     let held = if world.plan.has_records {
-        Held::Records(records::open(&disk.records().join(replica.to_string()))?)
+        Held::Records(records::open(
+            world.plan.signal,
+            &disk.records().join(replica.to_string()),
+        )?)
     } else {
         Held::Shard(mounted.store.open_shard(GROUP, replica)?)
     };
@@ -398,7 +401,7 @@ pub async fn write(
 ) -> WriteResponse {
     let now_ms = world.clock_ms(node);
     let content = Content { now_ms, order };
-    let command = content.encode(&world.catalogue);
+    let command = content.encode(&world.catalogue, world.plan.signal);
     world.observer().proposing(&command, content);
     match group.propose_within(command.clone(), limit).await {
         Ok(committed) => WriteResponse::Done(committed.position, command, committed.reply),
@@ -424,12 +427,12 @@ pub struct Query {
     pub window: (i64, i64),
     /// Whether to ask the leader for the read index first.
     pub linearizable: bool,
-    /// The spans, in a group of records.
+    /// The records, in a group of records.
     pub choice: Option<Choice>,
 }
 
 /// Reads, and what had been applied at that moment. `None` if the read index could not be had in time. A store of records
-/// has no samples: it is searched for spans, and the result is checked here.
+/// has no samples: it is searched, and the result is checked here.
 pub async fn read(
     world: Arc<World>,
     node: Address,

@@ -1,7 +1,6 @@
 //! A node's replica of records: production's state machine with the observer around it, its flushes and compactions.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Weak};
@@ -13,7 +12,6 @@ use quorate_raft_log::{
 };
 use quorate_record_machine::Machine;
 use quorate_records::{Options, Store, StoreError};
-use quorate_span_store::{Reader, SPANS, Spans, Wanted};
 use quorate_storage::ApplyOutcome;
 
 use super::World;
@@ -22,12 +20,12 @@ use crate::network::Address;
 use crate::observer::Violation;
 use crate::random::Random;
 use crate::records::files::Work;
-use crate::records::model::{Arrived, REMEMBERED_PARTS, RecordModel};
-use crate::records::orders::Choice;
+use crate::records::model::{REMEMBERED_PARTS, RecordModel};
+use crate::records::record::{Choice, Shown, SimulatedSignal};
 use crate::runtime::{NodeRuntime as R, abort};
 
 /// Opens a store whose row groups and blocks are so small that a run has many.
-pub fn open(dir: &Path) -> Result<Arc<Store>, StoreError> {
+pub fn open(signal: &dyn SimulatedSignal, dir: &Path) -> Result<Arc<Store>, StoreError> {
     let options = Options {
         row_group_records: 16,
         min_compacted_blocks: 2,
@@ -35,7 +33,7 @@ pub fn open(dir: &Path) -> Result<Arc<Store>, StoreError> {
         max_fingerprints: REMEMBERED_PARTS,
         ..Options::default()
     };
-    Store::open(&SPANS, dir, options)
+    Store::open(signal.signal(), dir, options)
 }
 
 /// The index that a store has applied. The first entry is a membership, so it is as good as none.
@@ -68,21 +66,9 @@ fn unreadable(error: StoreError) -> Violation {
     }
 }
 
-/// The spans of the entries after `after` through `through`.
-pub fn arrivals(store: &Store, (after, through): (u64, u64)) -> Result<Arrived, Violation> {
-    let (mut all, no_lookback_ms) = (Arrived::new(), i64::MIN);
-    let visited = Spans::of(store).visit_arrivals(
-        after,
-        through,
-        no_lookback_ms,
-        &|_| Wanted::Everything,
-        &mut |tenant, spans| {
-            for (arrival, span) in spans {
-                all.insert((tenant.to_owned(), span.span_id.0), (arrival.index, span.clone()));
-            }
-        },
-    );
-    visited.map(|()| all).map_err(unreadable)
+/// The records of the entries after the first index through the second.
+pub fn arrivals(world: &World, store: &Store, entries: (u64, u64)) -> Result<Vec<Shown>, Violation> {
+    world.plan.signal.arrivals(store, entries).map_err(unreadable)
 }
 
 /// Compares all that a store holds with the model, and its checksum with those of other replicas at its index.
@@ -90,7 +76,12 @@ pub fn check_all(world: &World, node: Address, store: &Store, what: &str) {
     let mut sum = 0;
     verify(world, node, store, what, |model, index| {
         model.check_checkpoint(index, store.checkpoint())?;
-        model.check_spans(index, (0, index), &arrivals(store, (0, index))?)?;
+        model.check_records(
+            world.plan.signal,
+            index,
+            (0, index),
+            &arrivals(world, store, (0, index))?,
+        )?;
         let checksum = store.checksum().map_err(unreadable)?;
         sum = checksum.sum as u64;
         model.check_copies(index, checksum.records)
@@ -101,15 +92,8 @@ pub fn check_all(world: &World, node: Address, store: &Store, what: &str) {
 /// Searches a store, compares the result with the model, and returns the store's index.
 pub fn search(world: &World, node: Address, store: &Store, choice: &Choice) -> Option<u64> {
     verify(world, node, store, "a search", |model, index| {
-        let (reader, filter) = (
-            Reader::new(store.reader(choice.tenant, Arc::new(|| false))),
-            choice.filter(),
-        );
-        let found = reader
-            .candidates(&filter, choice.window())
-            .map(|found| found.map(|(_, id)| id));
-        let found: Result<BTreeSet<_>, _> = found.collect();
-        model.check_search(index, choice, &found.map_err(unreadable)?)
+        let found = world.plan.signal.search(store, choice).map_err(unreadable)?;
+        model.check_search(world.plan.signal, index, choice, found)
     });
     world.observer().reads += 1;
     store.applied().map(|position| position.index)
