@@ -229,6 +229,28 @@ fn equal_lines_are_returned_as_often_as_they_were_sent() {
 }
 
 #[test]
+fn only_a_deletion_of_its_tenant_between_two_attempts_may_double_a_line() {
+    let doubled = |history: History, trace: TraceKey| {
+        let resent = history.add(Stage::Ok, RecordCall::Write(trace.request(0)));
+        resent.read(SETTLED, trace, &[0, 0, 1, 1, 2, 3, 4, 5])
+    };
+    let delete = |history: History| {
+        history.add(
+            Stage::Ok,
+            RecordCall::Delete(TraceKey {
+                round: 1,
+                ..OF_DELETED
+            }),
+        )
+    };
+    let between = delete(History::of_lines().whole_rounds());
+    doubled(between.clone(), OF_DELETED).breaks(&[]);
+    doubled(between, TRACE).breaks(&["line_repeated"]);
+    doubled(delete(History::of_lines()).whole_rounds(), OF_DELETED).breaks(&["line_repeated"]);
+    doubled(delete(History::written()), OF_DELETED).breaks(&["span_repeated"]);
+}
+
+#[test]
 fn pages_and_a_follower_lose_and_repeat_no_line() {
     let pages: fn(_) -> _ = |found| RecordCall::Pages(LINEARIZABLE, found);
     for (call, missing) in [(pages, "line_unfound"), (RecordCall::Followed, "line_unfollowed")] {
