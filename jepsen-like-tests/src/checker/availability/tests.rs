@@ -175,7 +175,7 @@ fn a_request_that_hangs_until_the_healing_has_failed() {
     assert!(isolated().slow(27..28, 9).broken().is_empty());
     let distant = run(&Impairment::distant(1, &[1, 2, 3], 2_000));
     assert!(distant.clone().slow(12..13, 9).broken().is_empty());
-    assert_eq!(distant.slow(12..13, 11).broken(), ["ready_but_failing"; 3]);
+    assert_eq!(distant.slow(12..13, 11).broken(), ["ready_but_failing"; 4]);
 }
 
 #[test]
