@@ -11,6 +11,8 @@ use crate::network::{Address, Conditions};
 use crate::network_case::Case;
 use crate::random::Random;
 use crate::records::files::Work;
+use crate::records::record::SimulatedSignal;
+use crate::records::spans::SimulatedSpans;
 use crate::runtime::Death;
 
 /// The node that a fault hits.
@@ -279,9 +281,9 @@ pub enum Fault {
 /// What a client does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Duty {
-    /// It writes samples, or spans.
+    /// It writes samples, or records.
     Write,
-    /// It deletes samples, and changes limits, quotas and retentions. Of spans, it deletes some and lets others expire.
+    /// It deletes samples, and changes limits, quotas and retentions. Of records, it deletes some and lets others expire.
     Operate,
     /// It has the leader take the steps of span metrics.
     Count,
@@ -332,6 +334,8 @@ pub struct Plan {
     pub network: Option<Case>,
     /// Whether the group holds records, and not the samples of a shard.
     pub has_records: bool,
+    /// The signal of these records.
+    pub signal: &'static dyn SimulatedSignal,
 }
 
 /// Which parts of a plan to keep; `None` keeps all.
@@ -408,6 +412,7 @@ impl Plan {
             clients,
             network: None,
             has_records: false,
+            signal: &SimulatedSpans,
         }
     }
 
@@ -436,59 +441,6 @@ impl Plan {
                 pause: Duration::from_millis(200),
             }],
             network: Some(case),
-            ..plan
-        }
-    }
-
-    /// The plan of a seed for a group of records. It has the faults of [`Plan::new`], and more that hit the store's files.
-    pub fn of_records(seed: u64) -> Self {
-        let (mut plan, r) = (Plan::new(seed), &mut Random::new(seed).fork("records", 0));
-        let last_ms = plan.lasts.as_millis() as u64;
-        // This node comes back behind the purged log, and its first snapshot is interrupted.
-        let behind = Fault::CrashInSnapshot {
-            node: r.between(1, plan.nodes),
-            down: millis(r, 1_000, 3_000),
-            frame: r.between(1, 5),
-            polls: r.below(30),
-        };
-        plan.faults.push((millis(r, 1_000, last_ms / 2), behind));
-        for work in Work::ALL {
-            let crash = SyncCrash {
-                work,
-                after_syncs: match work {
-                    Work::Flush | Work::Compaction => r.below(6),
-                    Work::Receipt => r.between(1, 3),
-                    Work::Install | Work::Erasure => r.below(3),
-                },
-                crash: crash(r),
-                down: millis(r, 0, 800),
-            };
-            if r.permille(700) {
-                plan.faults
-                    .push((millis(r, 800, last_ms / 2), Fault::CrashBeforeSync(crash)));
-            }
-        }
-        plan.faults.sort_by_key(|(at, _)| *at);
-        let duties = [
-            (Duty::Write, 80),
-            (Duty::Write, 200),
-            (Duty::Operate, 600),
-            (Duty::Count, 500),
-            (Duty::Count, 500),
-        ];
-        let clients = duties
-            .into_iter()
-            .zip(0..)
-            .map(|((duty, pause_ms), number)| Client {
-                duty,
-                number,
-                pause: Duration::from_millis(pause_ms),
-            });
-        Self {
-            flush_every: Duration::from_millis(*r.pick(&[300, 700, 1_500])),
-            keep_entries: *r.pick(&[0, 0, 5, 50]),
-            clients: clients.collect(),
-            has_records: true,
             ..plan
         }
     }
@@ -619,11 +571,11 @@ fn victim(r: &mut Random, nodes: u64) -> Victim {
     }
 }
 
-fn crash(r: &mut Random) -> Crash {
+pub(crate) fn crash(r: &mut Random) -> Crash {
     *r.pick(&[Crash::Kill, Crash::Power, Crash::Power])
 }
 
-fn millis(r: &mut Random, low: u64, high: u64) -> Duration {
+pub(crate) fn millis(r: &mut Random, low: u64, high: u64) -> Duration {
     Duration::from_millis(r.between(low, high))
 }
 
