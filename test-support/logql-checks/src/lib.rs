@@ -35,10 +35,11 @@ pub fn matches(filter: &LineFilter, line: &Line) -> bool {
             let (wanted, lists) = match field {
                 LineField::Text => return test.passes(ValueRef::Text(&line.text)),
                 LineField::Label(name) => (name, [line.stream.labels(), &[]]),
-                LineField::Metadata(name) => (name, [line.stream.metadata(), &line.metadata]),
+                LineField::Metadata(name) => (name, [&line.metadata[..], line.stream.metadata()]),
             };
             let mut pairs = lists.into_iter().flatten();
-            pairs.any(|(name, value)| name == wanted && test.passes(ValueRef::Text(value)))
+            let first = pairs.find(|(name, _)| name == wanted);
+            first.is_some_and(|(_, value)| test.passes(ValueRef::Text(value)))
         }
     }
 }
