@@ -33,6 +33,8 @@ pub(crate) struct CopySource<'a> {
     codes: Vec<Option<u32>>,
     /// The builder's column for each attribute.
     columns: Vec<Option<u32>>,
+    /// The code of each shape.
+    shapes: Vec<Option<u32>>,
     /// With the code of each template.
     texts: Option<(Texts<'a>, Vec<Option<u32>>)>,
     /// That of the last row, with its code.
@@ -51,6 +53,7 @@ impl<'a> CopySource<'a> {
             firsts: firsts.collect(),
             codes: vec![None; items],
             columns: vec![None; rows.attributes.len()],
+            shapes: vec![None; table.shapes()?.len()],
             texts: rows
                 .texts()?
                 .map(|texts| (texts, vec![None; texts.templates.dictionary.distinct()])),
@@ -65,6 +68,7 @@ impl<'a> CopySource<'a> {
         if self.arrival.1.take().is_some() {
             self.codes.fill(None);
             self.columns.fill(None);
+            self.shapes.fill(None);
             self.texts.iter_mut().for_each(|(_, codes)| codes.fill(None));
         }
     }
@@ -166,6 +170,7 @@ impl TableBuilder {
             firsts,
             codes,
             columns,
+            shapes,
             texts,
             arrival,
         } = source;
@@ -194,7 +199,16 @@ impl TableBuilder {
             self.bytes += self.templates.push_copy(known, || from.of_row(row)) + size_of_val(variables);
             self.variables.extend_from_slice(variables);
         }
-        self.end_row(rows.numbers(row), rows.ids.iter().map(|ids| ids[row]));
+        let (ids, shape_column) = (rows.ids.iter().map(|ids| ids[row]), self.signal.shape_column());
+        let known = &mut shapes[rows.shapes[row] as usize];
+        if known.is_none() {
+            self.end_row(rows.numbers(row), ids);
+            *known = self.properties[shape_column].last();
+            return;
+        }
+        self.shape.clear();
+        self.bytes += self.properties[shape_column].push_copy(known, || &[]);
+        self.push_numbers(rows.numbers(row), ids);
     }
 
     /// Gives the next row the item that `put` writes, in a property.
@@ -233,6 +247,10 @@ impl TableBuilder {
                 .for_each(|attribute| put_u64(item, attribute.into()));
         });
         self.shape = shape;
+        self.push_numbers(numbers, ids);
+    }
+
+    fn push_numbers(&mut self, numbers: Numbers, ids: impl IntoIterator<Item = u64>) {
         self.numbers.push(numbers);
         self.ids
             .iter_mut()

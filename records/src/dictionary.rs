@@ -2,7 +2,7 @@
 
 use std::hash::BuildHasher;
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use hashbrown::{DefaultHashBuilder, HashTable};
 use quorate_packing::ints::{self, IntsEncoder};
 use quorate_series::varint::{Reader, put_u64};
@@ -14,7 +14,8 @@ use crate::page::rest;
 pub(crate) struct Interner {
     bytes: Vec<u8>,
     ends: Vec<usize>,
-    codes: HashTable<u32>,
+    /// Each code with the hash of its string, so that the table grows without reading the strings again.
+    codes: HashTable<(u32, u32)>,
     hasher: DefaultHashBuilder,
 }
 
@@ -24,21 +25,28 @@ fn item<'a>(bytes: &'a [u8], ends: &[usize], code: u32) -> &'a [u8] {
     &bytes[start..ends[code as usize]]
 }
 
+/// The table uses the lowest and the highest bits of a hash.
+#[inline]
+fn spread(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
+}
+
 impl Interner {
     pub(crate) fn get(&self, code: u32) -> &[u8] {
         item(&self.bytes, &self.ends, code)
     }
 
     pub(crate) fn intern(&mut self, new: &[u8]) -> u32 {
-        let hash = self.hasher.hash_one(new);
-        if let Some(code) = self.codes.find(hash, |code| self.get(*code) == new) {
+        let hash = self.hasher.hash_one(new) as u32;
+        let is_it = |&(other, code): &(u32, u32)| other == hash && self.get(code) == new;
+        if let Some((_, code)) = self.codes.find(spread(hash), is_it) {
             return *code;
         }
         let code = self.ends.len() as u32;
         self.bytes.extend_from_slice(new);
         self.ends.push(self.bytes.len());
-        let rehash = |code: &u32| self.hasher.hash_one(item(&self.bytes, &self.ends, *code));
-        self.codes.insert_unique(hash, code, rehash);
+        self.codes
+            .insert_unique(spread(hash), (hash, code), |(hash, _)| spread(*hash));
         code
     }
 }
@@ -78,7 +86,12 @@ impl DictionaryBuilder {
         if is_new { 2 + item.len() } else { 1 }
     }
 
-    /// The same for an item of another column. `known` is its code in this one, once it has one.
+    /// The code of the last item that [`DictionaryBuilder::push`] has got.
+    pub(crate) fn last(&self) -> Option<u32> {
+        self.last
+    }
+
+    /// Like [`DictionaryBuilder::push`], for an item of another column. `known` is its code in this one, once it has one.
     #[inline]
     pub(crate) fn push_copy<'a>(
         &mut self,
@@ -121,7 +134,7 @@ pub struct Dictionary {
 }
 
 impl Dictionary {
-    pub(crate) fn decode(codes: &[u8], items: &Bytes) -> Option<Dictionary> {
+    pub(crate) fn decode(codes: &[u8], mut items: Bytes) -> Option<Dictionary> {
         let mut reader = Reader::new(codes);
         let distinct = u32::try_from(reader.varint()?).ok()? as usize;
         let symbols = rest(&mut reader);
@@ -129,8 +142,9 @@ impl Dictionary {
         if count * planes(distinct) != symbols.len() || distinct > count {
             return None;
         }
-        let mut codes = vec![0u32; count];
-        for (plane, bytes) in symbols.chunks(count.max(1)).enumerate() {
+        let (first, higher) = symbols.split_at(count);
+        let mut codes: Vec<u32> = first.iter().map(|byte| u32::from(*byte)).collect();
+        for (plane, bytes) in (1..).zip(higher.chunks(count.max(1))) {
             for (code, byte) in codes.iter_mut().zip(bytes) {
                 *code |= u32::from(*byte) << (8 * plane);
             }
@@ -144,14 +158,15 @@ impl Dictionary {
             *code = if is_new { known } else { *code - 1 };
             known += u32::from(is_new);
         }
-        let (mut reader, mut ends) = (Reader::new(items), Vec::new());
+        let (mut reader, mut ends) = (Reader::new(&items), Vec::with_capacity(distinct));
         ints::decode_column(&mut reader, distinct, &mut ends, |length| length as usize)?;
         let mut end = 0usize;
         for length in &mut ends {
             end = end.checked_add(*length)?;
             *length = end;
         }
-        let bytes = items.slice(reader.position()..);
+        items.advance(reader.position());
+        let bytes = items;
         (known as usize == distinct && end == bytes.len()).then_some(Dictionary { bytes, ends, codes })
     }
 

@@ -48,6 +48,8 @@ pub struct Rows<'a> {
     starts: &'a [u64],
     durations: &'a [u64],
     pub(crate) arrivals: &'a [Arrival],
+    /// The code of the shape of each row.
+    pub(crate) shapes: &'a [u32],
     /// The stream and the other properties.
     pub properties: Vec<&'a Dictionary>,
     /// The key and the items of each attribute.
@@ -116,6 +118,7 @@ impl<'a> Rows<'a> {
             starts: table.starts()?,
             durations: table.durations()?,
             arrivals: table.arrivals()?,
+            shapes: shape_codes,
             properties: (0..table.signal.shape_column())
                 .map(|property| table.property(property))
                 .collect::<Result<_>>()?,

@@ -146,7 +146,7 @@ impl Table {
     }
 
     fn decode_dictionary(&self, column: usize) -> Result<Option<Dictionary>> {
-        let decoded = Dictionary::decode(&self.piece(column, 0)?, &self.piece(column, 1)?);
+        let decoded = Dictionary::decode(&self.piece(column, 0)?, self.piece(column, 1)?);
         Ok(decoded
             .filter(|decoded| column >= self.signal.fixed_columns() || decoded.codes.len() == self.rows))
     }

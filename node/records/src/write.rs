@@ -29,8 +29,11 @@ const PART_BYTES: usize = 1 << 20;
 const LONG_REQUEST_BYTES: usize = 192 << 10;
 /// The parts of one request that are on their way at a time.
 pub(crate) const PARTS_IN_FLIGHT: usize = 6;
-/// Writes are refused while a head is this many times as large as one that is flushed, because the disk doesn't keep up.
-const MAX_HEADS: u64 = 4;
+/// Writes are refused while a head exceeds the size at which it is flushed by this many such heads, because the disk doesn't
+/// keep up.
+const MAX_EXTRA_HEADS: u64 = 3;
+/// The same in bytes. More would only take memory: this is what a group gets in seconds at the highest rates.
+const MAX_EXTRA_BYTES: u64 = 16 << 20;
 /// The tries at a leader after the local replica has lost its quorum.
 const LOST_TRIES: u32 = 3;
 /// Records get smaller and fewer entries than samples do, because they share the journal.
@@ -238,9 +241,10 @@ impl Writer {
     fn check_memory(&self, replica: &Replica) -> Result<(), ApiError> {
         let services = &self.node.services;
         let head_bytes = store_of(replica).map_or(0, |store| store.stats().plain_head_bytes);
+        let flush_bytes = self.node.flush_bytes();
         let what = if services.memory.is_tight() {
             "is close to memory.budget_bytes, and keeps the rest for samples"
-        } else if head_bytes > MAX_HEADS * self.node.flush_bytes() {
+        } else if head_bytes > flush_bytes + MAX_EXTRA_BYTES.min(MAX_EXTRA_HEADS * flush_bytes) {
             &format!("gets {} faster than it can flush them", self.node.records())
         } else {
             return Ok(());
