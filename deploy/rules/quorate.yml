@@ -289,7 +289,7 @@ groups:
           severity: warning
         annotations:
           summary: Log lines sent by {{ $labels.protocol }} keep being truncated
-          description: They exceed max_line_bytes or max_line_fields, so a part of each is lost.
+          description: They exceed max_line_bytes or another limit, so a part of each may be lost.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinesTruncated.md
 
       - alert: QuorateNotificationsFail

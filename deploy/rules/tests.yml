@@ -390,7 +390,7 @@ tests:
           - exp_labels: {severity: warning, protocol: loki}
             exp_annotations:
               summary: Log lines sent by loki keep being truncated
-              description: They exceed max_line_bytes or max_line_fields, so a part of each is lost.
+              description: They exceed max_line_bytes or another limit, so a part of each may be lost.
               runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateLinesTruncated.md
 
   - name: a receiver can't be reached
