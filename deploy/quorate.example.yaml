@@ -485,6 +485,15 @@ limits:
   # Maximum number of operations and edges of the service graph for which a span group computes a tenant's metrics.
   # Further ones are counted as `other`. With 0, no metrics are computed from spans.
   max_span_operations: 2000
+  # How long log lines are kept after they have arrived.
+  line_retention: 15d
+  # Maximum bytes per second, in the texts and structured metadata of lines, that one node accepts from a tenant.
+  # Beyond it, senders get 503 with the time to wait. A burst may be ten times as large. 0 means no limit.
+  max_line_bytes_per_second: 0
+  # Maximum length of the text of a line, in bytes. A longer one is truncated and marked.
+  max_line_bytes: 262144
+  # Maximum number of fields in the structured metadata of a line. Further ones are joined into one field.
+  max_line_fields: 1000
 
 # How samples are moved from the log and from memory to storage, and compacted there.
 flush:
@@ -542,7 +551,8 @@ traces:
   # receives the first span of the cluster.
   groups: 3
   # The disk space that spans may take on a node. Beyond it, the oldest spans are deleted before their
-  # retention ends. 0 means a quarter of the disk; set it if the nodes have disks of different sizes.
+  # retention ends. With 0, spans and lines share a quarter of the disk; set it if the nodes have disks of
+  # different sizes.
   max_disk_bytes: 0
   # The most reads of spans that this node runs at once. A tenant gets half of them, and a
   # search needs one for each group.
@@ -552,6 +562,18 @@ traces:
   # This node stores its own writes and queries as traces if they take at least this long, or if they
   # have a sampled `traceparent`. The traces belong to the tenant of the request. With 0, it stores none.
   own_min_duration: 0s
+
+# How log lines are stored and read. Give all nodes the same values.
+logs:
+  # The number of Raft groups that store lines, from 1 to 64. It is used once, by the node that
+  # receives the first line of the cluster.
+  groups: 3
+  # The disk space that lines may take on a node. Beyond it, the oldest lines are deleted before their
+  # retention ends. With 0, lines and spans share a quarter of the disk.
+  max_disk_bytes: 0
+  # The most reads of lines that this node runs at once. A tenant gets half of them, and a
+  # query needs one for each group.
+  max_concurrent_reads: 6
 
 # Rules, alerts and notifications.
 alerting:
