@@ -58,6 +58,7 @@ const FOREIGN_FLAGS: &[&str] = &[
     "now",
     "shell",
     "system",
+    "tail",
     "user-group",
     "web",
 ];
