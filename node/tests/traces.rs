@@ -3,6 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use tonic::service::Routes;
+use tonic::transport::Server;
+use tonic::transport::server::TcpIncoming;
 
 use crate::support::nodes::Nodes;
 use crate::support::{agent, data, get, now_ms, quorate, wait_for};
@@ -458,4 +461,20 @@ fn the_oldest_spans_go_when_their_disk_space_or_their_retention_ends() {
     assert!(has_trace());
     wait_for("the retention", || (!has_trace()).then_some(()));
     assert_eq!(spans_of(&nodes, 1, next).len(), 3);
+}
+
+/// To release 0.6.0, the methods for these settings are as unknown as to a server without any.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_settings_of_span_metrics_need_a_newer_node() {
+    let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let node = incoming.local_addr().unwrap();
+    let server = Server::builder().add_routes(Routes::default());
+    tokio::spawn(server.serve_with_incoming(incoming));
+    for (command, verb) in [("show", "show"), ("set --max-age 1m", "change")] {
+        let line = format!("traces span-metrics {command} --endpoint {node}");
+        let output = quorate().args(line.split(' ')).output().unwrap();
+        let said = String::from_utf8_lossy(&output.stderr);
+        let expected = format!("an older version, which can't {verb} the settings of span metrics");
+        assert!(!output.status.success() && said.contains(&expected), "{said}");
+    }
 }

@@ -107,36 +107,3 @@ fn in_words(settings: &SpanMetricsSettings) -> String {
         duration::format_ms(settings.max_age_ms)
     )
 }
-
-#[cfg(test)]
-mod tests {
-    use clap::Parser;
-    use tonic::service::Routes;
-    use tonic::transport::Server;
-    use tonic::transport::server::TcpIncoming;
-
-    use super::*;
-
-    #[derive(Debug, Parser)]
-    struct Cli {
-        #[command(flatten)]
-        args: SpanMetricsArgs,
-    }
-
-    /// To release 0.6.0, both methods are as unknown as to a server without any.
-    #[tokio::test]
-    async fn a_node_without_the_settings_is_called_older() {
-        let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();
-        let node = incoming.local_addr().unwrap();
-        let server = Server::builder().add_routes(Routes::default());
-        tokio::spawn(server.serve_with_incoming(incoming));
-        for (command, verb) in [("show", "show"), ("set --max-age 1m", "change")] {
-            let line = format!("quorate {command} --endpoint {node}");
-            let error = run(Cli::parse_from(line.split(' ')).args).await.unwrap_err();
-            assert_eq!(
-                format!("{error:#}"),
-                format!("the node runs an older version, which can't {verb} the settings of span metrics")
-            );
-        }
-    }
-}
