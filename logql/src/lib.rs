@@ -17,4 +17,5 @@ pub use error::QueryError;
 pub use lines::{LineQuery, Pipeline};
 pub use metrics::{Aggregator, MetricPlan, MetricQuery, Partial, RangePlan, Times};
 pub use query::{Query, parse, parse_lines};
+pub use stages::Stop;
 pub use text::units::{is_duration, is_size};

@@ -7,7 +7,7 @@ use quorate_line::{Entry, LineBatch, LineFilter};
 
 use crate::error::QueryError;
 use crate::push_down;
-use crate::stages::Runner;
+use crate::stages::{Runner, Stop};
 use crate::syntax::tree::{Selection, Stage, compare_first};
 
 /// A selector and its stages.
@@ -63,6 +63,13 @@ pub struct Pipeline {
 }
 
 impl Pipeline {
+    /// Lets slow stages skip their lines once `stop` returns true. The caller has to discard the result then.
+    #[must_use]
+    pub fn stopping(mut self, stop: Stop) -> Self {
+        self.runner.stop = Some(stop);
+        self
+    }
+
     /// Visits the lines that pass, in their order and with their rows, until `visit` returns false.
     pub fn run(&mut self, batch: &LineBatch, visit: &mut dyn FnMut(usize, Entry) -> bool) {
         for (row, time_ns) in batch.times_ns.iter().enumerate() {

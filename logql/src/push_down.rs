@@ -20,22 +20,6 @@ fn is_every_line(filter: &LineFilter) -> bool {
     matches!(filter, Filter::All(filters) if filters.is_empty())
 }
 
-fn all(filters: impl IntoIterator<Item = LineFilter>) -> LineFilter {
-    let flattened = filters.into_iter().flat_map(|filter| match filter {
-        Filter::All(inner) => inner,
-        other => vec![other],
-    });
-    <[_; 1]>::try_from(flattened.collect::<Vec<_>>()).map_or_else(Filter::All, |[only]| only)
-}
-
-fn any(filters: impl IntoIterator<Item = LineFilter>) -> LineFilter {
-    let filters: Vec<_> = filters.into_iter().collect();
-    if filters.iter().any(is_every_line) {
-        return EVERY_LINE;
-    }
-    <[_; 1]>::try_from(filters).map_or_else(Filter::Any, |[only]| only)
-}
-
 fn negated_if(is_negated: bool, filter: LineFilter) -> LineFilter {
     match filter {
         _ if !is_negated => filter,
@@ -64,7 +48,7 @@ fn of_matcher(matcher: &Matcher, test: impl Fn(Test) -> LineFilter) -> Result<Li
         .filter(|values| values.count() <= MAX_TESTS);
     let compare = |comparison, value: &str| test(Test::Compare(comparison, value.into()));
     let positive = match (listed, matcher.positive_matches("")) {
-        (Some(values), false) => any(values.iter().map(|value| compare(Comparison::Equal, value))),
+        (Some(values), false) => Filter::any(values.iter().map(|value| compare(Comparison::Equal, value))),
         (Some(values), true) if values.count() == 1 => negated_if(true, compare(Comparison::NotEqual, "")),
         (_, true) if matcher.value() == ".*" => EVERY_LINE,
         (_, true) => negated_if(true, test(Test::DoesNotMatch(anchored(matcher.value())?))),
@@ -104,7 +88,7 @@ impl Necessary {
 
     fn any(alternatives: impl Iterator<Item = Necessary>) -> Necessary {
         let mut is_exact = true;
-        let filter = any(alternatives.map(|alternative| {
+        let filter = Filter::any(alternatives.map(|alternative| {
             is_exact &= alternative.is_exact;
             alternative.filter
         }));
@@ -182,7 +166,7 @@ fn of_regex(hir: &Hir) -> Necessary {
             is_exact: true,
         },
         [only] => of_run(only),
-        _ => Necessary::inexact(all(runs.iter().map(|run| of_run(run).filter))),
+        _ => Necessary::inexact(Filter::all(runs.iter().map(|run| of_run(run).filter))),
     }
 }
 
@@ -206,7 +190,7 @@ fn of_text_test(test: &Written<TextTest>) -> Necessary {
             let literals = pattern
                 .literals()
                 .filter(|literal| literal.len() >= MIN_LITERAL_BYTES);
-            Necessary::inexact(all(literals.take(MAX_TESTS).map(contains)))
+            Necessary::inexact(Filter::all(literals.take(MAX_TESTS).map(contains)))
         }
         TextTest::Ip(_) => Necessary::inexact(EVERY_LINE),
     }
@@ -229,11 +213,11 @@ fn of_condition(condition: &Condition) -> Result<LineFilter, QueryError> {
         {
             let fields = [LineField::Label, LineField::Metadata].map(|field| field(matcher.name().into()));
             of_matcher(matcher, |test| {
-                any(fields.clone().map(|field| Filter::Test(field, test.clone())))
+                Filter::any(fields.clone().map(|field| Filter::Test(field, test.clone())))
             })?
         }
-        Condition::And(both) => all([of_condition(&both[0])?, of_condition(&both[1])?]),
-        Condition::Or(both) => any([of_condition(&both[0])?, of_condition(&both[1])?]),
+        Condition::And(both) => Filter::all([of_condition(&both[0])?, of_condition(&both[1])?]),
+        Condition::Or(both) => Filter::any([of_condition(&both[0])?, of_condition(&both[1])?]),
         _ => EVERY_LINE,
     })
 }
@@ -259,7 +243,7 @@ pub(crate) fn split(selection: &Selection) -> Result<(LineFilter, Vec<Stage>), Q
         has_stored_labels &= !stage.makes_labels();
         stages.push(stage.clone());
     }
-    Ok((all(filters), stages))
+    Ok((Filter::all(filters), stages))
 }
 
 /// The whole query as a filter.
@@ -273,13 +257,16 @@ pub(crate) fn exact(selection: &Selection) -> Result<LineFilter, QueryError> {
         filters.push(match stage {
             Stage::TextFilter(filter) => {
                 let tests = filter.tests.iter().map(|test| exact_text_test(test, &refusal));
-                negated_if(filter.is_negated(), any(tests.collect::<Result<Vec<_>, _>>()?))
+                negated_if(
+                    filter.is_negated(),
+                    Filter::any(tests.collect::<Result<Vec<_>, _>>()?),
+                )
             }
             Stage::LabelFilter(condition) => exact_condition(condition, &refusal)?,
             _ => return Err(refusal),
         });
     }
-    Ok(all(filters))
+    Ok(Filter::all(filters))
 }
 
 fn exact_text_test(test: &Written<TextTest>, refusal: &QueryError) -> Result<LineFilter, QueryError> {
@@ -288,7 +275,10 @@ fn exact_text_test(test: &Written<TextTest>, refusal: &QueryError) -> Result<Lin
         _ if necessary.is_exact => Ok(necessary.filter),
         TextTest::Regex(_) => {
             let whole = Test::Matches(anchored(&format!(".*(?-s:{}).*", test.source))?);
-            Ok(all([necessary.filter, Filter::Test(LineField::Text, whole)]))
+            Ok(Filter::all([
+                necessary.filter,
+                Filter::Test(LineField::Text, whole),
+            ]))
         }
         _ => Err(refusal.clone()),
     }
@@ -305,13 +295,13 @@ fn exact_condition(condition: &Condition, refusal: &QueryError) -> Result<LineFi
         Condition::Text(matcher) if is_stored(matcher.name()) => of_matcher(matcher, |test| {
             let label = |test| Filter::Test(LineField::Label(matcher.name().into()), test);
             let metadata = Filter::Test(LineField::Metadata(matcher.name().into()), test.clone());
-            any([
+            Filter::any([
                 label(test),
-                all([negated_if(true, label(Test::Exists)), metadata]),
+                Filter::all([negated_if(true, label(Test::Exists)), metadata]),
             ])
         }),
-        Condition::And(both) => each(both).map(all),
-        Condition::Or(both) => each(both).map(any),
+        Condition::And(both) => each(both).map(Filter::all),
+        Condition::Or(both) => each(both).map(Filter::any),
         _ => Err(refusal.clone()),
     }
 }

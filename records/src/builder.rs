@@ -83,7 +83,7 @@ pub struct TableBuilder {
     /// The properties, the shapes and the arrivals.
     properties: Vec<DictionaryBuilder>,
     templates: DictionaryBuilder,
-    variables: Vec<u64>,
+    pub(crate) variables: Vec<u64>,
     keys: Interner,
     /// Each with the last row that has it.
     attributes: Vec<(DictionaryBuilder, usize)>,

@@ -1,5 +1,6 @@
 //! Says how far deleted records are erased.
 
+use crate::error::Result;
 use crate::store::{State, Store};
 
 impl Store {
@@ -30,11 +31,14 @@ impl Store {
         indexes.filter(|index| flushed.contains(index)).max()
     }
 
-    /// Notes that the log has no entry before this one. The next manifest forgets the deletions through it that are erased.
-    pub fn release_deletions(&self, through_index: u64) {
-        let mut state = self.state.lock();
-        state.kept_from = state.kept_from.max(through_index.saturating_add(1));
-        state.masks = state.manifest.still_needed(&state.masks, self.kept_from(&state));
+    /// Notes that the log is purged through an entry. The manifest forgets the deletions through it, as soon as they are erased.
+    pub fn release_deletions(&self, through_index: u64) -> Result<()> {
+        let installs = {
+            let mut state = self.state.lock();
+            state.kept_from = state.kept_from.max(through_index.saturating_add(1));
+            state.installs
+        };
+        self.commit(installs, |_| {}).map(drop)
     }
 
     pub(crate) fn kept_from(&self, state: &State) -> u64 {

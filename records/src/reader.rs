@@ -53,6 +53,11 @@ impl Reader {
         }
     }
 
+    /// Says whether the read has to end. Once it does, it stays so.
+    pub fn stop(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
+        self.stop.clone()
+    }
+
     /// Says how much memory the caller has built from the records so far. It is reserved together with the reader's own.
     pub fn note_held(&self, bytes: usize) {
         self.callers_bytes.store(bytes, Relaxed);

@@ -26,6 +26,9 @@ pub struct Signal {
     pub ids: &'static [IdColumn],
     /// Whether each record has a text, in which the index finds any substring.
     pub has_text: bool,
+    /// Whether reads show equal records once. Only then may a deletion forget the parts of its tenant, so that they can be
+    /// sent again.
+    pub hides_copies: bool,
     /// The order of its runs in a block. The records of a run are in the order of their starts, and then of their arrival.
     pub order: Order,
     /// The number and place of each field besides [those of every signal](crate::field).

@@ -248,7 +248,9 @@ impl Store {
                 Arc::make_mut(&mut state.masks).expire(tenant, through_index.saturating_add(1).min(index));
             }
             entry::Decoded::Delete(tenant, filter, window) => {
-                state.fingerprints.clear(tenant);
+                if self.signal().hides_copies {
+                    state.fingerprints.clear(tenant);
+                }
                 let tenant = tenant.to_owned();
                 let deletion = Deletion {
                     index,

@@ -88,9 +88,13 @@ impl BlockWriter {
     }
 
     /// Adds a row group of at least one row, and returns its number. Without `index`, it has to inherit its keys.
-    pub(crate) fn add(&mut self, tenant: &Text, builder: TableBuilder, index: bool) -> Result<u32> {
+    pub(crate) fn add(&mut self, tenant: &Text, mut builder: TableBuilder, index: bool) -> Result<u32> {
+        let variables = std::mem::take(&mut builder.variables);
         let (plain_bytes, mut encoded) = (builder.bytes, builder.finish());
         let table = Table::in_memory(self.directory.signal, &encoded.inline().into(), None)?;
+        if table.signal.has_text {
+            table.set_variables(variables)?;
+        }
         if index {
             let number = self.row_groups.len() as u32;
             let mut keys = keys_of(&table)?;

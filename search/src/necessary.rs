@@ -22,8 +22,8 @@ pub(crate) fn of_first_stage(stage: &Stage) -> Filter {
 pub(crate) fn exact(condition: &Condition) -> Result<Filter, &'static str> {
     let each = |conditions: &[Condition]| conditions.iter().map(exact).collect::<Result<Vec<_>, _>>();
     match condition {
-        Condition::All(conditions) => Ok(all(each(conditions)?)),
-        Condition::Any(conditions) => Ok(any(each(conditions)?)),
+        Condition::All(conditions) => Ok(Filter::all(each(conditions)?)),
+        Condition::Any(conditions) => Ok(Filter::any(each(conditions)?)),
         Condition::Stored(field, test) => Ok(Filter::Test(field.clone(), test.clone())),
         Condition::Not(condition) => Ok(Filter::Not(Box::new(exact(condition)?))),
         Condition::OneItem(_, condition) => match **condition {
@@ -59,17 +59,17 @@ fn bounds(stage: &Stage) -> Bounds {
         Stage::Pipeline(stages) => return of_pipeline(stages),
         Stage::All(stages) => {
             let (each, some) = apart(stages);
-            (any(each), rarest(some))
+            (Filter::any(each), rarest(some))
         }
         Stage::Any(stages) => {
             let (each, some) = apart(stages);
-            (any(each), any(some))
+            (Filter::any(each), Filter::any(some))
         }
         Stage::Structural(_, _, Form::Negated, right) => return bounds(right),
         Stage::Structural(left, _, form, right) => {
             let (left, right) = (bounds(left), bounds(right));
             let each = match form {
-                Form::Union => any([left.each, right.each]),
+                Form::Union => Filter::any([left.each, right.each]),
                 _ => right.each,
             };
             (each, rarest([right.some, left.some]))
@@ -96,12 +96,12 @@ fn of_pipeline(stages: &[Stage]) -> Bounds {
         let next = bounds(stage);
         some.push(match stage {
             // The span that gives an aggregate its value has passed the earlier stages.
-            Stage::Having(..) => all(each.iter().cloned().chain([next.some])),
+            Stage::Having(..) => Filter::all(each.iter().cloned().chain([next.some])),
             _ => next.some,
         });
         each.push(next.each);
     }
-    let each = all(each);
+    let each = Filter::all(each);
     let some = rarest([each.clone()].into_iter().chain(some));
     Bounds { each, some }
 }
@@ -110,7 +110,7 @@ fn of_pipeline(stages: &[Stage]) -> Bounds {
 fn of_trace(condition: &Condition) -> Filter {
     let whole = [Subject::Span, Subject::Root].map(|subject| of_span(condition, subject));
     match condition {
-        Condition::Any(conditions) => any(conditions.iter().map(of_trace)),
+        Condition::Any(conditions) => Filter::any(conditions.iter().map(of_trace)),
         Condition::All(conditions) => rarest(whole.into_iter().chain(conditions.iter().map(of_trace))),
         _ => rarest(whole),
     }
@@ -128,8 +128,8 @@ enum Subject {
 
 fn of_span(condition: &Condition, subject: Subject) -> Filter {
     match (condition, subject) {
-        (Condition::All(conditions), _) => all(conditions.iter().map(|one| of_span(one, subject))),
-        (Condition::Any(conditions), _) => any(conditions.iter().map(|one| of_span(one, subject))),
+        (Condition::All(conditions), _) => Filter::all(conditions.iter().map(|one| of_span(one, subject))),
+        (Condition::Any(conditions), _) => Filter::any(conditions.iter().map(|one| of_span(one, subject))),
         (Condition::Not(_), Subject::Span) => exact(condition).unwrap_or(Filter::EVERY_SPAN),
         (Condition::OneItem(_, condition), Subject::Span) => of_span(condition, Subject::SpanOfItem),
         (Condition::Stored(field, test), Subject::Span | Subject::SpanOfItem) => {
@@ -139,7 +139,7 @@ fn of_span(condition: &Condition, subject: Subject) -> Filter {
             passing(expression, test)
         }
         (Condition::Compare(left, _, right), Subject::Span | Subject::SpanOfItem) => {
-            all([passing(left, &Test::Exists), passing(right, &Test::Exists)])
+            Filter::all([passing(left, &Test::Exists), passing(right, &Test::Exists)])
         }
         (Condition::Computed(Expression::Property(Property::Derived(derived)), test), Subject::Root) => {
             match derived {
@@ -156,44 +156,20 @@ fn of_span(condition: &Condition, subject: Subject) -> Filter {
 fn passing(expression: &Expression, test: &Test) -> Filter {
     match expression {
         Expression::Property(property) if property.placeholder().is_some() => Filter::EVERY_SPAN,
-        Expression::Property(Property::Stored(fields)) => any(fields.iter().map(|field| match test {
-            Test::Exists if has_one_value(field) => Filter::EVERY_SPAN,
-            _ => Filter::Test(field.clone(), test.clone()),
-        })),
+        Expression::Property(Property::Stored(fields)) => {
+            Filter::any(fields.iter().map(|field| match test {
+                Test::Exists if has_one_value(field) => Filter::EVERY_SPAN,
+                _ => Filter::Test(field.clone(), test.clone()),
+            }))
+        }
         Expression::Property(Property::Derived(Derived::EventTimeSinceStart)) => {
             Filter::Test(Field::EventName, Test::Exists)
         }
         Expression::Arithmetic(left, _, right) => {
-            all([passing(left, &Test::Exists), passing(right, &Test::Exists)])
+            Filter::all([passing(left, &Test::Exists), passing(right, &Test::Exists)])
         }
         _ => Filter::EVERY_SPAN,
     }
-}
-
-/// [`Filter::All`] without needless nesting.
-pub(crate) fn all(filters: impl IntoIterator<Item = Filter>) -> Filter {
-    let mut flat = Vec::new();
-    for filter in filters {
-        match filter {
-            Filter::All(inner) => flat.extend(inner),
-            Filter::Any(inner) if inner.is_empty() => return Filter::Any(inner),
-            other => flat.push(other),
-        }
-    }
-    <[Filter; 1]>::try_from(flat).map_or_else(Filter::All, |[only]| only)
-}
-
-/// [`Filter::Any`] without needless nesting.
-pub(crate) fn any(filters: impl IntoIterator<Item = Filter>) -> Filter {
-    let mut flat = Vec::new();
-    for filter in filters {
-        match filter {
-            Filter::Any(inner) => flat.extend(inner),
-            Filter::All(inner) if inner.is_empty() => return Filter::EVERY_SPAN,
-            other => flat.push(other),
-        }
-    }
-    <[Filter; 1]>::try_from(flat).map_or_else(Filter::Any, |[only]| only)
 }
 
 /// A filter for each span that a stage returns.

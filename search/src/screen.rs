@@ -2,7 +2,7 @@
 
 use quorate_span::{Comparison, Field, Filter, Test, ValueRef};
 
-use crate::necessary::{all, each};
+use crate::necessary::each;
 use crate::program::{Aggregate, Condition, Expression, Form, Stage, as_float};
 use crate::property::{Derived, Property};
 use crate::source::Outline;
@@ -51,7 +51,7 @@ impl Screen {
             Stage::Pipeline(stages) => all_of(stages.iter().enumerate().map(|(at, stage)| match stage {
                 Stage::Having(_, Aggregate::Count, comparison, value) => {
                     let least = least(&Test::Compare(*comparison, value.clone()))?;
-                    self.spans(all(stages[..at].iter().map(each)), least)
+                    self.spans(Filter::all(stages[..at].iter().map(each)), least)
                 }
                 _ => self.of_stage(stage),
             })),
@@ -82,7 +82,7 @@ impl Screen {
             _ => return None,
         };
         let is_root = Filter::Not(Box::new(Filter::Test(Field::ParentId, Test::Exists)));
-        self.spans(all([Filter::Test(field, test.clone()), is_root]), 1.0)
+        self.spans(Filter::all([Filter::Test(field, test.clone()), is_root]), 1.0)
     }
 
     fn spans(&mut self, filter: Filter, least: f64) -> Option<Need> {

@@ -4,7 +4,6 @@ use quorate_span::{Comparison, Field, Filter, Kind, Scope, Status, Test, Value};
 
 use crate::error::{QueryError, within};
 use crate::limits::{MAX_QUERY_BYTES, MAX_TAGS};
-use crate::necessary::{all, any};
 use crate::program::{Program, Stage};
 use crate::property::Property;
 use crate::request::SimpleQuery;
@@ -27,7 +26,7 @@ pub(crate) fn compile(query: &SimpleQuery) -> Result<Program, QueryError> {
         lasting(Comparison::LessOrEqual, query.max_duration_ns),
     ];
     let tags = query.tags.iter().map(|(key, text)| tag(key, text));
-    let filter = all(fixed.into_iter().flatten().chain(tags));
+    let filter = Filter::all(fixed.into_iter().flatten().chain(tags));
     let shown = query.tags.iter().map(|(key, _)| {
         let property = Property::Stored(attributes(key).collect());
         (key.as_str().into(), property)
@@ -65,7 +64,7 @@ fn tag(key: &str, text: &str) -> Filter {
             .iter()
             .map(move |value| Filter::equal(field.clone(), value.clone()))
     });
-    any(derived(key, text).into_iter().chain(stored))
+    Filter::any(derived(key, text).into_iter().chain(stored))
 }
 
 /// Jaeger shows these fields of OTLP as tags, so its users search for them as tags.

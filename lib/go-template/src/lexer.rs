@@ -249,18 +249,7 @@ impl<'a> Lexer<'a> {
         let end = self.rest.find(|c: char| !is_part(c)).unwrap_or(self.rest.len());
         let text = self.take(end);
         let digits = text.replace('_', "");
-        let unsigned = digits.trim_start_matches(['+', '-']);
-        let sign = if digits.starts_with('-') { -1 } else { 1 };
-        let with_base = |prefix: &str, base| {
-            let digits = unsigned.to_ascii_lowercase();
-            i128::from_str_radix(digits.strip_prefix(prefix)?, base).ok()
-        };
-        let whole = with_base("0x", 16)
-            .or_else(|| with_base("0b", 2))
-            .or_else(|| with_base("0o", 8))
-            .or_else(|| with_base("0", 8))
-            .or_else(|| with_base("", 10));
-        if let Some(whole) = whole.and_then(|whole| i64::try_from(sign * whole).ok()) {
+        if let Some(whole) = crate::go::parse_integer(&digits) {
             return Ok(Token::Constant(Value::Int(whole)));
         }
         match digits.parse::<f64>() {

@@ -286,6 +286,32 @@ impl Filter {
 }
 
 impl<F> Filter<F> {
+    /// [`Filter::All`] without needless nesting.
+    pub fn all(filters: impl IntoIterator<Item = Filter<F>>) -> Filter<F> {
+        let mut flat = Vec::new();
+        for filter in filters {
+            match filter {
+                Filter::All(inner) => flat.extend(inner),
+                Filter::Any(inner) if inner.is_empty() => return Filter::Any(inner),
+                other => flat.push(other),
+            }
+        }
+        <[_; 1]>::try_from(flat).map_or_else(Filter::All, |[only]| only)
+    }
+
+    /// [`Filter::Any`] without needless nesting.
+    pub fn any(filters: impl IntoIterator<Item = Filter<F>>) -> Filter<F> {
+        let mut flat = Vec::new();
+        for filter in filters {
+            match filter {
+                Filter::Any(inner) => flat.extend(inner),
+                Filter::All(inner) if inner.is_empty() => return Filter::All(inner),
+                other => flat.push(other),
+            }
+        }
+        <[_; 1]>::try_from(flat).map_or_else(Filter::Any, |[only]| only)
+    }
+
     /// A value of `field` equals `value`.
     pub fn equal(field: F, value: impl Into<Value>) -> Filter<F> {
         Filter::Test(field, Test::Compare(Comparison::Equal, value.into()))

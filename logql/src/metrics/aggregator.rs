@@ -10,7 +10,7 @@ use super::partial::{Cell, Partial, Sample, Summary};
 use super::sampling::Sampling;
 use super::times::Slices;
 use crate::error::QueryError;
-use crate::stages::Runner;
+use crate::stages::{Runner, Stop};
 use crate::syntax::tree::RangeOp;
 
 /// The cache of a batch's series has at most this many entries. It is a power of two.
@@ -79,6 +79,13 @@ impl Aggregator {
             samples: Vec::new(),
             known: Vec::new(),
         }
+    }
+
+    /// Lets slow stages skip their lines once `stop` returns true. The caller has to discard the result then.
+    #[must_use]
+    pub fn stopping(mut self, stop: Stop) -> Self {
+        self.runner.stop = Some(stop);
+        self
     }
 
     /// Adds lines that are in the window and match the filter.

@@ -5,4 +5,5 @@ mod row;
 mod runner;
 
 pub(crate) use row::Row;
+pub use runner::Stop;
 pub(crate) use runner::{Runner, passes};

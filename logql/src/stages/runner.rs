@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::cell::RefCell;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use quorate_go_template::{MapKind, Searches, Value};
 use quorate_line::LineBatch;
@@ -15,6 +15,7 @@ use crate::syntax::tree::{Choice, Condition, NewLabel, Quantity, Stage, TextFilt
 use crate::template::{Format, LineFunctions};
 use crate::text::units;
 
+const FEW_STAGES: usize = 8;
 const FILTER_ERROR: &str = "LabelFilterErr";
 const TEMPLATE_ERROR: &str = "TemplateFormatErr";
 
@@ -25,11 +26,16 @@ static ESCAPES: LazyLock<Search> = LazyLock::new(|| {
     Search::new(escapes).expect("the expression is a valid constant")
 });
 
+/// Says whether a query has to end.
+pub type Stop = Arc<dyn Fn() -> bool + Send + Sync>;
+
 pub(crate) struct Runner {
     /// The labels of the last line.
     pub(crate) row: Row,
     parsers: Parsers,
     searches: RefCell<Searches>,
+    /// Once it returns true, slow stages let no line pass.
+    pub(crate) stop: Option<Stop>,
 }
 
 impl Runner {
@@ -39,6 +45,7 @@ impl Runner {
             row: Row::new(wanted),
             parsers: Parsers::default(),
             searches: RefCell::default(),
+            stop: None,
         }
     }
 
@@ -49,6 +56,14 @@ impl Runner {
         batch: &'b LineBatch,
         line: usize,
     ) -> Option<Cow<'b, str>> {
+        // A line can take long in templates, or in many stages. Asking would slow down the usual ones.
+        let is_slow = stages.len() > FEW_STAGES
+            || stages
+                .iter()
+                .any(|stage| matches!(stage, Stage::LineFormat(_) | Stage::LabelFormat(_)));
+        if is_slow && self.stop.as_ref().is_some_and(|stop| stop()) {
+            return None;
+        }
         let mut text = Cow::Borrowed(batch.text(line));
         // A line that fails the first filters needs no labels.
         let mut stages = stages.iter().peekable();

@@ -44,8 +44,7 @@ impl Parser<'_> {
         };
         self.expect("}")?;
         if !self.may_match_all && matchers.iter().all(Matcher::matches_empty) {
-            let message = "queries require at least one regexp or equality matcher that does not have an \
-                           empty-compatible value; write app=~\".+\" in place of app=~\".*\"";
+            let message = "a selector needs a matcher that the empty value fails; write app=~\".+\" in place of app=~\".*\"";
             return Err(self.error(at, message));
         }
         Ok(matchers)

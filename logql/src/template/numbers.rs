@@ -1,6 +1,7 @@
 //! The template functions for numbers. What is no number counts as 0, as in Loki.
 
 use quorate_go_template::Value::{Bool, Float, Int, Text};
+use quorate_go_template::go::parse_integer;
 use quorate_go_template::{ExecError, Value};
 
 use crate::text::units::{self, Unit};
@@ -12,8 +13,10 @@ fn integer(value: &Value) -> i64 {
     match value {
         Int(number) => *number,
         Text(text) => match text.split_once('.') {
-            Some((whole, zeros)) if zeros.bytes().all(|digit| digit == b'0') => whole.parse().unwrap_or(0),
-            _ => text.parse().unwrap_or(0),
+            Some((whole, zeros)) if zeros.bytes().all(|digit| digit == b'0') => {
+                parse_integer(whole).unwrap_or(0)
+            }
+            _ => parse_integer(text).unwrap_or(0),
         },
         _ => float(value) as i64,
     }

@@ -3,7 +3,7 @@
 use quorate_api::ApiError;
 use quorate_line::{LineBatch, LineFilter, LineStream};
 use quorate_line_store::{LINES, Lines, Page, PageRequest, Stages};
-use quorate_logql::{MetricPlan, Query, Times, parse_lines};
+use quorate_logql::{LineQuery, MetricPlan, Query, Times, parse_lines};
 use quorate_proto::ErrorCode;
 use quorate_record_groups::read_error;
 use quorate_records::{Listing, Reader, StoreError};
@@ -28,8 +28,12 @@ pub(crate) fn metric_plan(query: &str, times: Times) -> Result<MetricPlan, ApiEr
     }
 }
 
-pub(crate) fn list_filter(selection: &LineSelection) -> Result<LineFilter, ApiError> {
-    let query = parse_lines(&selection.query, true);
+pub(crate) fn line_query(text: &str) -> Result<LineQuery, ApiError> {
+    parse_lines(text, false).map_err(query_error)
+}
+
+pub(crate) fn list_filter(text: &str) -> Result<LineFilter, ApiError> {
+    let query = parse_lines(text, true);
     query.and_then(|query| query.exact_filter()).map_err(query_error)
 }
 
@@ -50,13 +54,15 @@ pub(crate) fn execute(reader: Reader, query: &ReadQuery, query_bytes: u64) -> Re
                 max_bytes,
                 ..*request
             };
-            let (page, scanned) = with_stages(query, |filter, stages| lines.page(filter, &request, stages))?;
+            let (page, scanned) = with_stages(lines, query, |filter, stages| {
+                lines.page(filter, &request, stages)
+            })?;
             let tail = lines.tail();
             Response::Page(Paged { page, tail, scanned })
         }
         ReadQuery::Arrived { query, tail, limits } => {
             let (mut tail, limits) = (*tail, (limits.0, limits.1.min(max_bytes)));
-            let (page, scanned) = with_stages(query, |filter, stages| {
+            let (page, scanned) = with_stages(lines, query, |filter, stages| {
                 lines.arrived(filter, &mut tail, limits, stages)
             })?;
             Response::Page(Paged { page, tail, scanned })
@@ -91,11 +97,12 @@ pub(crate) fn execute(reader: Reader, query: &ReadQuery, query_bytes: u64) -> Re
 
 /// Calls `read` with the filter and the stages of a query.
 fn with_stages(
+    lines: &Lines,
     query: &str,
     read: impl FnOnce(&LineFilter, &mut Stages<'_>) -> Result<Page, StoreError>,
 ) -> Result<(Page, Scanned), ApiError> {
-    let query = parse_lines(query, false).map_err(query_error)?;
-    let (mut pipeline, mut scanned) = (query.pipeline(), Scanned::default());
+    let query = line_query(query)?;
+    let (mut pipeline, mut scanned) = (query.pipeline().stopping(lines.stop()), Scanned::default());
     let page = read(&query.filter(), &mut |batch, visit| {
         count(&mut scanned, batch);
         pipeline.run(batch, visit);
@@ -106,7 +113,12 @@ fn with_stages(
 fn aggregate(lines: &Lines, plan: &MetricPlan, max_bytes: usize) -> Result<Aggregated, ApiError> {
     let (mut all, mut held_bytes) = (Aggregated::default(), 0);
     for range in plan.ranges() {
-        let (mut aggregator, mut added) = (range.aggregator(max_bytes.saturating_sub(held_bytes)), Ok(()));
+        let (mut aggregator, mut added) = (
+            range
+                .aggregator(max_bytes.saturating_sub(held_bytes))
+                .stopping(lines.stop()),
+            Ok(()),
+        );
         let read = lines.scan(&range.filter(), range.window(), &range.needs(), &mut |batch| {
             count(&mut all.scanned, batch);
             added = aggregator.add(batch);
@@ -125,7 +137,7 @@ fn list<T>(
     selection: &LineSelection,
     add: impl Fn(&LineStream, &mut Listing<T>),
 ) -> Result<Listed<T>, ApiError> {
-    let listed = lines.list(&list_filter(selection)?, selection.window, MAX_LISTED, add);
+    let listed = lines.list(&list_filter(&selection.query)?, selection.window, MAX_LISTED, add);
     let (entries, is_incomplete) = listed.map_err(failed)?;
     Ok(Listed {
         entries,

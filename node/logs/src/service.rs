@@ -11,7 +11,7 @@ use quorate_fault::mutant;
 use quorate_ingest::lines::{DecodedLines, LineLimits};
 use quorate_line::{Direction, Label};
 use quorate_line_store::{Cursor, PageRequest, Tail, merge_pages};
-use quorate_logql::{Partial, Times, parse_lines};
+use quorate_logql::{Partial, Times};
 use quorate_metrics::Metrics;
 use quorate_promql::value::{Abort, EvalOptions, Value};
 use quorate_proto::ErrorCode;
@@ -21,12 +21,12 @@ use quorate_record_groups::{
 };
 use quorate_records_api::{
     Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, MAX_LINES, MAX_PAGE_BYTES, PendingErasure,
-    Reply, Restored, Scanned, query_error,
+    Reply, Restored, Scanned, parse_query, query_error,
 };
 use quorate_replica::LogSpace;
 use quorate_span::{Text, Window};
 
-use crate::execute::{list_filter, metric_plan};
+use crate::execute::{line_query, list_filter, metric_plan};
 use crate::message::{Aggregated, Paged, ReadQuery, Response};
 use crate::metrics::LineMetrics;
 use crate::signal::LineSignal;
@@ -87,7 +87,7 @@ impl Logs {
         query: impl FnOnce(LineSelection) -> ReadQuery,
         read: ReadOptions,
     ) -> Result<Vec<Response>, ApiError> {
-        list_filter(&selection)?;
+        parse_query(&caller.tenant, &selection.query, list_filter).await?;
         self.check_range(caller, selection.window)?;
         self.read_all(caller, query(selection), read).await
     }
@@ -191,7 +191,7 @@ impl LineApi for Logs {
         read: ReadOptions,
     ) -> Reply<'a, LinePage> {
         Box::pin(async move {
-            parse_lines(&search.query, false).map_err(query_error)?;
+            parse_query(&caller.tenant, &search.query, line_query).await?;
             let request = page_request(&search)?;
             self.check_range(caller, search.window)?;
             let responses = self
@@ -219,7 +219,6 @@ impl LineApi for Logs {
         read: ReadOptions,
     ) -> Reply<'a, Arrived> {
         Box::pin(async move {
-            parse_lines(&query, false).map_err(query_error)?;
             let tails = Vec::<Tail>::from_text(&after)?;
             let route = |placement: Placement| {
                 let count = placement.count as usize;
@@ -231,6 +230,10 @@ impl LineApi for Logs {
                 placement.groups().enumerate().map(of_group).collect()
             };
             let groups: Vec<Paged> = replies!(self.groups.read(caller, read, route).await?, Response::Page);
+            if groups.is_empty() {
+                // No replica has checked it.
+                parse_query(&caller.tenant, &query, line_query).await?;
+            }
             let has_more = groups.iter().any(|group| group.page.is_cut);
             // A node that doesn't know the groups yet must not send the follower back to their beginning.
             let position = if groups.is_empty() {
@@ -256,7 +259,7 @@ impl LineApi for Logs {
         read: ReadOptions,
     ) -> Reply<'a, (Value, Scanned)> {
         Box::pin(async move {
-            let plan = metric_plan(&query, times)?;
+            let plan = parse_query(&caller.tenant, &query, move |text| metric_plan(text, times)).await?;
             plan.ranges()
                 .iter()
                 .try_for_each(|range| self.check_range(caller, range.window()))?;

@@ -9,7 +9,7 @@ use quorate_api::limits::{LINE_RETENTION, MAX_LINE_BYTES_PER_SECOND};
 use quorate_cluster::level;
 use quorate_config::Config;
 use quorate_line::Line;
-use quorate_line_store::{LINES, ROW_GROUP_LINES, line_table, missing_part, stored_filter};
+use quorate_line_store::{LINES, line_table, missing_part, stored_filter};
 use quorate_read::ReadKind;
 use quorate_record_groups::{GroupSignal, SignalConfig, SignalSpec};
 use quorate_records::field::Filter;
@@ -27,7 +27,6 @@ const MINUTE_NS: u64 = 60_000_000_000;
 pub static LINE_GROUPS: SignalSpec = SignalSpec {
     signal: &LINES,
     options: || Options {
-        row_group_records: ROW_GROUP_LINES,
         keeps_deletions: true,
         ..Options::default()
     },

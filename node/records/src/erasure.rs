@@ -1,6 +1,7 @@
 //! Erases deleted records from a node's logs. Compaction erases them from the blocks.
 
 use std::collections::{BTreeMap, HashMap};
+use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -46,30 +47,28 @@ pub(crate) async fn run(node: Arc<Node>, space: Arc<dyn LogSpace>) {
             continue;
         }
         let (began, space) = (Instant::now(), space.clone());
-        let released = run_in_lane(Lane::Low, move || {
-            space
-                .remove_closed_segments()?
-                .then(|| space.release())
-                .transpose()
-        });
-        match released.await.flatten() {
-            Ok(Some(())) => purged
-                .drain(..)
-                .for_each(|(store, index)| store.release_deletions(index)),
-            // The journal has not begun its next segment yet.
-            Ok(None) => purged.clear(),
-            Err(error) => {
-                purged.clear();
-                tracing::warn!(%error, "deleted {} are still in this node's log; it tries again", node.records());
-            }
+        let erased = run_in_lane(Lane::Low, move || erase(&*space, &purged)).await;
+        if let Err(error) = erased.flatten() {
+            tracing::warn!(%error, "deleted {} are still in this node's log; it tries again", node.records());
         }
         tokio::time::sleep(began.elapsed() * PAUSE_PER_ERASURE).await;
     }
 }
 
-/// Purges the entries before a deletion, and returns whether they are gone.
-async fn is_purged(replica: &Replica, deletion_index: u64) -> bool {
-    let (group, last) = (replica.group(), deletion_index.saturating_sub(1));
+/// Removes what the journal and the database keep of purged entries, unless the journal has not begun its next segment yet.
+fn erase(space: &dyn LogSpace, purged: &[(Arc<Store>, u64)]) -> io::Result<()> {
+    if space.remove_closed_segments()? {
+        space.release()?;
+        for (store, index) in purged {
+            store.release_deletions(*index).map_err(io::Error::other)?;
+        }
+    }
+    Ok(())
+}
+
+/// Purges the entries through a deletion, whose filter may be a secret too, and returns whether they are gone.
+async fn is_purged(replica: &Replica, last: u64) -> bool {
+    let group = replica.group();
     purge_through(group, last).await;
     group.status().purged.is_some_and(|purged| purged.index >= last)
 }

@@ -225,7 +225,11 @@ impl Writer {
                     filter,
                     window,
                 };
-                self.node.propose(replica, &command).await?;
+                // A deletion has no outcome, unless replicas can't decode it.
+                if !self.node.propose(replica, &command).await?.reply.is_empty() {
+                    let what = "the conditions of the deletion are nested too deeply, so nothing was deleted; split it";
+                    return Err(ApiError::new(ErrorCode::BadData, what));
+                }
             }
         }
         Ok(Changed::Committed)

@@ -9,4 +9,4 @@ mod signal;
 pub use page::{Cursor, Page, PageRequest, Place, Stages, merge_pages};
 pub use reader::{Lines, Tail};
 pub use restore::{missing_part, unchanged, visit_tenant};
-pub use signal::{LINES, ROW_GROUP_LINES, line_table, stored_filter};
+pub use signal::{LINES, line_table, stored_filter};

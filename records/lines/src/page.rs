@@ -235,11 +235,11 @@ pub(crate) fn read_page(
         let rows: Vec<usize> = ranks.iter().map(|rank| (rank[4] ^ flip) as usize).collect();
         let (mut batches, mut done) = (Batches::new(&found.table, &Needs::ALL)?, 0);
         while ranks.get(done).is_some_and(|rank| first.has_room(rank)) {
-            StoreError::unless(&|| reader.must_stop(first.bytes + streams.bytes))?;
             let count = batches.fill(&rows[done..rows.len().min(2 * done + FIRST_ROWS)], &mut streams)?;
             stages(&batches.batch, &mut |row, entry| {
                 first.add(ranks[done + row], entry)
             });
+            StoreError::unless(&|| reader.must_stop(first.bytes + streams.bytes))?;
             done += count;
         }
     }

@@ -1,5 +1,7 @@
 //! Reads the lines of one tenant.
 
+use std::sync::Arc;
+
 use quorate_fault::mutant;
 use quorate_line::{Direction, LineBatch, LineFilter, LineStream, Needs};
 use quorate_records::field::STREAM;
@@ -31,6 +33,11 @@ impl Lines {
     /// `reader` must be that of a store of lines.
     pub fn new(reader: Reader) -> Lines {
         Lines(reader)
+    }
+
+    /// Says whether the read has to end. A read fails if that is so after its stages, so these may then skip their work.
+    pub fn stop(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
+        self.0.stop()
     }
 
     /// The first lines that match a filter and pass the stages.

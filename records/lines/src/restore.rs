@@ -17,18 +17,29 @@ use crate::signal::{LINES, line_table};
 /// The lines and the bytes that are read at a time. Each page decodes the row groups that it touches again.
 const PAGE: (usize, usize) = (100_000, 64 << 20);
 
-/// A row of a batch. A restore doesn't keep shared metadata apart, so this has all metadata, by name.
+/// A row of a batch. A restore doesn't keep shared metadata apart, so this has all metadata, by name. The names
+/// are those that queries show, so that a line from an export equals the stored one.
 fn whole_line(batch: &LineBatch, row: usize) -> (&Arc<LineStream>, Vec<Label>) {
     let stream = &batch.streams[batch.stream_codes[row] as usize];
     let own = batch
         .metadata_of(row)
         .iter()
         .map(|code| &batch.metadata[*code as usize]);
-    (stream, by_name(own.chain(stream.metadata())))
+    let shown = |(name, value): &Label| {
+        let is_label = stream.labels().iter().any(|(label, _)| label == name);
+        (
+            if is_label {
+                format!("{name}_extracted").into()
+            } else {
+                name.clone()
+            },
+            value.clone(),
+        )
+    };
+    (stream, by_name(own.chain(stream.metadata()).map(shown).collect()))
 }
 
-fn by_name<'a>(labels: impl Iterator<Item = &'a Label>) -> Vec<Label> {
-    let mut labels: Vec<Label> = labels.cloned().collect();
+fn by_name(mut labels: Vec<Label>) -> Vec<Label> {
     labels.sort_by(|one, other| one.0.cmp(&other.0));
     labels.dedup_by(|later, earlier| later.0 == earlier.0);
     labels

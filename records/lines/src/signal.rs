@@ -12,8 +12,6 @@ use quorate_span::{Attribute, Stream, Test, Value};
 
 /// The number of the field that is the text.
 const TEXT: u8 = 2;
-/// Lines are smaller than spans, and share more.
-pub const ROW_GROUP_LINES: usize = 16_384;
 
 /// Lines as a signal.
 pub static LINES: Signal = Signal {
@@ -22,6 +20,7 @@ pub static LINES: Signal = Signal {
     properties: &[],
     ids: &[],
     has_text: true,
+    hides_copies: false,
     order: Order::RunKey,
     fields: &[(TEXT, Place::Text)],
     items: &NoProperties,

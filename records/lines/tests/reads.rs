@@ -1,13 +1,15 @@
 //! Pages, followers and deletions, compared with a list of lines.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use proptest::prelude::*;
 use quorate_line::{Direction, Line, LineField, LineFilter, LineStream, Needs};
-use quorate_line_store::{PageRequest, Tail, merge_pages, unchanged};
+use quorate_line_store::{Lines, PageRequest, Tail, line_table, merge_pages, unchanged};
+use quorate_records::{Command, PartOutcome, StoreError, encode_part};
 use quorate_span::Window;
 
-use crate::replica::{ALL, Replica, contains, labels, line, request, texts};
+use crate::replica::{ALL, Replica, TENANT, contains, labels, line, request, texts};
 
 /// Entries, their parts, and the stream and time of their lines. Most lines share both with others.
 fn entries() -> impl Strategy<Value = Vec<Vec<Vec<(u8, u64)>>>> {
@@ -172,18 +174,43 @@ fn a_deletion_hides_at_once_and_is_unerased_until_blocks_and_log_are_clean() {
         (unerased(&replica), replica.store.last_flushed_deletion()),
         (1, Some(2))
     );
-    replica.store.release_deletions(2);
+    replica.store.release_deletions(2).unwrap();
     assert_eq!(
         (unerased(&replica), replica.store.last_flushed_deletion()),
         (0, None)
     );
     assert_eq!(texts(replica.find(&ALL)), left);
 
+    let replica = replica.reopen();
+    assert_eq!(unerased(&replica), 0);
+
     // The log may be clean before the blocks are.
     replica.delete(&contains("18"));
     replica.flush();
-    replica.store.release_deletions(4);
+    replica.store.release_deletions(4).unwrap();
     assert_eq!(unerased(&replica), 1);
     replica.compact();
     assert_eq!((unerased(&replica), replica.store.stats().records), (0, 1));
+}
+
+#[test]
+fn a_request_is_a_repeat_also_after_a_deletion() {
+    let (replica, lines) = (Replica::new(10), [line("x", 1, "kept"), line("x", 2, "deleted")]);
+    let write = Command::Write(vec![encode_part(TENANT, line_table(&Vec::from_iter(&lines)), 1)]);
+    replica.apply(&write);
+    replica.delete(&contains("deleted"));
+    assert_eq!(replica.apply(&write), [PartOutcome::Repeated]);
+    assert_eq!(texts(replica.find(&ALL)), ["kept"]);
+}
+
+#[test]
+fn a_page_fails_if_its_stages_were_stopped() {
+    let (replica, is_stopped) = (Replica::new(10), Arc::new(AtomicBool::new(false)));
+    replica.write(&[&[line("x", 1, "skipped")]]);
+    let seen = is_stopped.clone();
+    let lines = Lines::new(replica.store.reader(TENANT, Arc::new(move || seen.load(Relaxed))));
+    let page = lines.page(&ALL, &request(Direction::Forward, 1), &mut |_, _| {
+        is_stopped.store(true, Relaxed)
+    });
+    assert!(matches!(page, Err(StoreError::Stopped)));
 }

@@ -9,6 +9,18 @@ use quorate_records::{Command, encode_message};
 use crate::replica::{ALL, Replica, TENANT, contains, labels, line};
 
 #[test]
+fn a_line_as_a_query_shows_it_is_not_missing() {
+    let with = |name| Line {
+        metadata: labels(&[(name, "other")]),
+        ..line("x", 1, "text")
+    };
+    let cluster = Replica::new(2);
+    cluster.write(&[&[with("app")]]);
+    let message = encode_message(line_table(&[&with("app_extracted")]));
+    assert_eq!(missing_part(&cluster.store, TENANT, &message).unwrap().0, 0);
+}
+
+#[test]
 fn equal_lines_of_different_blocks_are_visited_together_and_restored_by_their_number() {
     let shared = Line {
         stream: Arc::new(LineStream::new(labels(&[("app", "x")]), labels(&[("host", "h")]))),

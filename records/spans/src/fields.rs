@@ -47,6 +47,7 @@ pub static SPANS: Signal = Signal {
     properties: &["name", "kind", "status", "details", "events", "links"],
     ids: &[IdColumn::Random, IdColumn::Reference],
     has_text: false,
+    hides_copies: true,
     order: Order::Start,
     fields: &[
         (NAME, Place::Property(property::NAME)),

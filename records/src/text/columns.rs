@@ -10,7 +10,7 @@ const MIN_VALUES: usize = 4;
 /// A shorter plane stays among the headers, because a code of its own would take more than it saves.
 const MIN_OWN_PLANE: usize = 192;
 /// A size is estimated from about this many numbers.
-const SAMPLES: usize = 1_024;
+const SAMPLES: usize = 256;
 /// A column gets no dictionary if nearly all of its first values are distinct.
 const PROBED_VALUES: usize = 1_024;
 /// About what an entropy code takes for each byte that occurs.
@@ -58,7 +58,7 @@ impl Sequence {
         let all = (0..values.len()).fold(0, |all, at| all | sequence.number(values, at));
         sequence.width = (u64::BITS - all.leading_zeros()).div_ceil(8) as usize;
         // An odd distance meets every phase of the usual periods.
-        let sampled = (0..values.len()).step_by(values.len() / SAMPLES | 1);
+        let sampled = (0..values.len()).step_by((values.len() / SAMPLES) | 1);
         let samples: Vec<u64> = sampled.map(|at| sequence.number(values, at)).collect();
         let bits = |plane| plane_bits(&samples, plane, values.len());
         sequence.bits = (0..sequence.width).map(bits).sum();

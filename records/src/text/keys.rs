@@ -1,13 +1,15 @@
 //! The index keys of texts, by which any substring is found. They ignore the case of ASCII letters.
 //!
 //! * A *gram* is four ASCII letters in a row, or four bytes of other characters. Grams that a variable may hold have no key.
-//! * An *id* is a row of hexadecimal digits and hyphens. It has a key for six of its bytes at every eleventh place, so each
+//! * An [id](super::ids) has a key for six of its bytes at every eleventh place, so each
 //!   16 bytes of it include one of these.
 
 use quorate_fault::mutant;
 use quorate_span::Test;
 
+use super::ids::{MIN_ID_BYTES, each_id, each_id_of_table, has_letter};
 use super::variables::Texts;
+use crate::dictionary::Dictionary;
 use crate::keys::{HASH_BITS, Lookup};
 
 const GRAM_BYTES: usize = 4;
@@ -17,10 +19,6 @@ const PIECE_BYTES: usize = 6;
 const PIECE_DISTANCE: usize = 11;
 /// Each substring of an id with this length includes a piece.
 const SURE_BYTES: usize = PIECE_BYTES + PIECE_DISTANCE - 1;
-/// Shorter ids have no keys.
-const MIN_ID_BYTES: usize = 8;
-/// The same for those without a letter, which leaves out fractions of seconds.
-const MIN_NUMBER_BYTES: usize = 10;
 /// A search looks up at most this many grams, pieces at one offset, and ids.
 const MAX_LOOKED_UP: [usize; 3] = [24, 3, 4];
 
@@ -45,61 +43,74 @@ fn key(kind: Kind, content: u64) -> u32 {
 
 /// Whether a variable may hold a letter, or directly follow it in the same word.
 #[inline]
-pub(super) fn may_be_variable(letter: u8) -> bool {
+pub(super) const fn may_be_variable(letter: u8) -> bool {
     matches!(letter | 0x20, b'a'..=b'f' | b'x')
 }
 
-const IS_ID: [bool; 256] = {
-    let (mut table, mut byte) = ([false; 256], 0);
-    while byte < 128u8 {
-        table[byte as usize] = byte.is_ascii_hexdigit() || byte == b'-';
-        byte += 1;
+/// The kinds of bytes, as bits.
+const LETTER: u32 = 1;
+const LITERAL: u32 = 2;
+const NOT_ASCII: u32 = 4;
+
+/// For each byte, its kinds, and the byte in lower case.
+const BYTES: [(u8, u8); 256] = {
+    let (mut table, mut at) = ([(0, 0); 256], 0);
+    while at < table.len() {
+        let byte = at as u8;
+        let kinds = match byte {
+            0x80.. => NOT_ASCII,
+            _ if !byte.is_ascii_alphabetic() => 0,
+            _ if may_be_variable(byte) => LETTER,
+            _ => LETTER | LITERAL,
+        };
+        table[at] = (kinds as u8, byte.to_ascii_lowercase());
+        at += 1;
     }
     table
 };
 
-/// Visits the grams of a text, or of a template. The bytes of a slot make grams that no search asks for.
+/// Visits each four bytes of a text or a template, and says whether they are a gram. The caller can then do without branches,
+/// which no processor would predict. The bytes of slots make grams that no search asks for.
 #[inline]
-fn each_gram(text: &[u8], mut visit: impl FnMut(u32)) {
-    let (mut gram, mut letters, mut others, mut since_literal) = (0u32, 0, 0, GRAM_BYTES);
-    for &byte in text {
-        let is_letter = byte.is_ascii_alphabetic();
-        gram = gram << 8 | u32::from(if is_letter { byte | 0x20 } else { byte });
-        letters = if is_letter { letters + 1 } else { 0 };
-        others = if byte.is_ascii() { 0 } else { others + 1 };
-        since_literal = if may_be_variable(byte) {
-            since_literal + 1
-        } else {
-            0
-        };
-        if letters >= GRAM_BYTES && since_literal < GRAM_BYTES || others >= GRAM_BYTES {
-            visit(gram);
-        }
+fn each_window(text: &[u8], mut visit: impl FnMut(u32, bool)) {
+    const EACH: u32 = u32::from_ne_bytes([1; GRAM_BYTES]);
+    let (mut window, mut kinds) = (0u32, 0u32);
+    for byte in text {
+        let (kind, lower) = BYTES[usize::from(*byte)];
+        (window, kinds) = (window << 8 | u32::from(lower), kinds << 8 | u32::from(kind));
+        let all = |kind: u32| kinds & (kind * EACH) == kind * EACH;
+        visit(
+            window,
+            all(LETTER) & (kinds & (LITERAL * EACH) != 0) | all(NOT_ASCII),
+        );
     }
 }
 
-/// Visits the ids of at least [`MIN_ID_BYTES`], with their places.
-#[inline]
-fn each_id(text: &[u8], mut visit: impl FnMut(usize, &[u8])) {
-    let (is_id, mut start) = (|byte: &u8| IS_ID[usize::from(*byte)], 0);
-    while let Some(shortest) = text.get(start..start + MIN_ID_BYTES) {
-        // From the end, most places are ruled out by one look.
-        if let Some(other) = shortest.iter().rposition(|byte| !is_id(byte)) {
-            start += other + 1;
-            continue;
-        }
-        let length = text[start..].iter().take_while(|byte| is_id(byte)).count();
-        visit(start, &text[start..start + length]);
-        start += length + 1;
+/// The keys of the grams of some templates. Few of them come twice.
+fn gram_keys(templates: &Dictionary) -> Vec<u32> {
+    const RECENT_BITS: u32 = 11;
+    let (mut recent, mut grams, mut count) = ([0; 1 << RECENT_BITS], Vec::new(), 0);
+    for template in templates.items() {
+        grams.resize(grams.len().max(count + template.len()), 0);
+        each_window(template, |window, is_gram| {
+            let gram = window * u32::from(is_gram);
+            let last = &mut recent[(gram.wrapping_mul(0x9e37_79b1) >> (32 - RECENT_BITS)) as usize];
+            grams[count] = gram;
+            count += usize::from(is_gram & (std::mem::replace(last, gram) != gram));
+        });
     }
-}
-
-fn has_letter(id: &[u8]) -> bool {
-    id.iter().any(u8::is_ascii_alphabetic)
-}
-
-fn has_keys(id: &[u8]) -> bool {
-    id.len() >= MIN_NUMBER_BYTES || has_letter(id)
+    grams.truncate(count);
+    if count > MAX_GRAMS {
+        grams.sort_unstable();
+        grams.dedup();
+    }
+    if grams.len() > MAX_GRAMS {
+        return vec![key(Kind::TooManyGrams, 0)];
+    }
+    grams
+        .into_iter()
+        .map(|gram| key(Kind::Gram, gram.into()))
+        .collect()
 }
 
 fn pieces(id: &[u8]) -> impl Iterator<Item = u32> {
@@ -114,37 +125,15 @@ fn pieces(id: &[u8]) -> impl Iterator<Item = u32> {
 
 /// Appends the keys of all texts. Some come several times.
 pub(crate) fn put_keys(texts: Texts<'_>, keys: &mut Vec<u32>) {
-    // Most keys repeat, and this keeps the repeats out of the list.
-    let mut recent = vec![u32::MAX; 4_096];
-    let mut is_new = |key: u32| std::mem::replace(&mut recent[key as usize % 4_096], key) != key;
-    let (dictionary, mut grams) = (&texts.templates.dictionary, Vec::new());
-    for template in dictionary.items() {
-        each_gram(template, |gram| {
-            grams.extend(Some(key(Kind::Gram, gram.into())).filter(|key| is_new(*key)));
-        });
-    }
-    if grams.len() > MAX_GRAMS {
-        grams.sort_unstable();
-        grams.dedup();
-    }
-    if grams.len() > MAX_GRAMS {
-        grams = vec![key(Kind::TooManyGrams, 0)];
-    }
-    keys.extend(grams);
-    let (mut text, mut longest, mut longest_with_letter) = (Vec::new(), 0, 0);
-    for row in 0..dictionary.codes.len() {
-        text.clear();
-        texts.write(row, &mut text);
-        each_id(&text, |_, id| {
-            longest = longest.max(id.len());
-            if id.len() > longest_with_letter && has_letter(id) {
-                longest_with_letter = id.len();
-            }
-            if has_keys(id) && !mutant!("line_index_lacks_ids") {
-                keys.extend(pieces(id).filter(|key| is_new(*key)));
-            }
-        });
-    }
+    keys.extend(gram_keys(&texts.templates.dictionary));
+    let (mut longest, mut longest_with_letter) = (0, 0);
+    each_id_of_table(texts, |id| {
+        longest = longest.max(id.len());
+        if id.len() > longest_with_letter && has_letter(id) {
+            longest_with_letter = id.len();
+        }
+        keys.extend(pieces(id).filter(|_| !mutant!("line_index_lacks_ids")));
+    });
     for (kind, longest) in [
         (Kind::Longer, longest),
         (Kind::LongerWithLetter, longest_with_letter),
@@ -162,7 +151,7 @@ pub(crate) fn lookup(test: &Test) -> Lookup {
     each_id(part.as_bytes(), |start, id| {
         let from =
             |offset: usize| Lookup::All(pieces(&id[offset..]).take(max_pieces).map(Lookup::Key).collect());
-        if !has_keys(id) || all.len() == max_ids {
+        if all.len() == max_ids {
             return;
         }
         all.push(if start > 0 {
@@ -178,7 +167,9 @@ pub(crate) fn lookup(test: &Test) -> Lookup {
             Lookup::Any(vec![from(0), Lookup::Key(key(longer, id.len() as u64))])
         });
     });
-    each_gram(part.as_bytes(), |gram| grams.push(key(Kind::Gram, gram.into())));
+    each_window(part.as_bytes(), |window, is_gram| {
+        grams.extend(is_gram.then(|| key(Kind::Gram, window.into())))
+    });
     if !grams.is_empty() {
         let spread = grams.iter().step_by(grams.len().div_ceil(max_grams));
         let grams = Lookup::All(spread.copied().map(Lookup::Key).collect());

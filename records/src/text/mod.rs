@@ -2,6 +2,7 @@
 //! *slots*, and a *variable* of 64 bits for each slot. Records share their templates, so most searches read only those.
 
 mod columns;
+mod ids;
 mod keys;
 mod search;
 mod slot;

@@ -1,5 +1,7 @@
 //! The templates of a table, with the places of their slots.
 
+use std::ops::Range;
+
 use super::slot::{MARKER, Slot};
 use super::split::length_until;
 use crate::dictionary::Dictionary;
@@ -45,15 +47,29 @@ impl Templates {
 
     /// The numbers of a template's slots in `slots`.
     #[inline]
-    pub(super) fn slot_numbers(&self, code: u32) -> std::ops::Range<usize> {
+    pub(super) fn slot_numbers(&self, code: u32) -> Range<usize> {
         self.slot_starts[code as usize]..self.slot_starts[code as usize + 1]
     }
 
     /// Appends the text of a template with its variables.
     #[inline]
     pub(super) fn write(&self, code: u32, variables: &[u64], out: &mut Vec<u8>) {
-        let (template, mut done) = (self.dictionary.get(code), 0);
-        for (&(at, slot), variable) in self.slots[self.slot_numbers(code)].iter().zip(variables) {
+        let bytes = 0..self.dictionary.get(code).len();
+        self.write_part(code, bytes, self.slot_starts[code as usize], variables, out);
+    }
+
+    /// The same for some of its bytes, with the number of their first slot, and their variables.
+    #[inline]
+    pub(super) fn write_part(
+        &self,
+        code: u32,
+        bytes: Range<usize>,
+        first_slot: usize,
+        variables: &[u64],
+        out: &mut Vec<u8>,
+    ) {
+        let (template, mut done) = (self.dictionary.get(code), bytes.start);
+        for (&(at, slot), variable) in self.slots[first_slot..].iter().zip(variables) {
             match template[done..at as usize] {
                 [byte] => out.push(byte),
                 ref literal => out.extend_from_slice(literal),
@@ -61,6 +77,6 @@ impl Templates {
             slot.write(*variable, out);
             done = at as usize + 2;
         }
-        out.extend_from_slice(&template[done..]);
+        out.extend_from_slice(&template[done..bytes.end]);
     }
 }

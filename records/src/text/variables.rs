@@ -98,6 +98,12 @@ impl Variables {
         Some(starts)
     }
 
+    /// The variables of all rows, if they are as many as the slots.
+    pub(crate) fn new(templates: &Templates, values: Vec<u64>) -> Option<Variables> {
+        let starts = Variables::starts(templates)?;
+        (*starts.last()? as usize == values.len()).then_some(Variables { values, starts })
+    }
+
     /// The reverse of [`encode_by_row`].
     pub(crate) fn decode_by_row(templates: &Templates, bytes: &[u8]) -> Option<Variables> {
         let starts = Variables::starts(templates)?;

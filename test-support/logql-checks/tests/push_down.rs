@@ -135,3 +135,14 @@ proptest! {
         prop_assert_eq!(entries(&selector, &lines), entries(&stage, &lines));
     }
 }
+
+/// The store refuses a deletion whose filter is nested deeply.
+#[test]
+fn the_alternatives_of_a_deletion_are_one_list() {
+    let alternatives = Vec::from_iter((0..130).map(|user| format!("user=`{user}`"))).join(" or ");
+    let query = parse_lines(&format!("{{a=`b`}} | {alternatives}"), false).unwrap();
+    let Filter::All(filters) = query.exact_filter().unwrap() else {
+        panic!("the selector and the alternatives are two conditions");
+    };
+    assert!(matches!(&filters[1], Filter::Any(each) if each.len() == 2 * 130));
+}

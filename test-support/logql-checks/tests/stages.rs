@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_line::{Entry, Label, LineStream};
+use quorate_line::{Entry, Label, LineStream, Needs};
 use quorate_logql::parse_lines;
-use quorate_logql_checks::{entries, labels, line};
+use quorate_logql_checks::{batch, entries, labels, line};
 
 fn shown(labels: &[Label]) -> String {
     let pairs: Vec<_> = labels
@@ -188,6 +188,7 @@ fn templates_have_the_functions_of_loki() {
             "{{ addf 0.1 0.2 }} {{ mulf 1.1 3 }} {{ divf 0.3 0.1 }} {{ divf -2 3 }} {{ round 1.255 1 }} {{ ceil 1.2 }}",
             "0.3 3.3 3 -0.6666666666666667 1.3 2",
         ),
+        ("{{ min `0x1f` 300 }} {{ int `-010` }}", "31 -8"),
         ("{{ bytes `2 KiB` }} {{ duration `1m30s` }}", "2048 90"),
         ("{{ range (fromJson .j).l }}{{ . }};{{ end }}", "1;x;"),
         (
@@ -250,5 +251,19 @@ fn what_a_line_becomes_is_bounded() {
         let parsed = entry(stages, &text).unwrap().parsed;
         let details = parsed.iter().find(|(name, _)| &**name == "__error_details__");
         assert!(details.unwrap().1.contains(part), "{stages}: {details:?}");
+    }
+}
+
+#[test]
+fn templates_skip_their_lines_once_the_query_has_to_end() {
+    let query = parse_lines("{a=`b`} | line_format `x`", false).unwrap();
+    let batch = batch(&[line("a=b", "", 1, "text")], &Needs::ALL);
+    for has_to_end in [false, true] {
+        let (mut pipeline, mut passed) = (query.pipeline().stopping(Arc::new(move || has_to_end)), 0);
+        pipeline.run(&batch, &mut |_, _| {
+            passed += 1;
+            true
+        });
+        assert_eq!(passed, usize::from(!has_to_end));
     }
 }

@@ -368,9 +368,11 @@ impl Generator {
                 )
             }
             7 => self.aggregated().inside("vector", "", " or vector(0)"),
-            8 if self.random.percent(30) => {
-                text(self.pick(&["vector(1)+vector(1)", "1 + 2 * 3", "2 ^ 3 ^ 2 - vector(7) % 4"]))
-            }
+            8 if self.random.percent(30) => text(self.pick(&[
+                "vector(1)+vector(1)",
+                "vector(1) + 2 * 3",
+                "2 ^ 3 ^ 2 - vector(7) % 4",
+            ])),
             _ => self.aggregated(),
         }
     }

@@ -14,7 +14,7 @@ const PARSERS: &[&str] = &["json", "logfmt", "named logfmt", "pattern", "regexp"
 
 /// Causes that lie in the pieces of a query. Each lists the alternatives for a first piece, a later one and so on. It
 /// concerns only a query that is simplified so far that the difference goes away with any of its pieces.
-const IN_QUERIES: [(&str, &[&[&str]]); 3] = [
+const IN_QUERIES: [(&str, &[&[&str]]); 4] = [
     (
         "a line filter that Loki moves before decolorize",
         &[&["decolorize"], &["|=", "!=", "|~", "!~", "|>", "!>"]],
@@ -26,6 +26,10 @@ const IN_QUERIES: [(&str, &[&[&str]]); 3] = [
     (
         "names that Loki's logfmt misses in an aggregation",
         &[&["sum", "grouping"], &["named logfmt"]],
+    ),
+    (
+        "a key that Loki's second logfmt leaves out for good",
+        &[&["logfmt"], &["logfmt"]],
     ),
 ];
 

@@ -169,6 +169,11 @@ impl<'a> Comparison<'a> {
                     _ => "equal".to_owned(),
                 }),
                 (Some(what), Answer::Refused(..), _) => Outcome::Different("refused", what),
+                (Some(what), _, Answer::Refused(..))
+                    if ours.is_empty() && what.contains("duplicate series on the right") =>
+                {
+                    Outcome::Known("empty, where Loki refuses duplicates that match nothing".to_owned())
+                }
                 (Some(what), _, Answer::Refused(..)) => Outcome::Different("not refused", what),
                 _ if causes.len() < KNOWN.len() => {
                     causes = &KNOWN[..=causes.len()];

@@ -28,12 +28,14 @@ struct Row {
 pub struct RecordModel {
     rows: Vec<Row>,
     now_ms: i64,
-    /// Recent parts with their times. A deletion leaves only the times of its tenant's.
+    /// Recent parts with their times. A deletion leaves only the times of its tenant's, unless `deletions_keep_parts`.
     remembered: VecDeque<(Option<Part>, i64)>,
     /// By the entry that has set each.
     checkpoints: BTreeMap<u64, Checkpoint>,
     /// The steps of span metrics that were counted, by the index after which each begins.
     steps: BTreeMap<u64, Checkpoint>,
+    /// Whether a part is a repeat also after a deletion.
+    pub deletions_keep_parts: bool,
     /// What the log has held so far.
     pub counts: RecordCounts,
 }
@@ -65,7 +67,7 @@ impl RecordModel {
                 self.counts.deleted +=
                     self.hide((index, "undeleted"), |row| choice.takes(row.tenant, row.number));
                 for (part, _) in &mut self.remembered {
-                    part.take_if(|part| part.tenant == choice.tenant);
+                    part.take_if(|part| part.tenant == choice.tenant && !self.deletions_keep_parts);
                 }
             }
             RecordOrder::Checkpoint(new) => {

@@ -167,6 +167,8 @@ impl World {
             replica: 100 + node,
             node,
         });
+        let mut observer = Observer::default();
+        observer.records.deletions_keep_parts = !plan.signal.signal().hides_copies;
         let world = Arc::new_cyclic(|world: &Weak<Self>| Self {
             hub: Hub::new(world.clone(), plan.conditions, random.fork("network", 0)),
             plan,
@@ -175,7 +177,7 @@ impl World {
             life,
             states: Mutex::new(states),
             meta: Mutex::new(Meta::new(members.collect(), random.fork("meta", 0))),
-            observer: Mutex::default(),
+            observer: Mutex::new(observer),
             trace: Mutex::new(Trace::new(keep_trace)),
             counts: Mutex::default(),
             syncs: Mutex::default(),

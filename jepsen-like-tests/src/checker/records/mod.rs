@@ -237,21 +237,6 @@ impl Reading<'_> {
         }
     }
 
-    /// A deletion makes the cluster forget the requests of its tenant, so one that comes before and after it is stored twice.
-    /// Reads hide that for spans, but equal lines may both be true.
-    fn may_be_doubled(&self, trace: TraceKey, part: u8) -> bool {
-        let Some(write) = self.changes.writes.get(&trace.request(part)) else {
-            return false;
-        };
-        let deletions = self.changes.deletions.iter();
-        let of_tenant = deletions.filter(|(deleted, _)| tenant_of(deleted.writer) == tenant_of(trace.writer));
-        self.request.signal == Signal::Lines
-            && matches!(self.due(trace, part), Due::Present | Due::Either)
-            && of_tenant
-                .flat_map(|(_, attempts)| attempts.values())
-                .any(|deletion| deletion.began_us < write.over_us && write.began_us < deletion.over_us)
-    }
-
     fn blame(&self, rule: Rule, what: &str) -> Violation {
         let (level, began_us) = (self.moment.level, self.request.began_us);
         blame(
@@ -286,12 +271,6 @@ impl Reading<'_> {
             let rule = match times {
                 _ if times < least => missing,
                 _ if times <= most => continue,
-                _ if equal
-                    .clone()
-                    .any(|index| self.may_be_doubled(found.trace, part_of(index))) =>
-                {
-                    continue;
-                }
                 _ if count(Due::Deleted) > 0 => UNDELETED,
                 _ if most == 0 => INVENTED,
                 _ => REPEATED,

@@ -229,7 +229,7 @@ fn equal_lines_are_returned_as_often_as_they_were_sent() {
 }
 
 #[test]
-fn only_a_deletion_of_its_tenant_between_two_attempts_may_double_a_line() {
+fn not_even_a_deletion_between_two_attempts_may_double_a_line() {
     let doubled = |history: History, trace: TraceKey| {
         let resent = history.add(Stage::Ok, RecordCall::Write(trace.request(0)));
         resent.read(SETTLED, trace, &[0, 0, 1, 1, 2, 3, 4, 5])
@@ -244,7 +244,7 @@ fn only_a_deletion_of_its_tenant_between_two_attempts_may_double_a_line() {
         )
     };
     let between = delete(History::of_lines().whole_rounds());
-    doubled(between.clone(), OF_DELETED).breaks(&[]);
+    doubled(between.clone(), OF_DELETED).breaks(&["line_repeated"]);
     doubled(between, TRACE).breaks(&["line_repeated"]);
     doubled(delete(History::of_lines()).whole_rounds(), OF_DELETED).breaks(&["line_repeated"]);
     doubled(delete(History::written()), OF_DELETED).breaks(&["span_repeated"]);

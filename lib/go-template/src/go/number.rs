@@ -47,6 +47,16 @@ fn without_zeros(text: &str) -> &str {
     text.trim_end_matches('0').trim_end_matches('.')
 }
 
+/// An integer as Go writes it in code: decimal, or with the prefix `0x`, `0b`, `0o` or `0`.
+pub fn parse_integer(text: &str) -> Option<i64> {
+    let unsigned = text.trim_start_matches(['+', '-']).to_ascii_lowercase();
+    let sign = if text.starts_with('-') { -1 } else { 1 };
+    let mut bases = [("0x", 16), ("0b", 2), ("0o", 8), ("0", 8), ("", 10)].into_iter();
+    let whole =
+        bases.find_map(|(prefix, base)| u64::from_str_radix(unsigned.strip_prefix(prefix)?, base).ok())?;
+    i64::try_from(sign * i128::from(whole)).ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

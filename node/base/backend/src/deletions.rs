@@ -2,7 +2,7 @@
 
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
-use quorate_records_api::{Deletion, LineSelection};
+use quorate_records_api::Deletion;
 use quorate_span::Window;
 
 /// The most traces that one deletion may name.
@@ -42,9 +42,9 @@ pub(crate) fn spans_in_words(deletion: &Deletion, tenant: &str) -> Result<String
 }
 
 /// Checks a deletion of lines, and describes it for the audit log.
-pub(crate) fn lines_in_words(selection: &LineSelection, tenant: &str) -> Result<String, ApiError> {
-    match quorate_logql::parse_lines(&selection.query, false).and_then(|query| query.exact_filter()) {
-        Ok(_) => query_in_words("lines", tenant, &selection.query, selection.window),
+pub(crate) fn lines_in_words(query: &str, window: Window, tenant: &str) -> Result<String, ApiError> {
+    match quorate_logql::parse_lines(query, false).and_then(|query| query.exact_filter()) {
+        Ok(_) => query_in_words("lines", tenant, query, window),
         Err(error) => refuse(error.to_string()),
     }
 }

@@ -14,7 +14,7 @@ use quorate_api::{
     PushgatewayApi, QueryApi, RecoveryApi, ScrapeApi, WriteApi,
 };
 use quorate_dashboards_api::DashboardApi;
-use quorate_records_api::{Deletion, LineApi, LineSelection, TraceApi};
+use quorate_records_api::{Deletion, LineApi, LineSelection, TraceApi, parse_query};
 use quorate_ruler_api::RulerApi;
 
 /// What the node offers to frontends.
@@ -82,7 +82,9 @@ impl Apis {
         no_backup: bool,
     ) -> Result<(), ApiError> {
         self.admin.check()?;
-        let what = deletions::lines_in_words(&selection, &caller.tenant)?;
+        let (tenant, window) = (caller.tenant.clone(), selection.window);
+        let in_words = move |query: &str| deletions::lines_in_words(query, window, &tenant);
+        let what = parse_query(&caller.tenant, &selection.query, in_words).await?;
         if !no_backup {
             self.back_up_before(&what, &mut caller).await?;
         }

@@ -28,6 +28,7 @@ static NOTES: Signal = Signal {
     properties: &["body"],
     ids: &[],
     has_text: false,
+    hides_copies: false,
     order: Order::RunKey,
     fields: &[(BODY_FIELD, Place::Property(BODY_PROPERTY))],
     items: &Words,

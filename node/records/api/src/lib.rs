@@ -6,7 +6,7 @@ mod traces;
 
 pub use lines::{
     Arrived, LineApi, LinePage, LineSearch, LineSelection, MAX_LINES, MAX_PAGE_BYTES, NoLines,
-    PendingErasure, Scanned, query_error,
+    PendingErasure, Scanned, parse_query, query_error,
 };
 pub use reply::{Listed, MAX_LISTED, Reply, Restored};
 pub use traces::{

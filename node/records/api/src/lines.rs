@@ -1,6 +1,6 @@
 //! The interface between frontends and the groups that store log lines.
 
-use quorate_api::{ApiError, Caller, Change, ReadOptions};
+use quorate_api::{ApiError, Caller, Change, ReadOptions, parsing};
 use quorate_ingest::lines::{DecodedLines, LineLimits};
 use quorate_line::{Direction, Entry, Label};
 use quorate_logql::{QueryError, Times};
@@ -175,6 +175,18 @@ pub fn query_error(error: QueryError) -> ApiError {
         QueryError::Aborted => ErrorCode::Timeout,
     };
     ApiError::new(code, error.to_string())
+}
+
+/// Calls `parse` with the text of a query, and on a blocking thread if it may compile regular expressions.
+pub async fn parse_query<T: Send + 'static>(
+    tenant: &str,
+    text: &str,
+    parse: impl FnOnce(&str) -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
+    // Stages and functions take regular expressions without a `~`.
+    let is_quick = parsing::is_quick(text) && !text.contains("regex") && !text.contains("label_replace");
+    let text = text.to_owned();
+    parsing::parse(tenant, is_quick, move || parse(&text)).await
 }
 
 /// Refuses every call: for tests of frontends.

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use axum::extract::Request;
 use axum::response::Response;
-use quorate_api::{ApiError, Caller, Charge, ReadOptions, parsing};
+use quorate_api::{ApiError, Caller, Charge, ReadOptions};
 use quorate_backend::Apis;
 use quorate_http_server::app::App;
 use quorate_http_server::body;
@@ -15,7 +15,7 @@ use quorate_http_server::success::{ResponseBudget, Success, busy};
 use quorate_line::{Direction, Entry};
 use quorate_logql::Query;
 use quorate_proto::ErrorCode;
-use quorate_records_api::{LineSearch, Listed, MAX_LINES, MAX_LISTED, Scanned, query_error};
+use quorate_records_api::{LineSearch, Listed, MAX_LINES, MAX_LISTED, Scanned, parse_query, query_error};
 use quorate_span::Window;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -146,11 +146,8 @@ impl Call {
     }
 
     pub(crate) async fn parsed_query(&self) -> Result<Query, ApiError> {
-        let text = self.query()?;
-        // Stages and functions take regular expressions without a `~`.
-        let is_quick = parsing::is_quick(&text) && !text.contains("regex") && !text.contains("label_replace");
-        let parse = move || quorate_logql::parse(&text).map_err(query_error);
-        parsing::parse(&self.caller.tenant, is_quick, parse).await
+        let parse = |text: &str| quorate_logql::parse(text).map_err(query_error);
+        parse_query(&self.caller.tenant, &self.query()?, parse).await
     }
 
     /// The number of lines that the parameter `name` asks for.

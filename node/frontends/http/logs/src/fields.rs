@@ -8,6 +8,7 @@ use axum::response::Response;
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
+use quorate_http_server::success::busy;
 use quorate_line::{Direction, Entry, Label, LineBatch, LineStream};
 use quorate_logql::{Pipeline, parse_lines};
 use quorate_records_api::{LineSearch, query_error};
@@ -82,11 +83,12 @@ pub(crate) async fn fields(State(app): State<App>, request: Request) -> Response
         visit_fields(&call, |(name, value), parser| {
             if found.len() == limit && !found.contains_key(&name) {
                 is_cut = true;
-                return;
+                return 0;
             }
+            let bytes = name.len() + value.len();
             let (values, parsers) = found.entry(name).or_default();
-            values.insert(value);
             parsers.extend(parser);
+            if values.insert(value) { bytes } else { 0 }
         })
         .await?;
         let fields = found.into_iter().map(|(label, (values, parsers))| DetectedField {
@@ -112,6 +114,8 @@ pub(crate) async fn values(State(app): State<App>, Path(wanted): Path<String>, r
                 is_cut |= values.len() == limit;
                 values.extend((!is_cut).then_some(value));
             }
+            // These are parts of the lines, which are charged already.
+            0
         })
         .await?;
         call.json(&DetectedValues {
@@ -138,8 +142,11 @@ fn cut_warnings(is_cut: bool, limit: usize, what: &str) -> Vec<String> {
     Vec::from_iter(is_cut.then(|| format!("the lines have more than {limit} {what}; raise the limit")))
 }
 
-/// Visits the fields of the newest lines, each with the parser that has extracted it.
-async fn visit_fields(call: &Call, mut visit: impl FnMut(Label, Option<Parser>)) -> Result<(), ApiError> {
+/// Visits the fields of the newest lines, each with the parser that has extracted it. `visit` returns the bytes that it keeps.
+async fn visit_fields(
+    call: &Call,
+    mut visit: impl FnMut(Label, Option<Parser>) -> usize,
+) -> Result<(), ApiError> {
     let search = LineSearch {
         query: call.query()?,
         window: call.range()?,
@@ -147,7 +154,7 @@ async fn visit_fields(call: &Call, mut visit: impl FnMut(Label, Option<Parser>))
         limit: call.line_limit("line_limit")?,
         cursor: None,
     };
-    let found = call.find(search, 0).await?;
+    let mut found = call.find(search, 0).await?;
     off_worker(found.charge.bytes() > LONG_WORK_BYTES, || {
         let pipeline = |query| {
             parse_lines(query, true)
@@ -176,13 +183,15 @@ async fn visit_fields(call: &Call, mut visit: impl FnMut(Label, Option<Parser>))
                 Some(extracted) => (Parser::Json, extracted),
                 None => (Parser::Logfmt, extract(&mut logfmt, &batch).unwrap_or_default()),
             };
-            metadata.into_iter().for_each(|field| visit(field, None));
+            let kept: usize = metadata.into_iter().map(|field| visit(field, None)).sum();
             let parsed = parsed
                 .into_iter()
                 .filter(|(name, _)| !ERROR_LABELS.contains(&&**name));
-            parsed
-                .chain(extracted)
-                .for_each(|field| visit(field, Some(parser)));
+            let parsed = parsed.chain(extracted).map(|field| visit(field, Some(parser)));
+            found
+                .charge
+                .grow((kept + parsed.sum::<usize>()) as u64)
+                .map_err(busy)?;
         }
         Ok(())
     })

@@ -1,0 +1,123 @@
+//! Finds the *ids* in texts, which are rows of hexadecimal digits and hyphens, without building the whole texts.
+
+use std::ops::Range;
+
+use super::slot::{SHORTER, Slot};
+use super::templates::Templates;
+use super::variables::Texts;
+
+/// Shorter rows are no ids.
+pub(super) const MIN_ID_BYTES: usize = 8;
+/// The same for those without a letter, which leaves out fractions of seconds.
+const MIN_NUMBER_BYTES: usize = 10;
+
+const IS_ID: [bool; 256] = {
+    let (mut table, mut byte) = ([false; 256], 0);
+    while byte < 128u8 {
+        table[byte as usize] = byte.is_ascii_hexdigit() || byte == b'-';
+        byte += 1;
+    }
+    table
+};
+
+#[inline]
+fn is_id(byte: &u8) -> bool {
+    IS_ID[usize::from(*byte)]
+}
+
+pub(super) fn has_letter(id: &[u8]) -> bool {
+    id.iter().any(u8::is_ascii_alphabetic)
+}
+
+/// Visits the ids of a text, with their places.
+#[inline]
+pub(super) fn each_id(text: &[u8], mut visit: impl FnMut(usize, &[u8])) {
+    let mut start = 0;
+    while let Some(shortest) = text.get(start..start + MIN_ID_BYTES) {
+        // From the end, most places are ruled out by one look.
+        if let Some(other) = shortest.iter().rposition(|byte| !is_id(byte)) {
+            start += other + 1;
+            continue;
+        }
+        let id = &text[start..];
+        let id = &id[..id.iter().take_while(|byte| is_id(byte)).count()];
+        if id.len() >= MIN_NUMBER_BYTES || has_letter(id) {
+            visit(start, id);
+        }
+        start += id.len() + 1;
+    }
+}
+
+/// Slots of a template between which there are only bytes of ids, with such bytes before and after them.
+struct Stretch {
+    /// Their numbers within the template.
+    slots: Range<usize>,
+    bytes: Range<usize>,
+    /// It has no id while its first variable is less than this.
+    least: u64,
+}
+
+/// Appends the stretches of a template that may have an id.
+fn put_stretches(templates: &Templates, code: u32, out: &mut Vec<Stretch>) {
+    let (template, slots) = (
+        templates.dictionary.get(code),
+        &templates.slots[templates.slot_numbers(code)],
+    );
+    let mut next = 0;
+    while let Some(&(at, first)) = slots.get(next) {
+        let (from, at) = (next, at as usize);
+        let (start, mut end) = (
+            at - template[..at].iter().rev().take_while(|byte| is_id(byte)).count(),
+            at,
+        );
+        while slots.get(next).is_some_and(|(at, _)| *at as usize == end) {
+            end += 2 + template[end + 2..].iter().take_while(|byte| is_id(byte)).count();
+            next += 1;
+        }
+        let least = match (first, next - from, end - start - 2) {
+            (Slot::Address | Slot::Clock { .. }, 1, 0) => continue,
+            (Slot::Decimal, 1, around) => SHORTER[MIN_ID_BYTES.saturating_sub(around)],
+            _ => 0,
+        };
+        out.push(Stretch {
+            slots: from..next,
+            bytes: start..end,
+            least,
+        });
+    }
+}
+
+/// Visits the ids of all texts, and maybe parts of them.
+pub(super) fn each_id_of_table(texts: Texts<'_>, mut visit: impl FnMut(&[u8])) {
+    let (templates, dictionary) = (texts.templates, &texts.templates.dictionary);
+    let (mut stretches, mut starts) = (Vec::new(), vec![0]);
+    for (code, template) in (0..).zip(dictionary.items()) {
+        each_id(template, |_, id| visit(id));
+        put_stretches(templates, code, &mut stretches);
+        starts.push(stretches.len());
+    }
+    let (mut text, mut last): (_, (&[u8], &[u64])) = (Vec::new(), (&[], &[]));
+    for (row, &code) in dictionary.codes.iter().enumerate() {
+        let (variables, first_slot) = (texts.variables.of_row(row), templates.slot_numbers(code).start);
+        let mut is_first = true;
+        for Stretch { slots, bytes, least } in &stretches[starts[code as usize]..starts[code as usize + 1]] {
+            if variables[slots.start] < *least {
+                continue;
+            }
+            let content = (&dictionary.get(code)[bytes.clone()], &variables[slots.clone()]);
+            // Most rows begin with the date of the row before.
+            if std::mem::take(&mut is_first) && std::mem::replace(&mut last, content) == content {
+                continue;
+            }
+            text.clear();
+            templates.write_part(
+                code,
+                bytes.clone(),
+                first_slot + slots.start,
+                content.1,
+                &mut text,
+            );
+            each_id(&text, |_, id| visit(id));
+        }
+    }
+}
