@@ -16,10 +16,6 @@ const MAX_TESTS: usize = 32;
 const MIN_LITERAL_BYTES: usize = 3;
 const EVERY_LINE: LineFilter = Filter::All(Vec::new());
 
-fn is_every_line(filter: &LineFilter) -> bool {
-    matches!(filter, Filter::All(filters) if filters.is_empty())
-}
-
 fn negated_if(is_negated: bool, filter: LineFilter) -> LineFilter {
     match filter {
         _ if !is_negated => filter,

@@ -248,6 +248,12 @@ impl Builder {
         }
     }
 
+    /// Each line gets another nanosecond, because Loki's clients page by time, and can't get past many lines with the same.
+    fn next_time_ns(&mut self) -> u64 {
+        let next_ns = self.now_ns.saturating_add(1);
+        std::mem::replace(&mut self.now_ns, next_ns)
+    }
+
     /// Adds a line with [`Builder::fields`]. If they don't all fit, the last `preferred` of them are kept before the others.
     pub(super) fn add(
         &mut self,
@@ -261,10 +267,10 @@ impl Builder {
         self.lacks_a_time |= !matches!(time, Time::Own(_));
         let time_ns = match time {
             Time::Own(time_ns) => time_ns,
-            Time::Missing => self.now_ns,
+            Time::Missing => self.next_time_ns(),
             Time::Invalid(sent) => {
                 self.field(b"invalid_time", sent.as_bytes())?;
-                self.now_ns
+                self.next_time_ns()
             }
         };
         if text.truncated_bytes > 0 {

@@ -29,7 +29,12 @@ fn the_text_is_the_line_as_it_came() {
     ] {
         let lines = import("", body).unwrap().lines;
         assert_eq!(Vec::from_iter(lines.iter().map(|line| &*line.text)), texts);
-        assert!(lines.iter().all(|line| line.time_ns == NOW_NS));
+        assert!(
+            lines
+                .iter()
+                .zip(NOW_NS..)
+                .all(|(line, time_ns)| line.time_ns == time_ns)
+        );
     }
 }
 

@@ -43,6 +43,16 @@ fn records_are_mapped_as_loki_maps_them() {
 }
 
 #[test]
+fn nothing_of_an_unusual_request_is_dropped_in_silence() {
+    let bare =
+        r#"{"body":{"kvlistValue":[{"key":"a","value":{"arrayValue":[{"intValue":1},{"intValue":2}]}}]}}"#;
+    assert_eq!(of_record(bare).lines[0].text, r#"{"a":[1,2]}"#);
+    let old = br#"{"resourceLogs":[{"instrumentationLibraryLogs":[{"logRecords":[{}]}]}]}"#;
+    let error = LineFormat::OtlpJson.decode(old, &super::CONTEXT).unwrap_err();
+    assert!(error.to_string().contains("scopeLogs"), "{error}");
+}
+
+#[test]
 fn a_record_of_any_shape_is_kept() {
     let decoded = of_record(
         r#"{},{"timeUnixNano":1e30,"traceId":"q83v","spanId":"0000000000000000","eventName":"click",
@@ -51,7 +61,10 @@ fn a_record_of_any_shape_is_kept() {
     let [empty, odd] = &decoded.lines[..] else {
         panic!("{decoded:?}")
     };
-    assert_eq!((empty.time_ns, &*empty.text, odd.time_ns), (NOW_NS, "", NOW_NS));
+    assert_eq!(
+        (empty.time_ns, &*empty.text, odd.time_ns),
+        (NOW_NS, "", NOW_NS + 1)
+    );
     assert!(odd.text.starts_with("[\"NaN\",\"\u{fffd}"), "{}", odd.text);
     assert_eq!(
         shown(&odd.metadata),

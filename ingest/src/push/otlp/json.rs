@@ -267,8 +267,13 @@ impl Writer {
             LogsRequest if depth == 6 + 3 * MAX_LINE_VALUE_DEPTH => return Ok(()),
             _ => {}
         }
+        // Some senders leave out the object around the values.
+        if let (List(item), true) = (message, object.is_list()) {
+            return object.items(|value| self.value((1, *item), value, depth));
+        }
         object.fields(|name, value| {
             let written = match field(message, name) {
+                Some(field @ (_, List(_))) if value.is_list() => self.value(field, value, depth),
                 Some(field) if value.is_list() || value.is_null() => {
                     value.items(|item| self.value(field, item, depth))
                 }
@@ -282,6 +287,11 @@ impl Writer {
                     "this is an export of Tempo; OTLP calls the list resourceSpans, and has hexadecimal ids"
                         .into(),
                 ),
+                None if matches!(message, ResourceLogs)
+                    && camel_case(name) == "instrumentationLibraryLogs" =>
+                {
+                    Err("OTLP calls this list scopeLogs since its version 0.15; upgrade the sender".into())
+                }
                 None => Ok(()),
             };
             written.map_err(|error| match error {
