@@ -35,12 +35,15 @@ function noticesOf({ id, state, maintenanceUntilMs, replicas }: Member): Notice[
   return found;
 }
 
+/** Groups of spans come before these. */
+const FIRST_LINE_GROUP = 0x2_0040;
+
 const nameOf = (group: number) =>
   group === 0
     ? 'meta'
     : group === RULES_GROUP
       ? 'rules'
-      : `${group < RULES_GROUP ? 'shard' : 'spans'} ${group}`;
+      : `${group < RULES_GROUP ? 'shard' : group < FIRST_LINE_GROUP ? 'spans' : 'lines'} ${group}`;
 
 const COLUMNS: Column<ReplicaMove>[] = [
   { title: 'Group', cell: ({ group }) => nameOf(group) },
