@@ -23,7 +23,7 @@ use quorate_records_api::{
     Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, MAX_LINES, MAX_PAGE_BYTES, PendingErasure,
     Reply, Restored, Scanned, parse_query, query_error,
 };
-use quorate_replica::LogSpace;
+use quorate_replica::{LogSpace, RaftLog};
 use quorate_span::{Text, Window};
 
 use crate::execute::{line_query, list_filter, metric_plan};
@@ -61,8 +61,8 @@ impl Logs {
     }
 
     /// Erases deleted lines from the node's logs. It never returns.
-    pub fn erase_deleted(&self, space: Arc<dyn LogSpace>) -> BoxFuture<'static, ()> {
-        self.groups.erase_deleted(space)
+    pub fn erase_deleted(&self, log: RaftLog, space: Arc<dyn LogSpace>) -> BoxFuture<'static, ()> {
+        self.groups.erase_deleted(log, space)
     }
 
     fn check_range(&self, caller: &Caller, window: Window) -> Result<(), ApiError> {

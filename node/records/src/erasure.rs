@@ -10,7 +10,7 @@ use quorate_api::ApiError;
 use quorate_cluster::groups::Replica;
 use quorate_raft_log::{GroupId, Lane, ReplicaId, run_in_lane};
 use quorate_records::Store;
-use quorate_replica::{LogSpace, purge_through};
+use quorate_replica::{LogSpace, RaftLog, purge_through};
 use quorate_runtime::next_tick;
 
 use crate::message::{Call, Request};
@@ -24,7 +24,7 @@ const PAUSE_PER_ERASURE: u32 = 20;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Never returns. It has no timer until the cluster stores records of the signal.
-pub(crate) async fn run(node: Arc<Node>, space: Arc<dyn LogSpace>) {
+pub(crate) async fn run(node: Arc<Node>, log: RaftLog, space: Arc<dyn LogSpace>) {
     node.placement().await;
     // The deletion of each replica after which the journal's segment was last closed.
     let mut closed_after: HashMap<ReplicaId, u64> = HashMap::new();
@@ -47,8 +47,12 @@ pub(crate) async fn run(node: Arc<Node>, space: Arc<dyn LogSpace>) {
             continue;
         }
         let (began, space) = (Instant::now(), space.clone());
-        let erased = run_in_lane(Lane::Low, move || erase(&*space, &purged)).await;
-        if let Err(error) = erased.flatten() {
+        let erased = async {
+            // A purge needs no sync, so it may still wait in the queue of the journal.
+            log.write_rider(Vec::new()).await?;
+            run_in_lane(Lane::Low, move || erase(&*space, &purged)).await?
+        };
+        if let Err(error) = erased.await {
             tracing::warn!(%error, "deleted {} are still in this node's log; it tries again", node.records());
         }
         tokio::time::sleep(began.elapsed() * PAUSE_PER_ERASURE).await;

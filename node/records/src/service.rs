@@ -14,7 +14,7 @@ use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_records::{Checkpoint, Command};
-use quorate_replica::LogSpace;
+use quorate_replica::{LogSpace, RaftLog};
 
 use crate::message::{GroupChange, Request};
 use crate::metrics::GroupMetrics;
@@ -63,8 +63,8 @@ impl<S: GroupSignal> RecordGroups<S> {
     }
 
     /// Erases deleted records from the node's logs. A signal whose stores keep their deletions has to run it. It never returns.
-    pub fn erase_deleted(&self, space: Arc<dyn LogSpace>) -> BoxFuture<'static, ()> {
-        erasure::run(self.node.clone(), space).boxed()
+    pub fn erase_deleted(&self, log: RaftLog, space: Arc<dyn LogSpace>) -> BoxFuture<'static, ()> {
+        erasure::run(self.node.clone(), log, space).boxed()
     }
 
     /// The nodes that have not erased all deletions of the tenant, each with their number, or `None` if it doesn't respond.

@@ -148,7 +148,10 @@ fn start_records(
     tasks.essential("span metrics", traces.compute_metrics());
     let logs = Arc::new(Logs::new(parts(), metrics));
     tasks.essential("line groups", logs.maintain());
-    tasks.essential("erasure of lines", logs.erase_deleted(groups.leftovers()));
+    tasks.essential(
+        "erasure of lines",
+        logs.erase_deleted(groups.log.clone(), groups.leftovers()),
+    );
     (traces, logs)
 }
 

@@ -130,16 +130,20 @@ impl JournalDevice {
     }
 
     /// Removes the segments that [`Self::close_segment`] has closed, however many of their entries must move to the database for
-    /// it. It returns false if a later segment is not synced yet.
+    /// it, and deletes there what is purged. It returns false if a later segment is not synced yet.
     pub fn remove_closed_segments(&self) -> io::Result<bool> {
         let last = self.close_up_to.load(SeqCst);
-        let closed = || Vec::from_iter(self.index.lock().sizes.range(..=last).map(|(number, _)| *number));
-        if self.end.lock().segment > last {
-            closed()
-                .into_iter()
-                .try_for_each(|segment| self.remove_up_to(segment))?;
+        if self.end.lock().segment <= last {
+            return Ok(false);
         }
-        Ok(closed().is_empty())
+        let mut closed = Vec::from_iter(self.index.lock().sizes.range(..last).map(|(number, _)| *number));
+        // Also if that one is gone: its entries may have moved before they were purged.
+        closed.push(last);
+        let mut is_done = true;
+        for segment in closed {
+            is_done = self.remove_up_to(segment)?;
+        }
+        Ok(is_done)
     }
 
     /// Bytes in the journal, purged ones included.
@@ -205,16 +209,22 @@ impl JournalDevice {
         Ok(found)
     }
 
-    /// Moves what is left in the segments up to this one to the database, and removes them.
-    fn remove_up_to(&self, segment: u32) -> io::Result<()> {
+    /// Moves what is left in the segments up to this one to the database, and removes them. It returns false, and does
+    /// nothing, while the journal is not synced.
+    fn remove_up_to(&self, mut segment: u32) -> io::Result<bool> {
         let alone = self.removal.write();
         let mut logs: Vec<(LogKey, Marks, Vec<Location>)> = Vec::new();
         {
             let (end, index) = (self.end.lock(), self.index.lock());
             // The database must not learn what a power cut could take back.
-            if !end.is_synced || !index.sizes.contains_key(&segment) {
-                return Ok(());
+            if !end.is_synced {
+                return Ok(false);
             }
+            let Some(first) = index.sizes.keys().next() else {
+                return Ok(true);
+            };
+            // Another caller may have removed further segments.
+            segment = segment.max(first.saturating_sub(1));
             for (log, changes) in &index.logs {
                 let left = changes.places.range(..changes.count_up_to(segment));
                 logs.push((*log, changes.marks, left.copied().collect()));
@@ -244,7 +254,7 @@ impl JournalDevice {
         // Removing a file can take long, and no reader finds these any more.
         drop(alone);
         self.end.lock().sync_marker.forget_before(segment + 1);
-        self.segments.remove_before(segment + 1)
+        self.segments.remove_before(segment + 1).map(|()| true)
     }
 }
 
@@ -345,7 +355,7 @@ impl LogDevice for JournalDevice {
         // One by one: what moves is in memory meanwhile.
         spent
             .into_iter()
-            .try_for_each(|segment| self.remove_up_to(segment))?;
+            .try_for_each(|segment| self.remove_up_to(segment).map(drop))?;
         {
             // Merges of the store rely on their rows too, and the journal doesn't hear of them.
             let end = &mut *self.end.lock();

@@ -82,6 +82,27 @@ fn a_segment_that_is_closed_early_goes_with_its_entries() {
     assert_eq!(device.recover(LOG).unwrap().first, Some(10));
 }
 
+/// Entries that had moved to the database stayed there after their purge, until the next segment was removed.
+#[test]
+fn removing_closed_segments_also_deletes_what_was_purged_after_it_had_moved() {
+    let dir = scratch();
+    let (device, _) = open(dir.path(), 1 << 20).unwrap();
+    device.begin();
+    device.write(&[append(0)], true).unwrap();
+    device.close_segment();
+    assert!(!device.remove_closed_segments().unwrap());
+    device.write(&[append(1)], true).unwrap();
+    assert!(device.remove_closed_segments().unwrap());
+    assert_eq!(device.database.recover(LOG).unwrap().first, Some(0));
+    let purge = DeviceOp::Purge(LOG, 0..1, LogPosition::new(1, 0));
+    device.write(&[purge], true).unwrap();
+    assert!(device.remove_closed_segments().unwrap());
+    assert_eq!(device.database.recover(LOG).unwrap().first, None);
+    drop(device);
+    let (device, _) = open(dir.path(), 1 << 20).unwrap();
+    assert_eq!(device.recover(LOG).unwrap().first, Some(1));
+}
+
 /// Ten entries in five segments.
 fn filled(dir: &Path) -> JournalDevice {
     filled_with(dir, 10)
@@ -162,7 +183,7 @@ proptest! {
                 11 => device.reclaim().unwrap(),
                 12 | 13 => {
                     let closed = device.index.lock().sizes.keys().rev().nth(count as usize + 1).copied();
-                    closed.into_iter().for_each(|segment| device.remove_up_to(segment).unwrap());
+                    closed.into_iter().for_each(|segment| _ = device.remove_up_to(segment).unwrap());
                 }
                 _ => {
                     drop((device, db));
