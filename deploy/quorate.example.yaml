@@ -164,7 +164,7 @@ http_max_header_bytes: 1MiB
 # (CORS), like Prometheus's `--web.cors.origin`.
 http_cors_origin: .*
 
-# A regular expression that must match the whole origin of a web page for it to send spans and metrics by
+# A regular expression that must match the whole origin of a web page for it to send any signal by
 # OTLP, and spans in Zipkin's format. It opens no other route, and the page needs the same credentials as
 # any sender. If empty, no page of another site may send anything.
 http_write_origin: ""
@@ -206,7 +206,7 @@ write:
   # How a node chooses the peer to forward a write to when it doesn't know the shard's leader.
   balance: round_robin
   # Maximum memory for write requests that are being received and decoded. Beyond it, senders get 503.
-  # Requests with spans have a separate budget of the same size.
+  # Requests with spans or log lines share a separate budget of the same size.
   max_bytes_in_flight: 256MiB
   # Maximum size of a request body before decompression.
   max_request_bytes: 32MiB

@@ -33,6 +33,8 @@ tags:
   name: Other write protocols
 - description: "[Protocols](protocols.md#spans) says which spans are rejected or truncated. A body may be compressed with `gzip`, `deflate` or `zstd`."
   name: Span ingestion
+- description: "[Log lines](logs.md) says how each protocol is mapped, and what is truncated. A body may be compressed with `gzip`, `deflate` or `zstd`."
+  name: Log ingestion
 - description: >-
     Clients call these routes before they write, or beside their writes. None of
     them stores anything.
@@ -45,6 +47,10 @@ tags:
   name: "Traces: Jaeger's API v3"
 - description: The route returns 503 unless `enable_admin_api` is set.
   name: "Traces: deletion"
+- description: >-
+    A time is Unix seconds, Unix nanoseconds or RFC 3339. [Log APIs](log-apis.md)
+    explains paging, tails and the differences from Loki.
+  name: "Logs: Loki's API"
 - description: "`/api/v1/rules` and `/api/v1/alerts` follow Prometheus's API. The others are Quorate's own."
   name: Rules and alerts
 - description: These routes are Quorate's own.
@@ -2684,7 +2690,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing. Reads of traces refuse it.
+                    failing. Reads of traces and logs refuse it.
                   type: boolean
                 query:
                   description: A PromQL expression.
@@ -2844,7 +2850,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing. Reads of traces refuse it.
+                    failing. Reads of traces and logs refuse it.
                   type: boolean
                 query:
                   description: An instant vector, or an expression that calls `anomaly_score` on one.
@@ -3970,6 +3976,129 @@ paths:
       tags:
       - Other write protocols
       x-role: write@TENANT
+  /api/v1/import/logs:
+    post:
+      operationId: post_api_v1_import_logs
+      parameters:
+      - description: "The fields that may have the time, separated by commas. Default: `@timestamp,time,timestamp,ts,date`."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - description: "The fields that may have the text. The others then become structured metadata. Default: the text is the whole line."
+        in: query
+        name: message
+        required: false
+        schema:
+          type: string
+      - description: The fields that become labels, separated by commas.
+        in: query
+        name: labels
+        required: false
+        schema:
+          type: string
+      - description: A label to add to every stream, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-ndjson: {}
+          text/plain: {}
+        description: The body holds an object or any text on each line, or a list of objects.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import log lines
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_import_logs
+      parameters:
+      - description: "The fields that may have the time, separated by commas. Default: `@timestamp,time,timestamp,ts,date`."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - description: "The fields that may have the text. The others then become structured metadata. Default: the text is the whole line."
+        in: query
+        name: message
+        required: false
+        schema:
+          type: string
+      - description: The fields that become labels, separated by commas.
+        in: query
+        name: labels
+        required: false
+        schema:
+          type: string
+      - description: A label to add to every stream, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-ndjson: {}
+          text/plain: {}
+        description: The body holds an object or any text on each line, or a list of objects.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import log lines
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
   /api/v1/import/prometheus:
     post:
       operationId: post_api_v1_import_prometheus
@@ -4616,7 +4745,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing. Reads of traces refuse it.
+                    failing. Reads of traces and logs refuse it.
                   type: boolean
                 read:
                   description: "The read level: how fresh the data must be. The configuration sets the default."
@@ -4884,6 +5013,85 @@ paths:
       tags:
       - Status
       x-role: read@TENANT
+  /api/v1/otlp/v1/logs:
+    post:
+      operationId: post_api_v1_otlp_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_otlp_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
   /api/v1/otlp/v1/metrics:
     post:
       operationId: post_api_v1_otlp_v1_metrics
@@ -5332,7 +5540,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing. Reads of traces refuse it.
+                    failing. Reads of traces and logs refuse it.
                   type: boolean
                 push_down:
                   description: "`false` evaluates everything on the node that receives the query."
@@ -5497,7 +5705,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing. Reads of traces refuse it.
+                    failing. Reads of traces and logs refuse it.
                   type: boolean
                 query:
                   description: A PromQL expression.
@@ -5701,7 +5909,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing. Reads of traces refuse it.
+                    failing. Reads of traces and logs refuse it.
                   type: boolean
                 push_down:
                   description: "`false` evaluates everything on the node that receives the query."
@@ -6135,7 +6343,7 @@ paths:
                 partial_response:
                   description: >-
                     Leave out the shards that can't be read and name them in `warnings`, instead of
-                    failing. Reads of traces refuse it.
+                    failing. Reads of traces and logs refuse it.
                   type: boolean
                 read:
                   description: "The read level: how fresh the data must be. The configuration sets the default."
@@ -9820,6 +10028,5561 @@ paths:
       tags:
       - "Traces: Jaeger's API v3"
       x-role: read@TENANT
+  /logs/api/prom/rules:
+    get:
+      operationId: get_logs_api_prom_rules
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to list rules in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  "/logs/api/prom/rules/{group}":
+    get:
+      operationId: get_logs_api_prom_rules_group
+      parameters:
+      - description: A namespace, or a namespace and a group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse a rule group in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_api_prom_rules_group
+      parameters:
+      - description: A namespace, or a namespace and a group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse a rule group in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/delete:
+    delete:
+      operationId: delete_logs_loki_api_v1_delete
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to cancel a deletion of log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: admin@TENANT
+    get:
+      description: The list is empty when no node has bytes of the tenant's deleted lines.
+      operationId: get_logs_loki_api_v1_delete
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/LokiErasure"
+                type: array
+          description: Check that deleted log lines are erased
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Check that deleted log lines are erased
+      tags:
+      - "Logs: Loki's API"
+      x-role: admin@TENANT
+    post:
+      description: >-
+        It hides the lines at once. If the cluster has a store, it makes a backup
+        first. Lines that arrive later are stored. It returns 503 unless `enable_admin_api` is
+        set.
+      operationId: post_logs_loki_api_v1_delete
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The latest time of a line. Default: now."
+                  type: string
+                no_backup:
+                  description: With `true`, no backup is made first.
+                  type: boolean
+                query:
+                  description: A stream selector, with filters of the text and of structured metadata.
+                  type: string
+                start:
+                  description: The earliest time of a line.
+                  type: string
+                timeout:
+                  description: "The longest duration to wait. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              - start
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: admin@TENANT
+    put:
+      description: >-
+        It hides the lines at once. If the cluster has a store, it makes a backup
+        first. Lines that arrive later are stored. It returns 503 unless `enable_admin_api` is
+        set.
+      operationId: put_logs_loki_api_v1_delete
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The latest time of a line. Default: now."
+                  type: string
+                no_backup:
+                  description: With `true`, no backup is made first.
+                  type: boolean
+                query:
+                  description: A stream selector, with filters of the text and of structured metadata.
+                  type: string
+                start:
+                  description: The earliest time of a line.
+                  type: string
+                timeout:
+                  description: "The longest duration to wait. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              - start
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: admin@TENANT
+  "/logs/loki/api/v1/detected_field/{name}/values":
+    get:
+      operationId: get_logs_loki_api_v1_detected_field_name_values
+      parameters:
+      - description: The name of the field.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - description: A log query.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The number of the newest lines to read, up to 10,000. Default: 100."
+        in: query
+        name: line_limit
+        required: false
+        schema:
+          type: integer
+      - description: "The maximum number of results, up to 10,000. It may also be named `field_limit`. Default: 1,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedValues"
+          description: List the values of a field of log lines
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the values of a field of log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_detected_field_name_values
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                limit:
+                  description: "The maximum number of results, up to 10,000. It may also be named `field_limit`. Default: 1,000."
+                  type: integer
+                line_limit:
+                  description: "The number of the newest lines to read, up to 10,000. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                name:
+                  description: The name of the field.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A log query.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - name
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedValues"
+          description: List the values of a field of log lines
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the values of a field of log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/detected_fields:
+    get:
+      description: Fields are structured metadata, and what `json` or else `logfmt` extracts.
+      operationId: get_logs_loki_api_v1_detected_fields
+      parameters:
+      - description: A log query.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The number of the newest lines to read, up to 10,000. Default: 100."
+        in: query
+        name: line_limit
+        required: false
+        schema:
+          type: integer
+      - description: "The maximum number of results, up to 10,000. It may also be named `field_limit`. Default: 1,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedFields"
+          description: Detect the fields of log lines
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Detect the fields of log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      description: Fields are structured metadata, and what `json` or else `logfmt` extracts.
+      operationId: post_logs_loki_api_v1_detected_fields
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                limit:
+                  description: "The maximum number of results, up to 10,000. It may also be named `field_limit`. Default: 1,000."
+                  type: integer
+                line_limit:
+                  description: "The number of the newest lines to read, up to 10,000. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A log query.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedFields"
+          description: Detect the fields of log lines
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Detect the fields of log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/detected_labels:
+    get:
+      description: >-
+        It leaves out labels whose values are all numbers or UUIDs, except `cluster`,
+        `namespace`, `instance` and `pod`.
+      operationId: get_logs_loki_api_v1_detected_labels
+      parameters:
+      - description: "A stream selector. Default: all streams."
+        in: query
+        name: query
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedLabels"
+          description: Count the values of the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count the values of the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      description: >-
+        It leaves out labels whose values are all numbers or UUIDs, except `cluster`,
+        `namespace`, `instance` and `pod`.
+      operationId: post_logs_loki_api_v1_detected_labels
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: "A stream selector. Default: all streams."
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedLabels"
+          description: Count the values of the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count the values of the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/drilldown-limits:
+    get:
+      operationId: get_logs_loki_api_v1_drilldown_limits
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDrilldownLimits"
+          description: Get the limits for Logs Drilldown
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the limits for Logs Drilldown
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/format_query:
+    get:
+      operationId: get_logs_loki_api_v1_format_query
+      parameters:
+      - description: A query in LogQL.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: string
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Format a LogQL query
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Format a LogQL query
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_format_query
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                query:
+                  description: A query in LogQL.
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: string
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Format a LogQL query
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Format a LogQL query
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/index/stats:
+    get:
+      operationId: get_logs_loki_api_v1_index_stats
+      parameters:
+      - description: A stream selector without stages. `{}` selects all streams.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiIndexStats"
+          description: Count log streams, lines and bytes
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count log streams, lines and bytes
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_index_stats
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A stream selector without stages. `{}` selects all streams.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiIndexStats"
+          description: Count log streams, lines and bytes
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count log streams, lines and bytes
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/index/volume:
+    get:
+      operationId: get_logs_loki_api_v1_index_volume
+      parameters:
+      - description: A stream selector without stages. `{}` selects all streams.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The labels to group by, with commas between them. Streams without them are left out. Default: those of the selector."
+        in: query
+        name: targetLabels
+        required: false
+        schema:
+          type: string
+      - description: With `labels`, group by the names of labels instead of their values.
+        in: query
+        name: aggregateBy
+        required: false
+        schema:
+          enum:
+          - series
+          - labels
+          type: string
+      - description: "The maximum number of series. The largest are returned. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiVolumes"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the volume of logs
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the volume of logs
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_index_volume
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                aggregateBy:
+                  description: With `labels`, group by the names of labels instead of their values.
+                  enum:
+                  - series
+                  - labels
+                  type: string
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                limit:
+                  description: "The maximum number of series. The largest are returned. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A stream selector without stages. `{}` selects all streams.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                targetLabels:
+                  description: "The labels to group by, with commas between them. Streams without them are left out. Default: those of the selector."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiVolumes"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the volume of logs
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the volume of logs
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/index/volume_range:
+    get:
+      operationId: get_logs_loki_api_v1_index_volume_range
+      parameters:
+      - description: A stream selector without stages. `{}` selects all streams.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The labels to group by, with commas between them. Streams without them are left out. Default: those of the selector."
+        in: query
+        name: targetLabels
+        required: false
+        schema:
+          type: string
+      - description: With `labels`, group by the names of labels instead of their values.
+        in: query
+        name: aggregateBy
+        required: false
+        schema:
+          enum:
+          - series
+          - labels
+          type: string
+      - description: "The maximum number of series. The largest are returned. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - description: "The time between samples. Default: a 250th of the range, in whole seconds."
+        in: query
+        name: step
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiVolumes"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the volume of logs in each step
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the volume of logs in each step
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_index_volume_range
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                aggregateBy:
+                  description: With `labels`, group by the names of labels instead of their values.
+                  enum:
+                  - series
+                  - labels
+                  type: string
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                limit:
+                  description: "The maximum number of series. The largest are returned. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A stream selector without stages. `{}` selects all streams.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                step:
+                  description: "The time between samples. Default: a 250th of the range, in whole seconds."
+                  type: string
+                targetLabels:
+                  description: "The labels to group by, with commas between them. Streams without them are left out. Default: those of the selector."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiVolumes"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the volume of logs in each step
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the volume of logs in each step
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/label:
+    get:
+      operationId: get_logs_loki_api_v1_label
+      parameters:
+      - description: "A stream selector. Default: all streams."
+        in: query
+        name: query
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_label
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: "A stream selector. Default: all streams."
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  "/logs/loki/api/v1/label/{name}/values":
+    get:
+      operationId: get_logs_loki_api_v1_label_name_values
+      parameters:
+      - description: The name of the label.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - description: "A stream selector. Default: all streams."
+        in: query
+        name: query
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the values of a label of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the values of a label of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_label_name_values
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                name:
+                  description: The name of the label.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: "A stream selector. Default: all streams."
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - name
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the values of a label of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the values of a label of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/labels:
+    get:
+      operationId: get_logs_loki_api_v1_labels
+      parameters:
+      - description: "A stream selector. Default: all streams."
+        in: query
+        name: query
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_labels
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: "A stream selector. Default: all streams."
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/patterns:
+    get:
+      operationId: get_logs_loki_api_v1_patterns
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to detect patterns in logs
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_patterns
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to detect patterns in logs
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/push:
+    post:
+      operationId: post_logs_loki_api_v1_push
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds a `PushRequest`, as protobuf in a snappy block or as JSON.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store log lines by Loki's push
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+  /logs/loki/api/v1/query:
+    get:
+      operationId: get_logs_loki_api_v1_query
+      parameters:
+      - description: A metric query in LogQL.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The time of the evaluation. Default: now."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiSamples"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Compute samples from logs at one time
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Compute samples from logs at one time
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_query
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A metric query in LogQL.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                time:
+                  description: "The time of the evaluation. Default: now."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiSamples"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Compute samples from logs at one time
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Compute samples from logs at one time
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/query_range:
+    get:
+      description: >-
+        A log query excludes the end of the range. A metric query is evaluated at
+        multiples of `step`.
+      operationId: get_logs_loki_api_v1_query_range
+      parameters:
+      - description: A log query or a metric query in LogQL.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The maximum number of lines, up to 10,000. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The order of the lines. Default: `backward`, the newest first."
+        in: query
+        name: direction
+        required: false
+        schema:
+          enum:
+          - backward
+          - forward
+          type: string
+      - description: >-
+          The `nextCursor` of the page before. It needs the same `query`, `start`, `end`
+          and `direction`.
+        in: query
+        name: cursor
+        required: false
+        schema:
+          type: string
+      - description: Skip the lines that are closer than this duration to the one before.
+        in: query
+        name: interval
+        required: false
+        schema:
+          type: string
+      - description: "The time between samples. Default: a 250th of the range, in whole seconds."
+        in: query
+        name: step
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    anyOf:
+                    - $ref: "#/components/schemas/LokiSamples"
+                    - $ref: "#/components/schemas/LokiLines"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Query logs over a time range
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Query logs over a time range
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      description: >-
+        A log query excludes the end of the range. A metric query is evaluated at
+        multiples of `step`.
+      operationId: post_logs_loki_api_v1_query_range
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                cursor:
+                  description: >-
+                    The `nextCursor` of the page before. It needs the same `query`, `start`, `end`
+                    and `direction`.
+                  type: string
+                direction:
+                  description: "The order of the lines. Default: `backward`, the newest first."
+                  enum:
+                  - backward
+                  - forward
+                  type: string
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                interval:
+                  description: Skip the lines that are closer than this duration to the one before.
+                  type: string
+                limit:
+                  description: "The maximum number of lines, up to 10,000. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A log query or a metric query in LogQL.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                step:
+                  description: "The time between samples. Default: a 250th of the range, in whole seconds."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    anyOf:
+                    - $ref: "#/components/schemas/LokiSamples"
+                    - $ref: "#/components/schemas/LokiLines"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Query logs over a time range
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Query logs over a time range
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/rules:
+    get:
+      operationId: get_logs_loki_api_v1_rules
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to list rules in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  "/logs/loki/api/v1/rules/{group}":
+    get:
+      operationId: get_logs_loki_api_v1_rules_group
+      parameters:
+      - description: A namespace, or a namespace and a group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse a rule group in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_rules_group
+      parameters:
+      - description: A namespace, or a namespace and a group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse a rule group in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/series:
+    get:
+      operationId: get_logs_loki_api_v1_series
+      parameters:
+      - description: "A stream selector. It may also be named `match`. Default: all streams."
+        in: query
+        name: match[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      additionalProperties:
+                        type: string
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_logs_loki_api_v1_series
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                "match[]":
+                  description: "A stream selector. It may also be named `match`. Default: all streams."
+                  items:
+                    type: string
+                  type: array
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      additionalProperties:
+                        type: string
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/loki/api/v1/status/buildinfo:
+    get:
+      operationId: get_logs_loki_api_v1_status_buildinfo
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiBuildInfo"
+          description: Get the version of Loki's API
+        "401":
+          $ref: "#/components/responses/Json401"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the version of Loki's API
+      tags:
+      - "Logs: Loki's API"
+      x-role: any
+  /logs/loki/api/v1/tail:
+    get:
+      description: >-
+        It sends the newest lines since `start`, and then each line that arrives. Each
+        message has the form of the response.
+      operationId: get_logs_loki_api_v1_tail
+      parameters:
+      - description: A log query.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The maximum number of lines to begin with, up to 10,000. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "101":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiTailMessage"
+          description: Follow logs over a WebSocket
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Follow logs over a WebSocket
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/otlp/v1/logs:
+    post:
+      operationId: post_logs_otlp_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+    put:
+      operationId: put_logs_otlp_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+  /logs/prometheus/api/v1/alerts:
+    get:
+      operationId: get_logs_prometheus_api_v1_alerts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to list rules in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/prometheus/api/v1/rules:
+    get:
+      operationId: get_logs_prometheus_api_v1_rules
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to list rules in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /logs/ready:
+    get:
+      description: >-
+        A node is ready while it can write to every shard and read it linearizably.
+        Otherwise it returns 503, with a line for each thing that it waits for. With
+        `?exclude=quorum`, a node that has caught up once stays ready while shards have no
+        quorum.
+      operationId: get_logs_ready
+      responses:
+        "200":
+          content:
+            text/plain: {}
+          description: The body holds one line.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security: []
+      summary: Check that the node can serve requests
+      tags:
+      - Health, metrics and the web UI
+      x-role: none
+  /logs/v1/logs:
+    post:
+      operationId: post_logs_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+    put:
+      operationId: put_logs_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+  /loki/api/v1/delete:
+    delete:
+      operationId: delete_loki_api_v1_delete
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to cancel a deletion of log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: admin@TENANT
+    get:
+      description: The list is empty when no node has bytes of the tenant's deleted lines.
+      operationId: get_loki_api_v1_delete
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/LokiErasure"
+                type: array
+          description: Check that deleted log lines are erased
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Check that deleted log lines are erased
+      tags:
+      - "Logs: Loki's API"
+      x-role: admin@TENANT
+    post:
+      description: >-
+        It hides the lines at once. If the cluster has a store, it makes a backup
+        first. Lines that arrive later are stored. It returns 503 unless `enable_admin_api` is
+        set.
+      operationId: post_loki_api_v1_delete
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The latest time of a line. Default: now."
+                  type: string
+                no_backup:
+                  description: With `true`, no backup is made first.
+                  type: boolean
+                query:
+                  description: A stream selector, with filters of the text and of structured metadata.
+                  type: string
+                start:
+                  description: The earliest time of a line.
+                  type: string
+                timeout:
+                  description: "The longest duration to wait. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              - start
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: admin@TENANT
+    put:
+      description: >-
+        It hides the lines at once. If the cluster has a store, it makes a backup
+        first. Lines that arrive later are stored. It returns 503 unless `enable_admin_api` is
+        set.
+      operationId: put_loki_api_v1_delete
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The latest time of a line. Default: now."
+                  type: string
+                no_backup:
+                  description: With `true`, no backup is made first.
+                  type: boolean
+                query:
+                  description: A stream selector, with filters of the text and of structured metadata.
+                  type: string
+                start:
+                  description: The earliest time of a line.
+                  type: string
+                timeout:
+                  description: "The longest duration to wait. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              - start
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: admin@TENANT
+  "/loki/api/v1/detected_field/{name}/values":
+    get:
+      operationId: get_loki_api_v1_detected_field_name_values
+      parameters:
+      - description: The name of the field.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - description: A log query.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The number of the newest lines to read, up to 10,000. Default: 100."
+        in: query
+        name: line_limit
+        required: false
+        schema:
+          type: integer
+      - description: "The maximum number of results, up to 10,000. It may also be named `field_limit`. Default: 1,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedValues"
+          description: List the values of a field of log lines
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the values of a field of log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_detected_field_name_values
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                limit:
+                  description: "The maximum number of results, up to 10,000. It may also be named `field_limit`. Default: 1,000."
+                  type: integer
+                line_limit:
+                  description: "The number of the newest lines to read, up to 10,000. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                name:
+                  description: The name of the field.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A log query.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - name
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedValues"
+          description: List the values of a field of log lines
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the values of a field of log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/detected_fields:
+    get:
+      description: Fields are structured metadata, and what `json` or else `logfmt` extracts.
+      operationId: get_loki_api_v1_detected_fields
+      parameters:
+      - description: A log query.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The number of the newest lines to read, up to 10,000. Default: 100."
+        in: query
+        name: line_limit
+        required: false
+        schema:
+          type: integer
+      - description: "The maximum number of results, up to 10,000. It may also be named `field_limit`. Default: 1,000."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedFields"
+          description: Detect the fields of log lines
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Detect the fields of log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      description: Fields are structured metadata, and what `json` or else `logfmt` extracts.
+      operationId: post_loki_api_v1_detected_fields
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                limit:
+                  description: "The maximum number of results, up to 10,000. It may also be named `field_limit`. Default: 1,000."
+                  type: integer
+                line_limit:
+                  description: "The number of the newest lines to read, up to 10,000. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A log query.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedFields"
+          description: Detect the fields of log lines
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Detect the fields of log lines
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/detected_labels:
+    get:
+      description: >-
+        It leaves out labels whose values are all numbers or UUIDs, except `cluster`,
+        `namespace`, `instance` and `pod`.
+      operationId: get_loki_api_v1_detected_labels
+      parameters:
+      - description: "A stream selector. Default: all streams."
+        in: query
+        name: query
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedLabels"
+          description: Count the values of the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count the values of the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      description: >-
+        It leaves out labels whose values are all numbers or UUIDs, except `cluster`,
+        `namespace`, `instance` and `pod`.
+      operationId: post_loki_api_v1_detected_labels
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: "A stream selector. Default: all streams."
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDetectedLabels"
+          description: Count the values of the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count the values of the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/drilldown-limits:
+    get:
+      operationId: get_loki_api_v1_drilldown_limits
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiDrilldownLimits"
+          description: Get the limits for Logs Drilldown
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the limits for Logs Drilldown
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/format_query:
+    get:
+      operationId: get_loki_api_v1_format_query
+      parameters:
+      - description: A query in LogQL.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: string
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Format a LogQL query
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Format a LogQL query
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_format_query
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                query:
+                  description: A query in LogQL.
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: string
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Format a LogQL query
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Format a LogQL query
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/index/stats:
+    get:
+      operationId: get_loki_api_v1_index_stats
+      parameters:
+      - description: A stream selector without stages. `{}` selects all streams.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiIndexStats"
+          description: Count log streams, lines and bytes
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count log streams, lines and bytes
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_index_stats
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A stream selector without stages. `{}` selects all streams.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiIndexStats"
+          description: Count log streams, lines and bytes
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count log streams, lines and bytes
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/index/volume:
+    get:
+      operationId: get_loki_api_v1_index_volume
+      parameters:
+      - description: A stream selector without stages. `{}` selects all streams.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The labels to group by, with commas between them. Streams without them are left out. Default: those of the selector."
+        in: query
+        name: targetLabels
+        required: false
+        schema:
+          type: string
+      - description: With `labels`, group by the names of labels instead of their values.
+        in: query
+        name: aggregateBy
+        required: false
+        schema:
+          enum:
+          - series
+          - labels
+          type: string
+      - description: "The maximum number of series. The largest are returned. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiVolumes"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the volume of logs
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the volume of logs
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_index_volume
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                aggregateBy:
+                  description: With `labels`, group by the names of labels instead of their values.
+                  enum:
+                  - series
+                  - labels
+                  type: string
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                limit:
+                  description: "The maximum number of series. The largest are returned. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A stream selector without stages. `{}` selects all streams.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                targetLabels:
+                  description: "The labels to group by, with commas between them. Streams without them are left out. Default: those of the selector."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiVolumes"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the volume of logs
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the volume of logs
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/index/volume_range:
+    get:
+      operationId: get_loki_api_v1_index_volume_range
+      parameters:
+      - description: A stream selector without stages. `{}` selects all streams.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The labels to group by, with commas between them. Streams without them are left out. Default: those of the selector."
+        in: query
+        name: targetLabels
+        required: false
+        schema:
+          type: string
+      - description: With `labels`, group by the names of labels instead of their values.
+        in: query
+        name: aggregateBy
+        required: false
+        schema:
+          enum:
+          - series
+          - labels
+          type: string
+      - description: "The maximum number of series. The largest are returned. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - description: "The time between samples. Default: a 250th of the range, in whole seconds."
+        in: query
+        name: step
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiVolumes"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the volume of logs in each step
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the volume of logs in each step
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_index_volume_range
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                aggregateBy:
+                  description: With `labels`, group by the names of labels instead of their values.
+                  enum:
+                  - series
+                  - labels
+                  type: string
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                limit:
+                  description: "The maximum number of series. The largest are returned. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A stream selector without stages. `{}` selects all streams.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                step:
+                  description: "The time between samples. Default: a 250th of the range, in whole seconds."
+                  type: string
+                targetLabels:
+                  description: "The labels to group by, with commas between them. Streams without them are left out. Default: those of the selector."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiVolumes"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the volume of logs in each step
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the volume of logs in each step
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/label:
+    get:
+      operationId: get_loki_api_v1_label
+      parameters:
+      - description: "A stream selector. Default: all streams."
+        in: query
+        name: query
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_label
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: "A stream selector. Default: all streams."
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  "/loki/api/v1/label/{name}/values":
+    get:
+      operationId: get_loki_api_v1_label_name_values
+      parameters:
+      - description: The name of the label.
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - description: "A stream selector. Default: all streams."
+        in: query
+        name: query
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the values of a label of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the values of a label of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_label_name_values
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                name:
+                  description: The name of the label.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: "A stream selector. Default: all streams."
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - name
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the values of a label of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the values of a label of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/labels:
+    get:
+      operationId: get_loki_api_v1_labels
+      parameters:
+      - description: "A stream selector. Default: all streams."
+        in: query
+        name: query
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_labels
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: "A stream selector. Default: all streams."
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the labels of log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the labels of log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/patterns:
+    get:
+      operationId: get_loki_api_v1_patterns
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to detect patterns in logs
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_patterns
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to detect patterns in logs
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/push:
+    post:
+      operationId: post_loki_api_v1_push
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds a `PushRequest`, as protobuf in a snappy block or as JSON.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store log lines by Loki's push
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+  /loki/api/v1/query:
+    get:
+      operationId: get_loki_api_v1_query
+      parameters:
+      - description: A metric query in LogQL.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The time of the evaluation. Default: now."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiSamples"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Compute samples from logs at one time
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Compute samples from logs at one time
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_query
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A metric query in LogQL.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                time:
+                  description: "The time of the evaluation. Default: now."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/LokiSamples"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Compute samples from logs at one time
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Compute samples from logs at one time
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/query_range:
+    get:
+      description: >-
+        A log query excludes the end of the range. A metric query is evaluated at
+        multiples of `step`.
+      operationId: get_loki_api_v1_query_range
+      parameters:
+      - description: A log query or a metric query in LogQL.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The maximum number of lines, up to 10,000. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The order of the lines. Default: `backward`, the newest first."
+        in: query
+        name: direction
+        required: false
+        schema:
+          enum:
+          - backward
+          - forward
+          type: string
+      - description: >-
+          The `nextCursor` of the page before. It needs the same `query`, `start`, `end`
+          and `direction`.
+        in: query
+        name: cursor
+        required: false
+        schema:
+          type: string
+      - description: Skip the lines that are closer than this duration to the one before.
+        in: query
+        name: interval
+        required: false
+        schema:
+          type: string
+      - description: "The time between samples. Default: a 250th of the range, in whole seconds."
+        in: query
+        name: step
+        required: false
+        schema:
+          type: string
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    anyOf:
+                    - $ref: "#/components/schemas/LokiSamples"
+                    - $ref: "#/components/schemas/LokiLines"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Query logs over a time range
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Query logs over a time range
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      description: >-
+        A log query excludes the end of the range. A metric query is evaluated at
+        multiples of `step`.
+      operationId: post_loki_api_v1_query_range
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                cursor:
+                  description: >-
+                    The `nextCursor` of the page before. It needs the same `query`, `start`, `end`
+                    and `direction`.
+                  type: string
+                direction:
+                  description: "The order of the lines. Default: `backward`, the newest first."
+                  enum:
+                  - backward
+                  - forward
+                  type: string
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                interval:
+                  description: Skip the lines that are closer than this duration to the one before.
+                  type: string
+                limit:
+                  description: "The maximum number of lines, up to 10,000. Default: 100."
+                  type: integer
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                query:
+                  description: A log query or a metric query in LogQL.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                step:
+                  description: "The time between samples. Default: a 250th of the range, in whole seconds."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    anyOf:
+                    - $ref: "#/components/schemas/LokiSamples"
+                    - $ref: "#/components/schemas/LokiLines"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Query logs over a time range
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Query logs over a time range
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/rules:
+    get:
+      operationId: get_loki_api_v1_rules
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse to list rules in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  "/loki/api/v1/rules/{group}":
+    get:
+      operationId: get_loki_api_v1_rules_group
+      parameters:
+      - description: A namespace, or a namespace and a group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse a rule group in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_rules_group
+      parameters:
+      - description: A namespace, or a namespace and a group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          content:
+            text/plain: {}
+          description: The body holds the reason.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Refuse a rule group in LogQL
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/series:
+    get:
+      operationId: get_loki_api_v1_series
+      parameters:
+      - description: "A stream selector. It may also be named `match`. Default: all streams."
+        in: query
+        name: match[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The end of the range. Default: now."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      additionalProperties:
+                        type: string
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+    post:
+      operationId: post_loki_api_v1_series
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The end of the range. Default: now."
+                  type: string
+                "match[]":
+                  description: "A stream selector. It may also be named `match`. Default: all streams."
+                  items:
+                    type: string
+                  type: array
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing. Reads of traces and logs refuse it.
+                  type: boolean
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                since:
+                  description: "The length of a range without `start`. Default: `1h`."
+                  type: string
+                start:
+                  description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      additionalProperties:
+                        type: string
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List log streams
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List log streams
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
+  /loki/api/v1/status/buildinfo:
+    get:
+      operationId: get_loki_api_v1_status_buildinfo
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiBuildInfo"
+          description: Get the version of Loki's API
+        "401":
+          $ref: "#/components/responses/Json401"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the version of Loki's API
+      tags:
+      - "Logs: Loki's API"
+      x-role: any
+  /loki/api/v1/tail:
+    get:
+      description: >-
+        It sends the newest lines since `start`, and then each line that arrives. Each
+        message has the form of the response.
+      operationId: get_loki_api_v1_tail
+      parameters:
+      - description: A log query.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The maximum number of lines to begin with, up to 10,000. Default: 100."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The start of the range. Default: `since` before its end, or before now if that is earlier."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The length of a range without `start`. Default: `1h`."
+        in: query
+        name: since
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "101":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LokiTailMessage"
+          description: Follow logs over a WebSocket
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Follow logs over a WebSocket
+      tags:
+      - "Logs: Loki's API"
+      x-role: read@TENANT
   /metrics:
     get:
       operationId: get_metrics
@@ -10103,6 +15866,85 @@ paths:
       tags:
       - Pushgateway
       x-role: write@TENANT
+  /opentelemetry/v1/logs:
+    post:
+      operationId: post_opentelemetry_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+    put:
+      operationId: put_opentelemetry_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
   /opentelemetry/v1/metrics:
     post:
       operationId: post_opentelemetry_v1_metrics
@@ -10288,6 +16130,85 @@ paths:
       summary: Store OpenTelemetry spans
       tags:
       - Span ingestion
+      x-role: write@TENANT
+  /otlp/v1/logs:
+    post:
+      operationId: post_otlp_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+    put:
+      operationId: put_otlp_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
       x-role: write@TENANT
   /ping:
     get:
@@ -10700,6 +16621,26 @@ paths:
       tags:
       - Probes of InfluxDB and Datadog clients
       x-role: write@TENANT
+  /ready:
+    get:
+      description: >-
+        A node is ready while it can write to every shard and read it linearizably.
+        Otherwise it returns 503, with a line for each thing that it waits for. With
+        `?exclude=quorum`, a node that has caught up once stays ready while shards have no
+        quorum.
+      operationId: get_ready
+      responses:
+        "200":
+          content:
+            text/plain: {}
+          description: The body holds one line.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security: []
+      summary: Check that the node can serve requests
+      tags:
+      - Health, metrics and the web UI
+      x-role: none
   /tempo/api/echo:
     get:
       operationId: get_tempo_api_echo
@@ -11473,6 +17414,85 @@ paths:
       tags:
       - Health, metrics and the web UI
       x-role: none
+  /v1/logs:
+    post:
+      operationId: post_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
+    put:
+      operationId: put_v1_logs
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportLogsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportLogsServiceResponse`, with a warning in
+            `partial_success` if lines were truncated.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry log records
+      tags:
+      - Log ingestion
+      x-role: write@TENANT
   /v1/metrics:
     post:
       operationId: post_v1_metrics
@@ -11939,7 +17959,7 @@ components:
     partial_response:
       description: >-
         Leave out the shards that can't be read and name them in `warnings`, instead of
-        failing. Reads of traces refuse it.
+        failing. Reads of traces and logs refuse it.
       in: query
       name: partial_response
       required: false
@@ -13224,6 +19244,381 @@ components:
       - name
       - value
       - own
+      type: object
+    LokiBuildInfo:
+      properties:
+        branch:
+          type: string
+        buildDate:
+          type: string
+        buildUser:
+          type: string
+        goVersion:
+          type: string
+        revision:
+          description: The release of Quorate.
+          type: string
+        version:
+          description: The release of Loki whose API this is.
+          type: string
+      required:
+      - version
+      - revision
+      - branch
+      - buildUser
+      - buildDate
+      - goVersion
+      type: object
+    LokiCategories:
+      properties:
+        parsed:
+          additionalProperties:
+            type: string
+          type: object
+        structuredMetadata:
+          additionalProperties:
+            type: string
+          type: object
+      type: object
+    LokiDetectedField:
+      properties:
+        cardinality:
+          description: The number of its values in the lines that were read.
+          type: integer
+        label:
+          type: string
+        parsers:
+          description: The stages that extract it. It is `null` for structured metadata.
+          items:
+            enum:
+            - json
+            - logfmt
+            type: string
+          type:
+          - array
+          - "null"
+          uniqueItems: true
+        type:
+          description: The type that all its values have.
+          enum:
+          - int
+          - float
+          - boolean
+          - duration
+          - bytes
+          - string
+          type: string
+      required:
+      - label
+      - type
+      - cardinality
+      - parsers
+      type: object
+    LokiDetectedFields:
+      properties:
+        fields:
+          items:
+            $ref: "#/components/schemas/LokiDetectedField"
+          type: array
+        limit:
+          type: integer
+        warnings:
+          items:
+            type: string
+          type: array
+      required:
+      - fields
+      - limit
+      type: object
+    LokiDetectedLabels:
+      properties:
+        detectedLabels:
+          items:
+            properties:
+              cardinality:
+                description: The number of its values.
+                type: integer
+              label:
+                type: string
+            required:
+            - label
+            - cardinality
+            type: object
+          type: array
+        warnings:
+          items:
+            type: string
+          type: array
+      required:
+      - detectedLabels
+      type: object
+    LokiDetectedValues:
+      properties:
+        limit:
+          type: integer
+        values:
+          items:
+            type: string
+          type: array
+          uniqueItems: true
+        warnings:
+          items:
+            type: string
+          type: array
+      required:
+      - values
+      - limit
+      type: object
+    LokiDrilldownLimits:
+      properties:
+        limits:
+          $ref: "#/components/schemas/LokiLimits"
+        pattern_ingester_enabled:
+          description: It is false, which hides the tab of patterns.
+          type: boolean
+        version:
+          type: string
+      required:
+      - limits
+      - pattern_ingester_enabled
+      - version
+      type: object
+    LokiErasure:
+      description: >-
+        A node that may still have bytes of deleted lines. Loki's clients read it as a
+        deletion that is not finished.
+      properties:
+        deletions:
+          description: >-
+            How many deletions its replicas have not erased yet. It is `null` if the node
+            doesn't respond.
+          type:
+          - integer
+          - "null"
+        node:
+          type: integer
+        status:
+          enum:
+          - received
+          type: string
+      required:
+      - status
+      - node
+      - deletions
+      type: object
+    LokiIndexStats:
+      properties:
+        bytes:
+          description: The bytes of the texts.
+          type: integer
+        chunks:
+          description: It is 0, because lines are not stored in chunks of one stream.
+          type: integer
+        entries:
+          description: The number of lines.
+          type: integer
+        streams:
+          type: integer
+        warnings:
+          items:
+            type: string
+          type: array
+      required:
+      - streams
+      - chunks
+      - bytes
+      - entries
+      type: object
+    LokiLimits:
+      properties:
+        discover_log_levels:
+          type: boolean
+        max_entries_limit_per_query:
+          type: integer
+        max_query_length:
+          description: The tenant's `max_query_range`.
+          type: string
+        query_timeout:
+          type: string
+        retention_period:
+          description: The tenant's `line_retention`.
+          type: string
+        volume_enabled:
+          type: boolean
+      required:
+      - retention_period
+      - max_query_length
+      - query_timeout
+      - max_entries_limit_per_query
+      - discover_log_levels
+      - volume_enabled
+      type: object
+    LokiLines:
+      description: The result of a log query. Grafana needs the first two fields before `result`.
+      properties:
+        encodingFlags:
+          items:
+            type: string
+          type: array
+        nextCursor:
+          description: The `cursor` of the next page, if more lines may follow.
+          type: string
+        result:
+          items:
+            $ref: "#/components/schemas/LokiStream"
+          type: array
+        resultType:
+          enum:
+          - streams
+          type: string
+        stats:
+          $ref: "#/components/schemas/LokiStats"
+      required:
+      - resultType
+      - result
+      - stats
+      type: object
+    LokiSamples:
+      properties:
+        result:
+          items: {}
+          type: array
+        resultType:
+          enum:
+          - vector
+          - matrix
+          - scalar
+          type: string
+        stats:
+          $ref: "#/components/schemas/LokiStats"
+      required:
+      - resultType
+      - result
+      - stats
+      type: object
+    LokiStats:
+      description: What a query has cost.
+      properties:
+        summary:
+          properties:
+            bytesProcessedPerSecond:
+              type: integer
+            execTime:
+              description: In seconds.
+              type: number
+            linesProcessedPerSecond:
+              type: integer
+            totalBytesProcessed:
+              description: The bytes of the texts that were read, after the index and the store's filter.
+              type: integer
+            totalEntriesReturned:
+              type: integer
+            totalLinesProcessed:
+              description: The number of these lines.
+              type: integer
+          required:
+          - bytesProcessedPerSecond
+          - linesProcessedPerSecond
+          - totalBytesProcessed
+          - totalLinesProcessed
+          - execTime
+          - totalEntriesReturned
+          type: object
+      required:
+      - summary
+      type: object
+    LokiStream:
+      description: Lines that have the same labels.
+      properties:
+        stream:
+          additionalProperties:
+            type: string
+          description: >-
+            Without `categorize-labels`, these include structured metadata and parsed
+            labels.
+          type: object
+        values:
+          items:
+            anyOf:
+            - maxItems: 2
+              minItems: 2
+              prefixItems:
+              - type: string
+              - type: string
+              type: array
+            - maxItems: 3
+              minItems: 3
+              prefixItems:
+              - type: string
+              - type: string
+              - $ref: "#/components/schemas/LokiCategories"
+              type: array
+            description: >-
+              The time in Unix nanoseconds, the text, and with `categorize-labels` the other
+              labels.
+          type: array
+      required:
+      - stream
+      - values
+      type: object
+    LokiTailMessage:
+      description: A message of a tail.
+      properties:
+        encodingFlags:
+          items:
+            type: string
+          type: array
+        streams:
+          items:
+            $ref: "#/components/schemas/LokiStream"
+          type: array
+      required:
+      - streams
+      type: object
+    LokiVolume:
+      description: A sample is Unix seconds and a number of bytes.
+      properties:
+        metric:
+          additionalProperties:
+            type: string
+          type: object
+        value:
+          maxItems: 2
+          minItems: 2
+          prefixItems:
+          - type: number
+          - type: string
+          type: array
+        values:
+          items:
+            maxItems: 2
+            minItems: 2
+            prefixItems:
+            - type: number
+            - type: string
+            type: array
+          type: array
+      required:
+      - metric
+      type: object
+    LokiVolumes:
+      description: The bytes of texts, with the largest series first.
+      properties:
+        result:
+          items:
+            $ref: "#/components/schemas/LokiVolume"
+          type: array
+        resultType:
+          enum:
+          - vector
+          - matrix
+          type: string
+        stats:
+          $ref: "#/components/schemas/LokiStats"
+      required:
+      - resultType
+      - result
+      - stats
       type: object
     Matcher:
       properties:

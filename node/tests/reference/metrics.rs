@@ -29,7 +29,7 @@ the tenant `default`, with the labels `job=\"quorate\"` and `instance`.
 
 A metric with labels appears after its first use, and the metrics of Kafka, the operator's objects, sockets and OpenID Connect appear only if
 that feature is configured. The label `group` is the id of a Raft group: 0 is the meta group, 65536 is the rules group,
-those from 131072 on hold spans, and the others are shards. The labels `from` and `to` are node ids. A histogram has the series `_bucket`, `_sum` and `_count`.
+those from 131072 on hold spans, those from 131136 on hold lines, and the others are shards. The labels `from` and `to` are node ids. A histogram has the series `_bucket`, `_sum` and `_count`.
 ";
 
 const AGENT_INTRODUCTION: &str = "\
@@ -67,6 +67,10 @@ const SECTIONS: &[(&str, &[&str])] = &[
             "stored_spans",
             "own_spans_",
         ],
+    ),
+    (
+        "Logs",
+        &["line_", "accepted_lines", "truncated_lines", "stored_lines"],
     ),
     (
         "Writes",
@@ -194,6 +198,7 @@ fn node_with_all_features(dir: &Path) -> Node {
         .content_type("application/json")
         .send(crate::traces::body(1..2, 0));
     assert_eq!(sent.unwrap().status(), 200);
+    assert_eq!(post(&node.http, "/api/v1/import/logs", &[], "a line").0, 204);
     // The node drops a line of this length, and may close the connection before all of it is sent.
     let _sent = TcpStream::connect(graphite)
         .unwrap()
