@@ -1,14 +1,12 @@
 //! Translates as much of a query as possible into a filter that the store checks, with its index.
 
-use quorate_line::{LineField, LineFilter};
+use quorate_line::{EXTRACTED, LineField, LineFilter};
 use quorate_series::{GoRegex, Matcher};
 use quorate_span::{Comparison, Filter, Test};
 use regex_syntax::hir::{Class, Hir, HirKind};
 
 use crate::error::QueryError;
-use crate::syntax::tree::{
-    Condition, ERROR, ERROR_DETAILS, EXTRACTED, Selection, Stage, TextFilter, TextTest, Written,
-};
+use crate::syntax::tree::{Condition, ERROR, ERROR_DETAILS, Selection, Stage, TextFilter, TextTest, Written};
 
 /// A regular expression becomes at most this many tests. More would be slower than its automaton.
 const MAX_TESTS: usize = 32;

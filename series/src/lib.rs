@@ -4,6 +4,7 @@
 
 pub mod columns;
 mod exemplar;
+pub mod go_duration;
 pub mod histogram;
 pub mod labels;
 pub mod matcher;

@@ -26,7 +26,7 @@ pub fn read_quoted(text: &str) -> Result<(Vec<u8>, usize), QuoteError> {
         match bytes.get(at) {
             None | Some(b'\n') => return Err(error("unterminated quoted string")),
             Some(byte) if *byte == delimiter => return Ok((value, at + 1)),
-            Some(b'\\') => at += 1 + read_escape(&text[at + 1..], delimiter, &mut value)?,
+            Some(b'\\') => at += 1 + read_escape(&bytes[at + 1..], delimiter, &mut value)?,
             Some(byte) => {
                 value.push(*byte);
                 at += 1;
@@ -36,8 +36,8 @@ pub fn read_quoted(text: &str) -> Result<(Vec<u8>, usize), QuoteError> {
 }
 
 /// Reads what follows a backslash, pushes what it stands for and answers how many bytes it took.
-fn read_escape(text: &str, delimiter: u8, value: &mut Vec<u8>) -> Result<usize, QuoteError> {
-    let Some(kind) = text.chars().next() else {
+pub fn read_escape(text: &[u8], delimiter: u8, value: &mut Vec<u8>) -> Result<usize, QuoteError> {
+    let Some(kind) = first_char(text) else {
         return Err(error("escape sequence not terminated"));
     };
     let simple = match kind {
@@ -65,7 +65,7 @@ fn read_escape(text: &str, delimiter: u8, value: &mut Vec<u8>) -> Result<usize, 
     };
     let mut code: u32 = 0;
     for position in 0..digits {
-        let Some(found) = text[prefix..].chars().nth(position) else {
+        let Some(found) = first_char(&text[prefix + position..]) else {
             return Err(error("escape sequence not terminated"));
         };
         let Some(digit) = found.to_digit(radix) else {
@@ -89,6 +89,17 @@ fn read_escape(text: &str, delimiter: u8, value: &mut Vec<u8>) -> Result<usize, 
         _ => value.push(code as u8),
     }
     Ok(prefix + digits)
+}
+
+fn first_char(text: &[u8]) -> Option<char> {
+    let chunk = text[..text.len().min(4)].utf8_chunks().next()?;
+    Some(
+        chunk
+            .valid()
+            .chars()
+            .next()
+            .unwrap_or(char::REPLACEMENT_CHARACTER),
+    )
 }
 
 fn error(message: impl Into<String>) -> QuoteError {

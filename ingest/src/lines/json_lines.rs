@@ -5,7 +5,6 @@ use std::collections::HashMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::builder::{Builder, MAX_LABELS, Source};
-use super::quoted;
 use super::time::Time;
 use crate::DecodeError;
 use crate::canonical::shown;
@@ -154,7 +153,7 @@ impl<'a> Reader<'a, '_> {
                 let of_labels = labels.iter().filter_map(|(_, value)| *value);
                 let used: Vec<_> = of_labels.chain(time_field).chain([message]).collect();
                 flatten(object, "", 0, &used, self.builder)?;
-                quoted::of_json(message, &mut self.buffer)
+                message.loose_text(&mut self.buffer)
             }
             _ => line.as_bytes(),
         };
@@ -174,7 +173,7 @@ fn find<'a>(
     let (length, mut buffer) = (path.len(), Vec::new());
     object.walk(&mut |name, value| {
         path.truncate(length);
-        path.extend_from_slice(quoted::of_json(name, &mut buffer));
+        path.extend_from_slice(name.loose_text(&mut buffer));
         for (_, found) in wanted.iter_mut().filter(|(wanted, _)| wanted == path) {
             *found = Some(value).filter(|value| !value.is_null());
         }
@@ -195,7 +194,7 @@ fn source(
     let (mut labels, mut buffer) = (Vec::new(), Vec::new());
     for (path, value) in of_line {
         if let Some(value) = value {
-            labels.push(builder.label(path, quoted::of_json(*value, &mut buffer))?);
+            labels.push(builder.label(path, value.loose_text(&mut buffer))?);
         }
     }
     for (name, value) in options
@@ -212,7 +211,7 @@ fn source(
 fn time<'a>(candidates: &[Wanted<'a>], buffer: &mut Vec<u8>) -> (Time, Option<Json<'a>>) {
     let mut first = Time::Missing;
     for field in candidates.iter().filter_map(|(_, value)| *value) {
-        match Time::parse(quoted::of_json(field, buffer), unit_by_size) {
+        match Time::parse(field.loose_text(buffer), unit_by_size) {
             time @ Time::Own(_) => return (time, Some(field)),
             time if matches!(first, Time::Missing) => first = time,
             _ => {}
@@ -234,11 +233,11 @@ fn flatten(
         if value.is_null() || used.iter().any(|used| std::ptr::eq(used.raw(), value.raw())) {
             return Ok(());
         }
-        let name = builder.name(prefix, quoted::of_json(name, &mut buffer))?;
+        let name = builder.name(prefix, name.loose_text(&mut buffer))?;
         if value.is_object() && depth < MAX_DEPTH {
             flatten(value, &name, depth + 1, used, builder)
         } else {
-            Ok(builder.named_field(name, quoted::of_json(value, &mut buffer))?)
+            Ok(builder.named_field(name, value.loose_text(&mut buffer))?)
         }
     })
 }

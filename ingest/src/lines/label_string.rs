@@ -1,9 +1,8 @@
 //! Reads the labels of a stream in Loki's protobuf, such as `{job="api", pod="a"}`.
 
-use quorate_line::Label;
+use quorate_line::{Label, quoted};
 
 use super::builder::Builder;
-use super::quoted;
 use crate::{DecodeError, METRIC_NAME_LABEL};
 
 /// A string that can't be read becomes the value of one label, so that its lines are kept and can be found.

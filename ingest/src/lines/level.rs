@@ -3,10 +3,10 @@
 use std::sync::LazyLock;
 
 use memchr::memmem::Finder;
-use quorate_line::Label;
+use quorate_line::logfmt::Pairs;
+use quorate_line::{Label, quoted};
 
 use self::Level::*;
-use super::quoted;
 
 /// The names of labels and fields that have a level. The first that a line has counts.
 const NAMES: [&str; 9] = [
@@ -102,16 +102,11 @@ pub(super) fn of_text(text: &str) -> Level {
     let mut best = Best::default();
     match text.trim().as_bytes() {
         [b'{', fields @ .., b'}'] => in_json(fields, &mut best),
-        _ if memchr::memchr(b'=', text.as_bytes()).is_some() => in_logfmt(text.as_bytes(), &mut best),
+        _ if memchr::memchr(b'=', text.as_bytes()).is_some() => in_logfmt(text, &mut best),
         _ => None,
     };
-    let of_field = |(_, value): (_, &[u8])| {
-        VALUES
-            .iter()
-            .find(|(known, _)| known.as_bytes().eq_ignore_ascii_case(value))
-    };
-    if let Some((_, level)) = best.0.and_then(of_field) {
-        return *level;
+    if let Some((_, Some(level))) = best.0 {
+        return level;
     }
     let possible = possible_levels(text.as_bytes());
     let mut words = WORDS
@@ -143,22 +138,25 @@ fn possible_levels(text: &[u8]) -> u8 {
         })
 }
 
-/// The rank of the best name so far, and its first value.
+/// The rank of the best name so far, and the level that its first value names.
 #[derive(Default)]
-struct Best<'a>(Option<(usize, &'a [u8])>);
+struct Best(Option<(usize, Option<Level>)>);
 
-impl<'a> Best<'a> {
+impl Best {
     /// Returns `None` if no better name can follow.
-    fn offer(&mut self, rank: usize, value: &'a [u8]) -> Option<()> {
+    fn offer(&mut self, rank: usize, value: &[u8]) -> Option<()> {
         if self.0.is_none_or(|(best, _)| rank < best) {
-            self.0 = Some((rank, value));
+            let known = VALUES
+                .iter()
+                .find(|(known, _)| known.as_bytes().eq_ignore_ascii_case(value));
+            self.0 = Some((rank, known.map(|(_, level)| *level)));
         }
         (rank > 0).then_some(())
     }
 }
 
 /// Offers the fields of the outermost object. Like Loki, it doesn't check that the text is valid.
-fn in_json<'a>(mut rest: &'a [u8], best: &mut Best<'a>) -> Option<()> {
+fn in_json(mut rest: &[u8], best: &mut Best) -> Option<()> {
     let mut depth = 0_usize;
     loop {
         let byte;
@@ -187,53 +185,12 @@ fn in_json<'a>(mut rest: &'a [u8], best: &mut Best<'a>) -> Option<()> {
 }
 
 /// Offers the fields before the first syntax error. Names are in any case.
-fn in_logfmt<'a>(mut rest: &'a [u8], best: &mut Best<'a>) -> Option<()> {
-    let word = |text: &'a [u8]| text.split_at(quoted::run(text, [b'=', b'"'], b' ' + 1));
+fn in_logfmt(text: &str, best: &mut Best) -> Option<()> {
+    let (mut pairs, mut buffer) = (Pairs::of(text), Vec::new());
     loop {
-        let (name, after) = word(&rest[rest.iter().position(|byte| *byte > b' ')?..]);
-        let value;
-        (value, rest) = match after {
-            [b'"', ..] => return None,
-            _ if name.is_empty() || has_replacement(name) => return None,
-            [b'=', b'"', value @ ..] => {
-                quoted::split(value, b'"').filter(|(value, _)| has_valid_escapes(value))?
-            }
-            [b'=', value @ ..] => {
-                Some(word(value)).filter(|(_, after)| !matches!(after, [b'=' | b'"', ..]))?
-            }
-            _ => (&b""[..], after),
-        };
-        if let Some(rank) = NAMES
-            .iter()
-            .position(|known| known.as_bytes().eq_ignore_ascii_case(name))
-        {
-            best.offer(rank, value)?;
+        let (name, value) = pairs.read(&mut buffer).ok()??;
+        if let Some(rank) = NAMES.iter().position(|known| known.eq_ignore_ascii_case(name)) {
+            best.offer(rank, value.as_bytes())?;
         }
     }
-}
-
-/// Whether it has U+FFFD, which stands for invalid UTF-8.
-#[inline]
-fn has_replacement(name: &[u8]) -> bool {
-    !name.is_ascii() && name.windows(3).any(|bytes| bytes == "\u{fffd}".as_bytes())
-}
-
-fn has_valid_escapes(mut value: &[u8]) -> bool {
-    while let Some(at) = memchr::memchr(b'\\', value) {
-        value = match &value[at + 1..] {
-            [
-                b'"' | b'\'' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't',
-                rest @ ..,
-            ] => rest,
-            [b'u', rest @ ..]
-                if rest
-                    .get(..4)
-                    .is_some_and(|code| code.iter().all(u8::is_ascii_hexdigit)) =>
-            {
-                rest
-            }
-            _ => return false,
-        };
-    }
-    true
 }

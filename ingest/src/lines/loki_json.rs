@@ -8,7 +8,6 @@ use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqA
 use serde_json::value::RawValue;
 
 use super::builder::{Builder, Source};
-use super::quoted;
 use super::time::Time;
 use crate::DecodeError;
 use crate::canonical::shown;
@@ -52,11 +51,8 @@ impl Reader<'_> {
         let mut labels = Vec::with_capacity(8);
         match object.map(Json::of) {
             Some(object) if object.is_object() => object.walk(&mut |name, value| {
-                let name = quoted::of_json(name, &mut self.of_name);
-                labels.push(
-                    self.builder
-                        .label(name, quoted::of_json(value, &mut self.of_value))?,
-                );
+                let name = name.loose_text(&mut self.of_name);
+                labels.push(self.builder.label(name, value.loose_text(&mut self.of_value))?);
                 Ok(())
             })?,
             Some(other) if !other.is_null() => {
@@ -74,10 +70,8 @@ impl Reader<'_> {
             "null" | "[]" => Ok(()),
             other if !object.is_object() => Ok(self.builder.field(b"invalid_metadata", other.as_bytes())?),
             _ => object.walk(&mut |name, value| {
-                let name = quoted::of_json(name, &mut self.of_name);
-                Ok(self
-                    .builder
-                    .field(name, quoted::of_json(value, &mut self.of_value))?)
+                let name = name.loose_text(&mut self.of_name);
+                Ok(self.builder.field(name, value.loose_text(&mut self.of_value))?)
             }),
         }
     }
@@ -90,8 +84,8 @@ impl Reader<'_> {
         while let Some(metadata) = next()? {
             self.metadata(metadata).map_err(|error| self.stop(error))?;
         }
-        let time = Time::parse(quoted::of_json(time, &mut self.of_value), |_| 1);
-        let text = quoted::of_json(text, &mut self.of_value);
+        let time = Time::parse(time.loose_text(&mut self.of_value), |_| 1);
+        let text = text.loose_text(&mut self.of_value);
         let added = self
             .builder
             .add(source, time, self.builder.text(text, text.len()), 0);
@@ -101,7 +95,10 @@ impl Reader<'_> {
     fn request<'a, A: MapAccess<'a>>(&mut self, mut fields: A) -> Result<(), A::Error> {
         let (mut has_streams, mut unknown) = (false, None);
         while let Some(name) = fields.next_key()?.map(Json::of) {
-            if quoted::of_json(name, &mut self.of_name).eq_ignore_ascii_case(b"streams") {
+            if name
+                .loose_text(&mut self.of_name)
+                .eq_ignore_ascii_case(b"streams")
+            {
                 has_streams = true;
                 fields.next_value_seed(Walk(self, Part::Streams))?;
             } else {
@@ -115,7 +112,7 @@ impl Reader<'_> {
     fn stream<'a, A: MapAccess<'a>>(&mut self, mut fields: A) -> Result<(), A::Error> {
         let (mut source, mut early_values, mut has_values, mut unknown) = (None, None, false, None);
         while let Some(name) = fields.next_key()?.map(Json::of) {
-            match (quoted::of_json(name, &mut self.of_name), &source) {
+            match (name.loose_text(&mut self.of_name), &source) {
                 (b"stream", _) => {
                     let made = self.source(Some(fields.next_value()?));
                     source = Some(made.map_err(|error| self.stop(error))?);
@@ -149,7 +146,7 @@ impl Reader<'_> {
 fn check_field<E: de::Error>(wanted: &str, is_there: bool, unknown: Option<Json<'_>>) -> Result<(), E> {
     match unknown.filter(|_| !is_there) {
         Some(name) => {
-            let found = shown(quoted::of_json(name, &mut Vec::new()));
+            let found = shown(name.loose_text(&mut Vec::new()));
             Err(E::custom(format_args!(
                 "expected the field \"{wanted}\", found {found}"
             )))

@@ -11,7 +11,6 @@ mod level;
 mod loki;
 mod loki_json;
 mod otlp;
-mod quoted;
 mod time;
 
 pub use decoded::{DecodedLines, LineContext, LineLimits};

@@ -39,6 +39,19 @@ impl<'a> Json<'a> {
         self.0
     }
 
+    /// What a string says, nothing for `null`, and any other value as it is written. No escape is an error.
+    #[inline]
+    pub(crate) fn loose_text<'b>(self, buffer: &'b mut Vec<u8>) -> &'b [u8]
+    where
+        'a: 'b,
+    {
+        match self.0.as_bytes() {
+            [b'"', content @ .., b'"'] => quorate_line::quoted::unescaped(content, buffer),
+            b"null" => b"",
+            other => other,
+        }
+    }
+
     pub(crate) fn is_null(self) -> bool {
         self.0 == "null"
     }

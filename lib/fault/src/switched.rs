@@ -131,6 +131,8 @@ pub const MUTANTS: &[&str] = &[
     "restore_evicts_spans",
     "restore_mismatch_ignored",
     "restore_overwrites",
+    "restored_copies_dropped",
+    "restored_lines_doubled",
     "restored_spans_counted",
     "restored_spans_duplicated",
     "retention_by_local_clock",

@@ -3,7 +3,9 @@
 mod batch;
 mod entry;
 mod line;
+pub mod logfmt;
+pub mod quoted;
 
 pub use batch::{LineBatch, LineField, LineFilter, Needs};
 pub use entry::{Direction, Entry};
-pub use line::{DETECTED_LEVEL, Label, Line, LineStream, SERVICE_NAME};
+pub use line::{DETECTED_LEVEL, EXTRACTED, Label, Line, LineStream, SERVICE_NAME};

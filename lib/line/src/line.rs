@@ -9,6 +9,8 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 pub const SERVICE_NAME: &str = "service_name";
 /// The structured metadata that has the level of a line.
 pub const DETECTED_LEVEL: &str = "detected_level";
+/// What a query appends to the name of metadata or of a parsed label, if the stream has a label of that name.
+pub const EXTRACTED: &str = "_extracted";
 /// What a label takes besides its texts, if it shares neither.
 const LABEL_BYTES: usize = size_of::<Label>() + 64;
 

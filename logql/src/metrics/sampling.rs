@@ -1,14 +1,14 @@
 //! How a line becomes a value of a series, and what of the line that takes.
 
 use quorate_go_template::cut;
-use quorate_line::{LineBatch, LineStream, Needs};
+use quorate_line::{EXTRACTED, LineBatch, LineStream, Needs};
 use quorate_series::varint::put_bytes;
 use quorate_span::Text;
 
 use crate::error::QueryError;
 use crate::stages::{Row, Runner, passes};
 use crate::syntax::tree::{
-    ERROR, ERROR_DETAILS, EXTRACTED, Grouping, NewLabel, Range, RangeOp, Stage, Unwrap, compare_first,
+    ERROR, ERROR_DETAILS, Grouping, NewLabel, Range, RangeOp, Stage, Unwrap, compare_first,
 };
 use crate::text::units::Unit;
 

@@ -1,13 +1,14 @@
 //! The stages that make labels from the text. They stop as soon as the query has all labels that it uses.
 
+use quorate_line::logfmt::{LogfmtError, Pairs};
+use quorate_line::quoted::strictly_unescaped;
 use quorate_series::regex::Search;
 use regex_automata::Input;
 use regex_automata::util::primitives::NonMaxUsize;
 
 use super::row::Row;
 use crate::syntax::tree::{LabelParser, Written};
-use crate::text::json::{self, Json, JsonError, MAX_DEPTH, Members, Step, unescape};
-use crate::text::logfmt::{LogfmtError, Pairs};
+use crate::text::json::{self, Json, JsonError, MAX_DEPTH, Members, Step};
 
 const JSON_ERROR: &str = "JSONParserErr";
 const LOGFMT_ERROR: &str = "LogfmtParserErr";
@@ -18,7 +19,7 @@ const PACKED_TEXT: &str = "_entry";
 #[derive(Default)]
 pub(super) struct Parsers {
     name: String,
-    unescaped: String,
+    unescaped: Vec<u8>,
     groups: Vec<Option<NonMaxUsize>>,
 }
 
@@ -97,7 +98,7 @@ impl Parsers {
                 self.name.truncate(prefix_bytes);
                 append_key(
                     &mut self.name,
-                    unescape(key, &mut self.unescaped).ok_or(JsonError::Escape)?,
+                    strictly_unescaped(key, &mut self.unescaped).ok_or(JsonError::Escape)?,
                 );
             }
             let name = if is_plain { key } else { &self.name };
@@ -105,7 +106,10 @@ impl Parsers {
                 Json::Object(inner) if row.wants_any_with(name) => self.flatten(inner, depth + 1, row)?,
                 Json::String(written) | Json::Plain(written) if !name.is_empty() => {
                     if let Some(place) = row.place_for_key(name) {
-                        row.set_decoded(place, unescape(written, &mut self.unescaped).unwrap_or(""));
+                        row.set_decoded(
+                            place,
+                            strictly_unescaped(written, &mut self.unescaped).unwrap_or(""),
+                        );
                     }
                 }
                 _ => {}
@@ -125,7 +129,10 @@ impl Parsers {
             match json::find(text, &path.compiled, &mut self.unescaped) {
                 Some(Json::Object(written)) => row.set_beside_stream(name, written),
                 Some(Json::String(written) | Json::Plain(written) | Json::Array(written)) => {
-                    row.set_beside_stream(name, unescape(written, &mut self.unescaped).unwrap_or(""));
+                    row.set_beside_stream(
+                        name,
+                        strictly_unescaped(written, &mut self.unescaped).unwrap_or(""),
+                    );
                 }
                 Some(Json::Null) => row.set_beside_stream(name, ""),
                 None if row.get(name).is_none() => row.set(name, ""),
@@ -214,7 +221,7 @@ impl Parsers {
         while let Some(member) = members.read()? {
             if let (PACKED_TEXT, Json::String(written)) = member {
                 packed = Some(
-                    unescape(written, &mut self.unescaped)
+                    strictly_unescaped(written, &mut self.unescaped)
                         .ok_or(JsonError::Escape)?
                         .to_owned(),
                 );
@@ -227,13 +234,16 @@ impl Parsers {
             self.name.clear();
             append_key(
                 &mut self.name,
-                unescape(key, &mut self.unescaped).ok_or(JsonError::Escape)?,
+                strictly_unescaped(key, &mut self.unescaped).ok_or(JsonError::Escape)?,
             );
             if let Json::String(written) = value
                 && !matches!(key.trim(), PACKED_TEXT | "")
                 && let Some(place) = row.place_for_key(&self.name)
             {
-                row.set_decoded(place, unescape(written, &mut self.unescaped).unwrap_or(""));
+                row.set_decoded(
+                    place,
+                    strictly_unescaped(written, &mut self.unescaped).unwrap_or(""),
+                );
             }
         }
         Ok(packed)

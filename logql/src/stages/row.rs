@@ -5,10 +5,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use hashbrown::HashMap;
-use quorate_line::{Entry, Label, LineBatch, LineStream};
+use quorate_line::{EXTRACTED, Entry, Label, LineBatch, LineStream};
 use quorate_span::Text;
 
-use crate::syntax::tree::{ERROR, ERROR_DETAILS, EXTRACTED};
+use crate::syntax::tree::{ERROR, ERROR_DETAILS};
 
 /// The most that stages may add to the labels of one line. Flattened JSON repeats its keys, so it can outgrow its line.
 const MAX_LABEL_BYTES: usize = 8 << 20;

@@ -18,8 +18,6 @@ use crate::text::units::Unit;
 pub(crate) const ERROR: &str = "__error__";
 /// The label that says why.
 pub(crate) const ERROR_DETAILS: &str = "__error_details__";
-/// What is appended to a name that the stream has already.
-pub(crate) const EXTRACTED: &str = "_extracted";
 
 /// Something compiled, with the string that it was compiled from.
 #[derive(Debug, Clone)]

@@ -1,6 +1,7 @@
 //! Reads JSON in place, as far as it is well formed. Like Loki, it checks only what it needs to find the next value.
 
-use memchr::{memchr, memchr2, memchr3};
+use memchr::memchr3;
+use quorate_line::quoted::{self, strictly_unescaped};
 
 /// What is wrong, in the words that Loki shows in `__error_details__`.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
@@ -53,15 +54,9 @@ fn skip_space(text: &str) -> &str {
 }
 
 /// Where the closing quote is in what follows an opening one.
-pub(crate) fn closing_quote(bytes: &[u8]) -> Option<usize> {
-    let mut at = 0;
-    loop {
-        at += memchr2(b'"', b'\\', bytes.get(at..)?)?;
-        if bytes[at] == b'"' {
-            return Some(at);
-        }
-        at += 2;
-    }
+#[inline]
+fn closing_quote(bytes: &[u8]) -> Option<usize> {
+    Some(quoted::split(bytes, b'"')?.0.len())
 }
 
 fn split_block(text: &str, open: u8, close: u8) -> Option<(&str, &str)> {
@@ -148,7 +143,7 @@ impl<'a> Members<'a> {
 }
 
 /// The value at the end of a path. `buffer` is for keys with escapes.
-pub(crate) fn find<'a>(text: &'a str, path: &[Step], buffer: &mut String) -> Option<Json<'a>> {
+pub(crate) fn find<'a>(text: &'a str, path: &[Step], buffer: &mut Vec<u8>) -> Option<Json<'a>> {
     path.iter().try_fold(Json::Object(text), |value, step| {
         let (Json::Object(text) | Json::Array(text)) = value else {
             return None;
@@ -158,7 +153,7 @@ pub(crate) fn find<'a>(text: &'a str, path: &[Step], buffer: &mut String) -> Opt
                 let mut members = Members::of(text).ok()?;
                 loop {
                     let (key, value) = members.read().ok()??;
-                    if unescape(key, buffer) == Some(wanted) {
+                    if strictly_unescaped(key, buffer) == Some(wanted) {
                         return Some(value);
                     }
                 }
@@ -202,44 +197,4 @@ pub(crate) fn parse_path(text: &str) -> Option<Vec<Step>> {
         rest = after.trim_start();
     }
     (!steps.is_empty()).then_some(steps)
-}
-
-/// What a string stands for; `None` if an escape is wrong. Only a string with escapes is copied into `buffer`.
-pub(crate) fn unescape<'a>(written: &'a str, buffer: &'a mut String) -> Option<&'a str> {
-    if memchr(b'\\', written.as_bytes()).is_none() {
-        return Some(written);
-    }
-    buffer.clear();
-    let mut rest = written;
-    while let Some((before, escape)) = rest.split_once('\\') {
-        buffer.push_str(before);
-        rest = escape.get(1..)?;
-        buffer.push(match escape.as_bytes()[0] {
-            same @ (b'"' | b'\\' | b'/') => char::from(same),
-            b'b' => '\u{8}',
-            b'f' => '\u{c}',
-            b'n' => '\n',
-            b'r' => '\r',
-            b't' => '\t',
-            b'u' => code_point(&mut rest)?,
-            _ => return None,
-        });
-    }
-    buffer.push_str(rest);
-    Some(buffer)
-}
-
-/// Takes the digits after `\u`, and the second half of a surrogate pair.
-fn code_point(rest: &mut &str) -> Option<char> {
-    let unit =
-        |text: &str| u16::from_str_radix(text.get(..4).filter(|digits| !digits.starts_with('+'))?, 16).ok();
-    let first = unit(rest)?;
-    *rest = &rest[4..];
-    let second = rest.strip_prefix("\\u").and_then(unit);
-    let found = char::decode_utf16([first].into_iter().chain(second)).next()?;
-    let found = found.unwrap_or(char::REPLACEMENT_CHARACTER);
-    if found.len_utf16() == 2 {
-        *rest = &rest[6..];
-    }
-    Some(found)
 }

@@ -2,6 +2,5 @@
 
 pub(crate) mod ip;
 pub(crate) mod json;
-pub(crate) mod logfmt;
 pub(crate) mod pattern;
 pub(crate) mod units;

@@ -1,5 +1,6 @@
 //! Numbers, durations and sizes. Errors have the words that Loki shows in `__error_details__`.
 
+use quorate_series::go_duration::{self, DurationError, split_while};
 use quorate_series::quote::quote;
 
 /// Why a value isn't of its unit.
@@ -9,12 +10,8 @@ pub(crate) enum UnitError {
     Number(String),
     #[error("strconv.ParseFloat: parsing {}: value out of range", quote(.0.as_bytes()))]
     NumberRange(String),
-    #[error("time: invalid duration {}", quote(.0.as_bytes()))]
-    Duration(String),
-    #[error("time: missing unit in duration {}", quote(.0.as_bytes()))]
-    NoTimeUnit(String),
-    #[error("time: unknown unit {} in duration {}", quote(.0.as_bytes()), quote(.1.as_bytes()))]
-    TimeUnit(String, String),
+    #[error(transparent)]
+    Duration(#[from] DurationError),
     #[error("unhandled size name: {0}")]
     SizeUnit(String),
     #[error("too large: {0}")]
@@ -64,62 +61,9 @@ pub(crate) fn number(text: &str) -> Result<f64, UnitError> {
     }
 }
 
-fn split_while(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
-    text.split_at(text.find(|next| !belongs(next)).unwrap_or(text.len()))
-}
-
 /// Go's durations, such as `-1h2.5s`.
 pub(crate) fn duration_ns(text: &str) -> Result<i64, UnitError> {
-    let invalid = || UnitError::Duration(text.to_owned());
-    let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
-    match rest {
-        "0" => return Ok(0),
-        "" => return Err(invalid()),
-        _ => {}
-    }
-    let mut total_ns: i64 = 0;
-    while !rest.is_empty() {
-        let (whole, after) = split_while(rest, |next| next.is_ascii_digit());
-        let (fraction, after) = match after.strip_prefix('.') {
-            Some(after) => split_while(after, |next| next.is_ascii_digit()),
-            None => ("", after),
-        };
-        if whole.is_empty() && fraction.is_empty() {
-            return Err(invalid());
-        }
-        let (unit, after) = split_while(after, |next| next != '.' && !next.is_ascii_digit());
-        let unit_ns: i64 = match unit {
-            "ns" => 1,
-            "us" | "µs" | "μs" => 1_000,
-            "ms" => 1_000_000,
-            "s" => 1_000_000_000,
-            "m" => 60_000_000_000,
-            "h" => 3_600_000_000_000,
-            "" => return Err(UnitError::NoTimeUnit(text.to_owned())),
-            _ => return Err(UnitError::TimeUnit(unit.to_owned(), text.to_owned())),
-        };
-        let whole = if whole.is_empty() {
-            Ok(0)
-        } else {
-            whole.parse::<i64>()
-        };
-        let fraction = &fraction[..fraction.len().min(18)];
-        let scale = unit_ns as f64 / 10_f64.powi(fraction.len() as i32);
-        let fraction_ns = (fraction.parse::<u64>().unwrap_or(0) as f64 * scale) as i64;
-        let sum = |whole: i64| {
-            whole
-                .checked_mul(unit_ns)?
-                .checked_add(fraction_ns)?
-                .checked_add(total_ns)
-        };
-        total_ns = whole.ok().and_then(sum).ok_or_else(invalid)?;
-        rest = after;
-    }
-    Ok(if text.starts_with('-') {
-        -total_ns
-    } else {
-        total_ns
-    })
+    Ok(go_duration::parse_ns(text, false)?)
 }
 
 /// Sizes such as `1,024`, `1.5 MB` and `2KiB`.

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hashbrown::{HashMap, HashSet};
-use quorate_line::{Direction, Entry, Label, Line, LineBatch, LineStream, Needs};
+use quorate_fault::mutant;
+use quorate_line::{Direction, EXTRACTED, Entry, Label, Line, LineBatch, LineStream, Needs};
 use quorate_records::field::EVERY_RECORD;
 use quorate_records::select::selected;
 use quorate_records::{Omitted, Result, Store, StoreError, Table, decode_message, encode_part};
@@ -29,7 +30,7 @@ fn whole_line(batch: &LineBatch, row: usize) -> (&Arc<LineStream>, Vec<Label>) {
         let is_label = stream.labels().iter().any(|(label, _)| label == name);
         (
             if is_label {
-                format!("{name}_extracted").into()
+                format!("{name}{EXTRACTED}").into()
             } else {
                 name.clone()
             },
@@ -76,8 +77,8 @@ fn to_line(entry: Entry, streams: &mut HashMap<Vec<Label>, Arc<LineStream>>) -> 
     }
 }
 
-/// Visits the lines of a tenant that arrived from `from_ms` on, by time. Each call has the lines of one stream and time. If
-/// `visit` returns false, it fails with [`StoreError::Stopped`].
+/// Visits the lines of a tenant that arrived from `from_ms` on, by time. Each call has the lines of one stream and time, and
+/// each line has the metadata of its stream as its own. If `visit` returns false, it fails with [`StoreError::Stopped`].
 pub fn visit_tenant(
     store: &Store,
     tenant: &str,
@@ -180,9 +181,11 @@ pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64,
     })?;
     let mut is_stored = |entry: &Entry| {
         let count = stored.get_mut(entry).filter(|count| **count > 0);
-        count.map(|count| *count -= 1).is_some()
+        count.map(|count| *count -= 1).is_some() && !mutant!("restored_lines_doubled")
     };
-    let (missing, mut streams) = (entries.iter().filter(|entry| !is_stored(entry)), HashMap::new());
+    let (mut seen, mut streams) = (HashSet::new(), HashMap::new());
+    let missing = entries.iter().filter(|entry| !is_stored(entry));
+    let missing = missing.filter(|entry| !mutant!("restored_copies_dropped") || seen.insert(*entry));
     let lines: Vec<Line> = missing
         .map(|entry| to_line(entry.clone(), &mut streams))
         .collect();

@@ -1,5 +1,8 @@
 //! Strings and durations, as Go writes them.
 
+use quorate_series::go_duration;
+use quorate_series::quote::read_escape;
+
 /// Reads the string that `text` starts with. Returns it and its length in `text`, or what was expected.
 pub(super) fn string(text: &str) -> Result<(String, usize), &'static str> {
     if let Some(rest) = text.strip_prefix('`') {
@@ -13,7 +16,7 @@ pub(super) fn string(text: &str) -> Result<(String, usize), &'static str> {
             None | Some(b'\n') => return Err("a string with a closing quote"),
             Some(b'"') => break,
             Some(b'\\') => {
-                let length = escape(&text[at + 1..], &mut bytes);
+                let length = read_escape(&text.as_bytes()[at + 1..], b'"', &mut bytes).ok();
                 at += 1 + length.ok_or("a string with valid escapes (write \\\\ for a backslash)")?;
             }
             Some(&byte) => {
@@ -26,68 +29,9 @@ pub(super) fn string(text: &str) -> Result<(String, usize), &'static str> {
     Ok((string, at + 1))
 }
 
-/// Appends what the text after a backslash stands for, and returns its length.
-fn escape(text: &str, bytes: &mut Vec<u8>) -> Option<usize> {
-    let number = |start: usize, end: usize, radix: u32| {
-        let digits = text.get(start..end).filter(|digits| !digits.starts_with('+'))?;
-        u32::from_str_radix(digits, radix).ok()
-    };
-    let (byte, length) = match *text.as_bytes().first()? {
-        b'a' => (0x07, 1),
-        b'b' => (0x08, 1),
-        b'f' => (0x0c, 1),
-        b'n' => (b'\n', 1),
-        b'r' => (b'\r', 1),
-        b't' => (b'\t', 1),
-        b'v' => (0x0b, 1),
-        byte @ (b'\\' | b'"') => (byte, 1),
-        b'x' => (u8::try_from(number(1, 3, 16)?).ok()?, 3),
-        b'0'..=b'7' => (u8::try_from(number(0, 3, 8)?).ok()?, 3),
-        letter @ (b'u' | b'U') => {
-            let length = if letter == b'u' { 5 } else { 9 };
-            let character = char::from_u32(number(1, length, 16)?)?;
-            bytes.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
-            return Some(length);
-        }
-        _ => return None,
-    };
-    bytes.push(byte);
-    Some(length)
-}
-
 /// Reads a duration such as `1.5s` or `1h30m`. `None` if it is none, or too long for 64 bits.
-pub(super) fn duration_ns(mut text: &str) -> Option<i64> {
-    const SECOND: u128 = 1_000_000_000;
-    const DAY: u128 = 86_400 * SECOND;
-    // Further digits are less than a nanosecond, even of a year.
-    const FRACTION_DIGITS: usize = 18;
-    let mut total: i64 = 0;
-    while !text.is_empty() {
-        let (number, rest) = text.split_at(text.find(char::is_alphabetic)?);
-        let (unit, rest) = rest.split_at(rest.find(|c: char| !c.is_alphabetic()).unwrap_or(rest.len()));
-        let unit_ns = match unit {
-            "ns" => 1,
-            "us" | "µs" | "μs" => 1_000,
-            "ms" => 1_000_000,
-            "s" => SECOND,
-            "m" => 60 * SECOND,
-            "h" => 3600 * SECOND,
-            "d" => DAY,
-            "w" => 7 * DAY,
-            "y" => 365 * DAY,
-            _ => return None,
-        };
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        if number == "." || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
-            return None;
-        }
-        let fraction = &fraction[..fraction.len().min(FRACTION_DIGITS)];
-        let digits: u128 = format!("{whole}{fraction}").parse().ok()?;
-        let part_ns = digits.checked_mul(unit_ns)? / 10u128.pow(fraction.len() as u32);
-        total = total.checked_add(i64::try_from(part_ns).ok()?)?;
-        text = rest;
-    }
-    Some(total)
+pub(super) fn duration_ns(text: &str) -> Option<i64> {
+    go_duration::parse_ns(text, true).ok()
 }
 
 #[cfg(test)]

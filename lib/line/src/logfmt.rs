@@ -1,23 +1,27 @@
 //! Reads `key=value key="a value"` in place, and goes on after a malformed pair.
 
-use super::json::{closing_quote, unescape};
+use crate::quoted;
+
+/// The letters of the escapes in a value.
+const ESCAPES: &[u8] = b"\"'\\/bfnrtu";
 
 /// What is wrong, in the words that Loki shows in `__error_details__`.
 #[derive(Debug, thiserror::Error)]
 #[error("logfmt syntax error at pos {} : {what}", .at + 1)]
-pub(crate) struct LogfmtError {
+pub struct LogfmtError {
     at: usize,
     what: &'static str,
 }
 
 /// Reads the pairs of a line one by one.
-pub(crate) struct Pairs<'a> {
+pub struct Pairs<'a> {
     line: &'a str,
     at: usize,
 }
 
 impl<'a> Pairs<'a> {
-    pub(crate) fn of(line: &'a str) -> Pairs<'a> {
+    /// Begins at the start of a line.
+    pub fn of(line: &'a str) -> Pairs<'a> {
         Pairs { line, at: 0 }
     }
 
@@ -32,8 +36,11 @@ impl<'a> Pairs<'a> {
         &rest[..length]
     }
 
+    #[inline]
     fn word(&mut self) -> &'a str {
-        self.take_while(|byte| byte > b' ' && byte != b'=' && byte != b'"')
+        let start = self.at;
+        self.at += quoted::run(&self.line.as_bytes()[start..], [b'=', b'"'], b' ' + 1);
+        &self.line[start..self.at]
     }
 
     fn error(&self, what: &'static str) -> LogfmtError {
@@ -53,10 +60,7 @@ impl<'a> Pairs<'a> {
     }
 
     /// The next key and its value. `buffer` is for values with escapes.
-    pub(crate) fn read<'b>(
-        &mut self,
-        buffer: &'b mut String,
-    ) -> Result<Option<(&'a str, &'b str)>, LogfmtError>
+    pub fn read<'b>(&mut self, buffer: &'b mut Vec<u8>) -> Result<Option<(&'a str, &'b str)>, LogfmtError>
     where
         'a: 'b,
     {
@@ -64,6 +68,12 @@ impl<'a> Pairs<'a> {
         let key = self.word();
         match self.peek() {
             None if key.is_empty() => return Ok(None),
+            // U+FFFD stands for invalid UTF-8.
+            next if next != Some(b'"') && !key.is_ascii() && key.contains(char::REPLACEMENT_CHARACTER) => {
+                let error = self.error("invalid key");
+                self.take_while(|byte| byte > b' ');
+                return Err(error);
+            }
             Some(b'=') if !key.is_empty() => self.at += 1,
             Some(b'=' | b'"') => return Err(self.unexpected()),
             _ => return Ok(Some((key, ""))),
@@ -76,12 +86,33 @@ impl<'a> Pairs<'a> {
             };
         }
         let rest = &self.line[self.at + 1..];
-        let Some(length) = closing_quote(rest.as_bytes()) else {
+        let Some((content, _)) = quoted::split(rest.as_bytes(), b'"') else {
             self.at = self.line.len();
             return Err(self.error("unterminated quoted value"));
         };
-        self.at += length + 2;
-        let value = unescape(&rest[..length], buffer).ok_or_else(|| self.error("invalid quoted value"))?;
-        Ok(Some((key, value)))
+        self.at += content.len() + 2;
+        let value = quoted::with_escapes(&rest[..content.len()], ESCAPES, buffer);
+        Ok(Some((
+            key,
+            value.ok_or_else(|| self.error("invalid quoted value"))?,
+        )))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Pairs;
+
+    #[test]
+    fn values_have_the_escapes_of_json_and_an_apostrophe_and_keys_are_valid_text() {
+        let mut pairs = Pairs::of("a=\"\\'\\u00e4\\ud83d\\ude00\" b=\"\\x41\" c\u{fffd}=1 ü=2");
+        let (mut buffer, mut read) = (Vec::new(), Vec::new());
+        while let Some(pair) = pairs.read(&mut buffer).transpose() {
+            read.push(pair.map_or_else(
+                |error| error.what.to_owned(),
+                |(key, value)| format!("{key}:{value}"),
+            ));
+        }
+        assert_eq!(read, ["a:'ä😀", "invalid quoted value", "invalid key", "ü:2"]);
     }
 }

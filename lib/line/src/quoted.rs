@@ -1,0 +1,129 @@
+//! Strings in quotes, as JSON, logfmt and Go write them.
+
+use quorate_series::quote::read_escape;
+
+/// How many bytes come before the first that is one of `ends` or is less than `below`, which is at most 128.
+///
+/// It reads eight bytes at a time. Runs are too short for `memchr` to gain what a call costs.
+#[inline(always)]
+pub fn run<const N: usize>(text: &[u8], ends: [u8; N], below: u8) -> usize {
+    let each = |byte: u8| u64::from_le_bytes([byte; 8]);
+    // A borrow can also set the bit of a later byte, but never of an earlier one.
+    let less = |word: u64, bound: u8| word.wrapping_sub(each(bound)) & !word & each(0x80);
+    let (words, tail) = text.as_chunks::<8>();
+    for (at, word) in words.iter().map(|word| u64::from_le_bytes(*word)).enumerate() {
+        let found = ends
+            .iter()
+            .fold(less(word, below), |found, end| found | less(word ^ each(*end), 1));
+        if found != 0 {
+            return 8 * at + found.trailing_zeros() as usize / 8;
+        }
+    }
+    8 * words.len()
+        + tail
+            .iter()
+            .take_while(|byte| **byte >= below && ends.iter().all(|end| end != *byte))
+            .count()
+}
+
+/// Splits what follows an opening `quote` into the string's content and what follows the string.
+#[inline]
+pub fn split(text: &[u8], quote: u8) -> Option<(&[u8], &[u8])> {
+    let mut at = 0;
+    loop {
+        at += run(text.get(at..)?, [quote, b'\\'], 0);
+        if *text.get(at)? == quote {
+            return Some((&text[..at], &text[at + 1..]));
+        }
+        at += 2;
+    }
+}
+
+/// What the content of a string says, with the escapes of JSON and of Go. An unknown escape stands for itself.
+#[inline]
+pub fn unescaped<'a>(mut content: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+    let mut at = run(content, [b'\\'], 0);
+    if at == content.len() {
+        return content;
+    }
+    buffer.clear();
+    while let Some(rest) = content.get(at + 1..) {
+        buffer.extend_from_slice(&content[..at]);
+        content = escape(rest, buffer).unwrap_or_else(|| {
+            buffer.push(b'\\');
+            rest
+        });
+        at = run(content, [b'\\'], 0);
+    }
+    buffer.extend_from_slice(content);
+    buffer
+}
+
+/// What the content of a string of JSON says; `None` if an escape is wrong. Only one with escapes is copied into `buffer`.
+#[inline]
+pub fn strictly_unescaped<'a>(content: &'a str, buffer: &'a mut Vec<u8>) -> Option<&'a str> {
+    with_escapes(content, b"\"\\/bfnrtu", buffer)
+}
+
+/// The same with the escapes that begin with these letters, none of which stands for a single byte above ASCII.
+#[inline]
+pub(crate) fn with_escapes<'a>(content: &'a str, letters: &[u8], buffer: &'a mut Vec<u8>) -> Option<&'a str> {
+    let mut rest = content.as_bytes();
+    let mut at = run(rest, [b'\\'], 0);
+    if at == rest.len() {
+        return Some(content);
+    }
+    buffer.clear();
+    while let Some(after) = rest.get(at + 1..) {
+        buffer.extend_from_slice(&rest[..at]);
+        after.first().filter(|letter| letters.contains(letter))?;
+        rest = escape(after, buffer)?;
+        at = run(rest, [b'\\'], 0);
+    }
+    buffer.extend_from_slice(rest);
+    str::from_utf8(buffer).ok()
+}
+
+/// Appends the escape that follows a backslash, and returns what follows it. Half of a surrogate pair becomes U+FFFD.
+fn escape<'a>(text: &'a [u8], out: &mut Vec<u8>) -> Option<&'a [u8]> {
+    match text {
+        [same @ (b'"' | b'\'' | b'/'), rest @ ..] => {
+            out.push(*same);
+            Some(rest)
+        }
+        [b'u', rest @ ..] => {
+            let (first, rest) = code_unit(rest)?;
+            let second = rest.strip_prefix(b"\\u").and_then(code_unit);
+            let units = [first].into_iter().chain(second.map(|(unit, _)| unit));
+            let character = char::decode_utf16(units)
+                .next()?
+                .unwrap_or(char::REPLACEMENT_CHARACTER);
+            out.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
+            Some(
+                second
+                    .filter(|_| character.len_utf16() == 2)
+                    .map_or(rest, |(_, rest)| rest),
+            )
+        }
+        _ => Some(&text[read_escape(text, b'"', out).ok()?..]),
+    }
+}
+
+fn code_unit(text: &[u8]) -> Option<(u16, &[u8])> {
+    let (digits, rest) = text.split_at_checked(4)?;
+    let add = |sum: u16, digit: &u8| Some(sum << 4 | char::from(*digit).to_digit(16)? as u16);
+    Some((digits.iter().try_fold(0, add)?, rest))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn a_run_ends_where_a_search_by_bytes_does(text in prop::collection::vec(any::<u8>(), 0..40), ends: [u8; 2], below in 0..=128_u8) {
+            let end = text.iter().position(|byte| *byte < below || ends.contains(byte));
+            prop_assert_eq!(super::run(&text, ends, below), end.unwrap_or(text.len()));
+        }
+    }
+}
