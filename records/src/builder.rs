@@ -8,14 +8,15 @@ use quorate_series::varint::{put_i64, put_u64, zigzag};
 use quorate_span::{Attribute, Stream};
 
 use crate::columns::{Arrival, Encoded};
-use crate::dictionary::{DictionaryBuilder, Interner};
+use crate::dictionary::{Dictionary, DictionaryBuilder, Interner};
 use crate::error::Result;
 use crate::field::STREAM;
+use crate::page::Sections;
 use crate::rows::{Numbers, Rows};
 use crate::signal::{IdColumn, Signal};
 use crate::streams::put_stream;
 use crate::table::{NO_REFERENCE, OTHER_REFERENCE, Table};
-use crate::text::{Texts, encode_by_row, split};
+use crate::text::{Templates, Texts, Variables, encode_by_row, split};
 use crate::values;
 
 /// About what the numbers of a row take.
@@ -74,6 +75,31 @@ impl<'a> CopySource<'a> {
     }
 }
 
+/// Moves the columns of a row into the item of its shape.
+fn put_shape<'a>(item: &'a mut Vec<u8>, columns: &mut Vec<u32>) -> &'a [u8] {
+    item.clear();
+    put_u64(item, columns.len() as u64);
+    columns.drain(..).for_each(|column| put_u64(item, column.into()));
+    item
+}
+
+/// The texts of a table that was finished for a row group.
+pub(crate) struct GroupTexts {
+    templates: Templates,
+    variables: Variables,
+    /// Where the planes begin in the piece of the variables.
+    pub(crate) plane_starts: Vec<usize>,
+}
+
+impl GroupTexts {
+    pub(crate) fn texts(&self) -> Texts<'_> {
+        Texts {
+            templates: &self.templates,
+            variables: &self.variables,
+        }
+    }
+}
+
 /// Builds a table row by row. Each row needs its stream, an item of every other property, and its text if the
 /// signal has texts, before it is ended.
 pub struct TableBuilder {
@@ -83,7 +109,7 @@ pub struct TableBuilder {
     /// The properties, the shapes and the arrivals.
     properties: Vec<DictionaryBuilder>,
     templates: DictionaryBuilder,
-    pub(crate) variables: Vec<u64>,
+    variables: Vec<u64>,
     keys: Interner,
     /// Each with the last row that has it.
     attributes: Vec<(DictionaryBuilder, usize)>,
@@ -141,7 +167,7 @@ impl TableBuilder {
             item.clear();
             values::put_last_value(&mut item, &attribute.value);
             let column = self.column_of(&attribute.key);
-            self.push_attribute(column, |to| to.push(&item));
+            self.push_attribute(column, &item);
         }
         self.item = item;
     }
@@ -151,7 +177,7 @@ impl TableBuilder {
         let (mut item, column) = (std::mem::take(&mut self.item), self.column_of(key));
         item.clear();
         values::put_last_text(&mut item, text);
-        self.push_attribute(column, |to| to.push(&item));
+        self.push_attribute(column, &item);
         self.item = item;
     }
 
@@ -191,7 +217,9 @@ impl TableBuilder {
             let (key, from) = rows.attributes[attribute as usize];
             let column = *columns[attribute as usize].get_or_insert_with(|| self.column_of(key));
             let known = &mut codes[firsts[rows.properties.len() + attribute as usize] + code as usize];
-            self.push_attribute(column, |to| to.push_copy(known, || from.get(code)));
+            self.bytes += self.attributes[column as usize]
+                .0
+                .push_copy(known, || from.get(code));
         }
         if let Some((texts, codes)) = texts {
             let (from, variables) = (&texts.templates.dictionary, texts.variables.of_row(row));
@@ -199,16 +227,14 @@ impl TableBuilder {
             self.bytes += self.templates.push_copy(known, || from.of_row(row)) + size_of_val(variables);
             self.variables.extend_from_slice(variables);
         }
-        let (ids, shape_column) = (rows.ids.iter().map(|ids| ids[row]), self.signal.shape_column());
         let known = &mut shapes[rows.shapes[row] as usize];
-        if known.is_none() {
-            self.end_row(rows.numbers(row), ids);
-            *known = self.properties[shape_column].last();
-            return;
-        }
-        self.shape.clear();
-        self.bytes += self.properties[shape_column].push_copy(known, || &[]);
-        self.push_numbers(rows.numbers(row), ids);
+        self.bytes += self.properties[self.signal.shape_column()].push_copy(known, || {
+            let cells = rows.cells(row).iter();
+            self.shape
+                .extend(cells.filter_map(|(attribute, _)| columns[*attribute as usize]));
+            put_shape(&mut self.item, &mut self.shape)
+        });
+        self.push_numbers(rows.numbers(row), rows.ids.iter().map(|ids| ids[row]));
     }
 
     /// Gives the next row the item that `put` writes, in a property.
@@ -228,25 +254,19 @@ impl TableBuilder {
     }
 
     #[inline]
-    fn push_attribute(&mut self, attribute: u32, push: impl FnOnce(&mut DictionaryBuilder) -> usize) {
+    fn push_attribute(&mut self, attribute: u32, item: &[u8]) {
         let (column, last_row) = &mut self.attributes[attribute as usize];
         // Filters see only the first value of a key.
         if std::mem::replace(last_row, self.numbers.len()) != self.numbers.len() {
-            self.bytes += push(column);
+            self.bytes += column.push(item);
             self.shape.push(attribute);
         }
     }
 
     /// Ends a row. `ids` has one for each of the signal's columns of ids.
     pub fn end_row(&mut self, numbers: Numbers, ids: impl IntoIterator<Item = u64>) {
-        let mut shape = std::mem::take(&mut self.shape);
-        self.push_property(self.signal.shape_column(), |item| {
-            put_u64(item, shape.len() as u64);
-            shape
-                .drain(..)
-                .for_each(|attribute| put_u64(item, attribute.into()));
-        });
-        self.shape = shape;
+        let shape = put_shape(&mut self.item, &mut self.shape);
+        self.bytes += self.properties[self.signal.shape_column()].push(shape);
         self.push_numbers(numbers, ids);
     }
 
@@ -263,7 +283,42 @@ impl TableBuilder {
         self.numbers.chunk_by(|one, next| one.run_key == next.run_key)
     }
 
+    /// The table of a part or a message.
     pub(crate) fn finish(self) -> Encoded {
+        let texts = || {
+            [
+                self.templates.finish(&mut IntsEncoder::new()),
+                [encode_by_row(&self.variables), Vec::new()],
+            ]
+        };
+        self.encode(self.signal.has_text.then(texts))
+    }
+
+    /// The table of a row group, whose variables are in columns.
+    pub(crate) fn finish_row_group(mut self) -> (Encoded, Option<GroupTexts>) {
+        if !self.signal.has_text {
+            return (self.encode(None), None);
+        }
+        let [codes, items] = self.templates.finish(&mut IntsEncoder::new());
+        let templates = Dictionary::decode(&codes, items.clone().into()).and_then(Templates::new);
+        let templates = templates.expect("these templates were split from texts, or checked");
+        let variables = Variables::new(&templates, std::mem::take(&mut self.variables));
+        let variables = variables.expect("each slot has a variable, and a row group ends early enough");
+        let times_ns = Vec::from_iter(self.numbers.iter().map(|row| row.start_ns));
+        let Sections { bytes, starts } = variables.encode_by_column(&templates, &times_ns);
+        let texts = GroupTexts {
+            templates,
+            variables,
+            plane_starts: starts,
+        };
+        (
+            self.encode(Some([[codes, items], [Vec::new(), bytes]])),
+            Some(texts),
+        )
+    }
+
+    /// `texts` has the pieces of the templates and of the variables.
+    fn encode(&self, texts: Option<[[Vec<u8>; 2]; 2]>) -> Encoded {
         let mut encoder = IntsEncoder::new();
         let properties = self
             .properties
@@ -290,10 +345,7 @@ impl TableBuilder {
         }
         let durations = ints(self.numbers.iter().map(|row| row.duration_ns as i64).collect());
         columns.push((Vec::new(), [ints(self.start_differences()), durations]));
-        if self.signal.has_text {
-            columns.push((Vec::new(), self.templates.finish(&mut encoder)));
-            columns.push((Vec::new(), [encode_by_row(&self.variables), Vec::new()]));
-        }
+        columns.extend(texts.into_iter().flatten().map(|pieces| (Vec::new(), pieces)));
         for (attribute, (column, _)) in self.attributes.iter().enumerate() {
             columns.push((
                 self.keys.get(attribute as u32).to_vec(),

@@ -10,6 +10,7 @@ use crate::error::Result;
 use crate::extent::Extent;
 use crate::field::Filter;
 use crate::index::lookup_of;
+use crate::keys::Lookup;
 use crate::reader::Reader;
 use crate::scan::Source;
 use crate::select::{Selection, keep};
@@ -34,6 +35,7 @@ pub struct Found {
 pub struct ByTime<'a> {
     reader: &'a Reader,
     filter: Filter,
+    lookup: Lookup,
     window: Window,
     entries: RangeInclusive<u64>,
     /// All ones to go forward, which reverses the order of the heap.
@@ -57,9 +59,9 @@ impl Reader {
         entries: RangeInclusive<u64>,
         is_forward: bool,
     ) -> ByTime<'_> {
-        let lookup = lookup_of(self.scanner.signal, &filter);
         let mut walk = ByTime {
             reader: self,
+            lookup: lookup_of(self.scanner.signal, &filter),
             filter,
             window,
             entries,
@@ -73,7 +75,7 @@ impl Reader {
             }
         }
         for part in self.scanner.parts(&self.tenant) {
-            if walk.wants(&part.extent) && part.may_have(&lookup) {
+            if walk.wants(&part.extent) {
                 walk.push(Pending::Source(Source::Part(part.clone())), part.extent);
             }
         }
@@ -109,6 +111,7 @@ impl ByTime<'_> {
         };
         let scanner = &self.reader.scanner;
         match self.pending[number].take() {
+            Some(Pending::Source(Source::Part(part))) if !part.may_have(&self.lookup)? => Ok(None),
             Some(Pending::Source(source)) => {
                 let Some((table, mut selection)) = scanner.select(&source, &self.filter, self.window)? else {
                     return Ok(None);

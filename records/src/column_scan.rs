@@ -75,7 +75,8 @@ impl Reader {
         let lookup = lookup_of(scanner.signal, filter);
         for part in scanner.parts(&self.tenant) {
             if part.extent.start_ns.overlaps(window) {
-                let may_match = part.extent.may_match(filter, window) && part.may_have(&lookup);
+                StoreError::unless(&|| self.must_stop(size_of_val(&sources[..])))?;
+                let may_match = part.extent.may_match(filter, window) && part.may_have(&lookup)?;
                 matching.extend(may_match.then_some(sources.len()));
                 sources.push(Source::Part(part.clone()));
             }

@@ -86,11 +86,6 @@ impl DictionaryBuilder {
         if is_new { 2 + item.len() } else { 1 }
     }
 
-    /// The code of the last item that [`DictionaryBuilder::push`] has got.
-    pub(crate) fn last(&self) -> Option<u32> {
-        self.last
-    }
-
     /// Like [`DictionaryBuilder::push`], for an item of another column. `known` is its code in this one, once it has one.
     #[inline]
     pub(crate) fn push_copy<'a>(
@@ -149,14 +144,13 @@ impl Dictionary {
                 *code |= u32::from(*byte) << (8 * plane);
             }
         }
-        let mut known = 0;
+        // Without branches, because no processor predicts which items are new.
+        let (mut known, mut is_valid) = (0u32, true);
         for code in &mut codes {
-            if *code > known {
-                return None;
-            }
             let is_new = *code == 0;
-            *code = if is_new { known } else { *code - 1 };
-            known += u32::from(is_new);
+            is_valid &= *code <= known;
+            *code = std::hint::select_unpredictable(is_new, known, code.wrapping_sub(1));
+            known = known.wrapping_add(is_new.into());
         }
         let (mut reader, mut ends) = (Reader::new(&items), Vec::with_capacity(distinct));
         ints::decode_column(&mut reader, distinct, &mut ends, |length| length as usize)?;
@@ -167,7 +161,11 @@ impl Dictionary {
         }
         items.advance(reader.position());
         let bytes = items;
-        (known as usize == distinct && end == bytes.len()).then_some(Dictionary { bytes, ends, codes })
+        (is_valid && known as usize == distinct && end == bytes.len()).then_some(Dictionary {
+            bytes,
+            ends,
+            codes,
+        })
     }
 
     /// The number of its items.

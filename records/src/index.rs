@@ -17,7 +17,7 @@ use crate::keys::{FieldKeys, HASH_BITS, Lookup, run_keys};
 use crate::page::{CHECKSUM_BYTES, seal, unseal, whole};
 use crate::signal::Signal;
 use crate::table::Table;
-use crate::text;
+use crate::text::{self, Texts};
 use crate::values::walk_attribute;
 
 /// A bucket has from this many to twice as many pairs, on average.
@@ -28,8 +28,8 @@ const POINTER_BYTES: usize = 8 + 4 + CHECKSUM_BYTES;
 /// A hash, and the number of a row group that has a key with it.
 pub(crate) type Pair = (u32, u32);
 
-/// The keys of a table. Some come several times.
-pub(crate) fn keys_of(table: &Table) -> Result<Vec<u32>> {
+/// The keys of a table and of its texts. Some come several times.
+pub(crate) fn keys_of(table: &Table, texts: Option<Texts<'_>>) -> Result<Vec<u32>> {
     let signal = table.signal;
     let mut keys: Vec<u32> = table.runs()?.iter().flat_map(|run| run_keys(run.key)).collect();
     for property in 0..signal.shape_column() {
@@ -48,8 +48,8 @@ pub(crate) fn keys_of(table: &Table) -> Result<Vec<u32>> {
             table.intact(walk_attribute(item, |value| keys.extend(of_field.value(value))))?;
         }
     }
-    if signal.has_text {
-        text::put_keys(table.texts()?, &mut keys);
+    if let Some(texts) = texts {
+        text::put_keys(texts, &mut keys);
     }
     Ok(keys)
 }

@@ -8,8 +8,10 @@ const MIN_BITS_PER_KEY: usize = 8;
 pub(crate) struct KeyFilter(Box<[u64]>);
 
 impl KeyFilter {
-    pub(crate) fn new(keys: &[u32]) -> KeyFilter {
+    /// With too few bytes for its keys, it takes more of the missing ones for present.
+    pub(crate) fn new(keys: &[u32], max_bytes: usize) -> KeyFilter {
         let words = (keys.len() * MIN_BITS_PER_KEY).div_ceil(64).next_power_of_two();
+        let words = words.min(1 << (max_bytes / size_of::<u64>()).max(1).ilog2());
         let mut filter = KeyFilter(vec![0; words].into());
         for key in keys {
             let (word, bits) = filter.place(*key);
@@ -33,9 +35,5 @@ impl KeyFilter {
             Lookup::All(lookups) => lookups.iter().all(|lookup| self.may_have(lookup)),
             Lookup::Any(lookups) => lookups.iter().any(|lookup| self.may_have(lookup)),
         }
-    }
-
-    pub(crate) fn memory_bytes(&self) -> usize {
-        size_of_val(&*self.0)
     }
 }

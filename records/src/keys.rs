@@ -81,3 +81,14 @@ impl FieldKeys {
 pub(crate) fn run_keys(run_key: u128) -> [u32; 2] {
     [0, 1].map(|seed| short(xxh3_64_with_seed(&run_key.to_be_bytes(), seed)))
 }
+
+impl Lookup {
+    /// Whether it rules out no table, whatever its keys.
+    pub(crate) fn is_always_true(&self) -> bool {
+        match self {
+            Lookup::Key(_) => false,
+            Lookup::All(lookups) => lookups.iter().all(Lookup::is_always_true),
+            Lookup::Any(lookups) => lookups.iter().any(Lookup::is_always_true),
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! Records between nodes and in the log: a table that is packed with snappy.
 
 use std::collections::HashSet;
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 use quorate_series::varint::{Reader, put_bytes};
@@ -24,6 +25,8 @@ const MESSAGE: &[u8; 4] = b"QRSP";
 const PART: &[u8; 4] = b"QRPT";
 /// Snappy can't shrink anything by a greater factor.
 const MAX_RATIO: usize = 32;
+/// The filter of a part takes at most this share of its size.
+const PACKED_PER_KEY_BYTE: usize = 3;
 
 fn pack(mut out: Vec<u8>, table: &[u8]) -> Vec<u8> {
     let packed = snap::raw::Encoder::new().compress_vec(table);
@@ -63,6 +66,12 @@ pub fn encode_part(tenant: &str, table: TableBuilder, salt: u64) -> Bytes {
     pack(out, &table).into()
 }
 
+/// The tenant of an encoded part.
+pub(crate) fn tenant_of<'a>(signal: &Signal, bytes: &'a [u8]) -> Option<&'a str> {
+    let mut reader = Reader::new(signal.content(PART, bytes, "a part").ok()?);
+    reader.array::<16>().and_then(|_| reader.text())
+}
+
 /// The 32 bits by which the head knows whether a part may have a run.
 pub(crate) fn short_key(run_key: u128) -> u32 {
     xxh3_64(&run_key.to_le_bytes()) as u32
@@ -77,8 +86,9 @@ pub struct Part {
     pub(crate) services: Services,
     /// Sorted.
     pub(crate) short_keys: Box<[u32]>,
-    /// Only parts with texts have one, because searching these takes much longer than unpacking them.
-    keys: Option<KeyFilter>,
+    /// Only parts with texts get one, because searching these takes much longer than unpacking them. The first search makes
+    /// it, since most parts are flushed without one.
+    keys: OnceLock<KeyFilter>,
     /// About the memory that a flush needs for it, besides [`Part::memory_bytes`].
     pub(crate) decoded_bytes: u64,
     /// What [`Part::memory_bytes`] would be if it were unpacked.
@@ -110,7 +120,6 @@ impl Part {
         let mut short_keys: Vec<u32> = table.runs().ok()?.iter().map(|run| short_key(run.key)).collect();
         short_keys.sort_unstable();
         short_keys.dedup();
-        let keys = signal.has_text.then(|| keys_of(&table));
         let mut part = Part {
             tenant: tenant.into(),
             fingerprint,
@@ -118,7 +127,7 @@ impl Part {
             extent: Extent::of(&table).ok()?,
             services: Services::of(&table).ok()?,
             short_keys: short_keys.into(),
-            keys: keys.transpose().ok()?.map(|keys| KeyFilter::new(&keys)),
+            keys: OnceLock::new(),
             decoded_bytes: rows.decoded_bytes().ok()? + list.len() as u64,
             plain_bytes: 0,
             signal,
@@ -135,13 +144,25 @@ impl Part {
     }
 
     /// False only if it lacks the index keys of a lookup.
-    pub(crate) fn may_have(&self, lookup: &Lookup) -> bool {
-        self.keys.as_ref().is_none_or(|keys| keys.may_have(lookup))
+    pub(crate) fn may_have(&self, lookup: &Lookup) -> Result<bool> {
+        if !self.signal.has_text || lookup.is_always_true() {
+            return Ok(true);
+        }
+        if let Some(keys) = self.keys.get() {
+            return Ok(keys.may_have(lookup));
+        }
+        let table = self.table()?;
+        let keys = KeyFilter::new(&keys_of(&table, Some(table.texts()?))?, self.key_bytes());
+        Ok(self.keys.get_or_init(|| keys).may_have(lookup))
+    }
+
+    /// The most memory that its filter takes.
+    fn key_bytes(&self) -> usize {
+        usize::from(self.signal.has_text) * self.packed.len() / PACKED_PER_KEY_BYTE
     }
 
     pub(crate) fn memory_bytes(&self) -> u64 {
-        let keys = self.keys.as_ref().map_or(0, KeyFilter::memory_bytes);
-        let lists = self.services.memory_bytes() + size_of_val(&*self.short_keys) + keys;
+        let lists = self.services.memory_bytes() + size_of_val(&*self.short_keys) + self.key_bytes();
         (size_of::<Part>() + 128 + self.tenant.len() + lists + self.packed.len()) as u64
     }
 }

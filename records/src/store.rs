@@ -19,7 +19,7 @@ use crate::fingerprints::Fingerprints;
 use crate::head::Head;
 use crate::manifest::{Decoded, Manifest, Progress};
 use crate::masks::{Deletion, Masks};
-use crate::part::Part;
+use crate::part::{Part, tenant_of};
 use crate::reader::Reader;
 use crate::rows::Rows;
 use crate::scan::{Scanner, View};
@@ -322,6 +322,14 @@ impl Store {
             records: head_records + flushed.sum::<u64>(),
             blocks: manifest.blocks.len() as u64,
         }
+    }
+
+    /// What the tenant of an encoded part has of [`Stats::plain_head_bytes`].
+    pub fn head_bytes_of_sender(&self, part: &[u8]) -> u64 {
+        let tenant = tenant_of(self.signal(), part);
+        let head = self.state.lock().head.clone();
+        let own = head.parts().filter(|part| Some(&*part.tenant) == tenant);
+        own.map(|part| part.plain_bytes).sum()
     }
 
     /// The tenants that have records which have not expired, in the order of their names.

@@ -163,13 +163,6 @@ impl Table {
         })
     }
 
-    /// Gives a table that was just built its variables, which saves encoding and decoding them.
-    pub(crate) fn set_variables(&self, values: Vec<u64>) -> Result<()> {
-        let templates = self.templates()?;
-        self.once(&self.variables, || Ok(Variables::new(templates, values)))
-            .map(drop)
-    }
-
     /// The text of each row. The signal must have texts.
     pub fn texts(&self) -> Result<Texts<'_>> {
         let (templates, column) = (self.templates()?, self.signal.variable_column());

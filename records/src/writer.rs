@@ -6,8 +6,7 @@ use std::sync::Arc;
 use quorate_span::Text;
 
 use crate::block::{BLOCK, Block, Holding, Interval, OpenBlock, RowGroup, Summary, encode_directory};
-use crate::builder::TableBuilder;
-use crate::columns::Encoded;
+use crate::builder::{GroupTexts, TableBuilder};
 use crate::dictionary::plane_starts;
 use crate::error::Result;
 use crate::extent::{Extent, Services};
@@ -15,7 +14,7 @@ use crate::files::{Directory, NewFile};
 use crate::index::{Inherited, Pair, keys_of, write_index};
 use crate::page::{Packer, ZSTD_LEVEL, seal};
 use crate::select::{Selection, selected};
-use crate::signal::Order;
+use crate::signal::{Order, Signal};
 use crate::table::Table;
 
 /// Templates that take at most this are worth a slower level of zstd, because that is still quick for each row.
@@ -45,22 +44,23 @@ pub(crate) fn sorted_rows(order: Order, tables: &[(Table, Selection)]) -> Result
         .collect())
 }
 
-/// The pages of a row group with texts. Its variables get their columns only now, because parts don't need them.
-fn pages_with_text(encoded: &mut Encoded, table: &Table, packer: &mut Packer) -> Result<(Vec<u8>, Vec<u8>)> {
-    let (signal, texts) = (table.signal, table.texts()?);
-    let variables = texts.variables.encode_by_column(texts.templates, table.starts()?);
-    encoded.columns[signal.variable_column()].1 = [Vec::new(), variables.bytes];
-    Ok(encoded.pages(packer, |packer, (column, which), piece| {
-        if column == signal.variable_column() {
-            packer.pack_with(piece, &variables.starts, ZSTD_LEVEL)
-        } else if which == 0 && signal.is_dictionary(column) {
-            packer.pack_with(piece, &plane_starts(piece), ZSTD_LEVEL)
-        } else if column == signal.template_column() && piece.len() <= FEW_TEMPLATE_BYTES {
-            packer.pack_with(piece, &[], FEW_TEMPLATES_LEVEL)
-        } else {
-            packer.pack(piece)
-        }
-    }))
+/// Packs a piece of a row group with texts.
+fn pack_beside_texts(
+    packer: &mut Packer,
+    signal: &Signal,
+    texts: &GroupTexts,
+    (column, which): (usize, usize),
+    piece: &[u8],
+) -> Vec<u8> {
+    if column == signal.variable_column() {
+        packer.pack_with(piece, &texts.plane_starts, ZSTD_LEVEL)
+    } else if which == 0 && signal.is_dictionary(column) {
+        packer.pack_with(piece, &plane_starts(piece), ZSTD_LEVEL)
+    } else if column == signal.template_column() && piece.len() <= FEW_TEMPLATE_BYTES {
+        packer.pack_with(piece, &[], FEW_TEMPLATES_LEVEL)
+    } else {
+        packer.pack(piece)
+    }
 }
 
 pub(crate) struct BlockWriter {
@@ -88,25 +88,21 @@ impl BlockWriter {
     }
 
     /// Adds a row group of at least one row, and returns its number. Without `index`, it has to inherit its keys.
-    pub(crate) fn add(&mut self, tenant: &Text, mut builder: TableBuilder, index: bool) -> Result<u32> {
-        let variables = std::mem::take(&mut builder.variables);
-        let (plain_bytes, mut encoded) = (builder.bytes, builder.finish());
-        let table = Table::in_memory(self.directory.signal, &encoded.inline().into(), None)?;
-        if table.signal.has_text {
-            table.set_variables(variables)?;
-        }
+    pub(crate) fn add(&mut self, tenant: &Text, builder: TableBuilder, index: bool) -> Result<u32> {
+        let (signal, plain_bytes) = (self.directory.signal, builder.bytes);
+        let (encoded, texts) = builder.finish_row_group();
+        let table = Table::in_memory(signal, &encoded.inline().into(), None)?;
         if index {
             let number = self.row_groups.len() as u32;
-            let mut keys = keys_of(&table)?;
+            let mut keys = keys_of(&table, texts.as_ref().map(GroupTexts::texts))?;
             keys.sort_unstable();
             keys.dedup();
             self.pairs.extend(keys.into_iter().map(|key| (key, number)));
         }
-        let (mut bytes, pages) = if table.signal.has_text {
-            pages_with_text(&mut encoded, &table, &mut self.packer)?
-        } else {
-            encoded.pages(&mut self.packer, |packer, _, piece| packer.pack(piece))
-        };
+        let (mut bytes, pages) = encoded.pages(&mut self.packer, |packer, place, piece| match &texts {
+            Some(texts) => pack_beside_texts(packer, signal, texts, place, piece),
+            None => packer.pack(piece),
+        });
         let list_bytes = bytes.len();
         bytes.extend(pages);
         let row_group = RowGroup {

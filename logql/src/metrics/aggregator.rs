@@ -97,7 +97,11 @@ impl Aggregator {
         }
         let (op, slices, counts_bytes) = (self.op, self.slices, self.sampling.counts_bytes);
         let (mut slice, mut positions) = (0, 0..0);
-        for (line, (time_ns, stream)) in batch.times_ns.iter().zip(&batch.stream_codes).enumerate() {
+        // Lines are mostly sorted by stream and time, so a plain count can take those of a stream and slice at once.
+        let counts_runs =
+            !self.known.is_empty() && !counts_bytes && op.is_additive() && batch.metadata_codes.is_empty();
+        let mut lines = batch.times_ns.iter().zip(&batch.stream_codes).enumerate();
+        while let Some((line, (time_ns, stream))) = lines.next() {
             let Some(position) = slices.position(*time_ns) else {
                 continue;
             };
@@ -139,9 +143,17 @@ impl Aggregator {
             };
             match self.recent[series as usize] {
                 Some((recent, place)) if recent == slice => {
-                    self.cells[place as usize]
-                        .summary
-                        .add(Summary::of(position, value), op);
+                    let mut summary = Summary::of(position, value);
+                    if counts_runs && value == 1.0 {
+                        let left_ns = positions.end.min(slices.length_ns) - position;
+                        let is_alike = |(_, (later_ns, other)): &(_, (&u64, &u32))| {
+                            *other == stream && later_ns.checked_sub(*time_ns).is_some_and(|ns| ns < left_ns)
+                        };
+                        let more = lines.clone().take_while(is_alike).count();
+                        more.checked_sub(1).and_then(|last| lines.nth(last));
+                        (summary.count, summary.value) = (1 + more as u64, (1 + more) as f64);
+                    }
+                    self.cells[place as usize].summary.add(summary, op);
                 }
                 _ => self.add_elsewhere(
                     slice,

@@ -70,7 +70,7 @@ impl Steps {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Slices {
     first_ns: i128,
-    length_ns: u64,
+    pub(super) length_ns: u64,
     step_ns: u64,
     whole_steps: u64,
     remainder_ns: u64,

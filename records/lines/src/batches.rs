@@ -90,13 +90,14 @@ impl<'a> Batches<'a> {
         batch.times_ns.clear();
         batch.times_ns.extend(rows.iter().map(|row| starts[*row]));
         batch.stream_codes.clear();
-        for item in rows.iter().map(|row| of_rows[*row]) {
-            let code = &mut self.stream_codes[item as usize];
+        batch.stream_codes.extend(rows.iter().map(|row| of_rows[*row]));
+        for run in batch.stream_codes.chunk_by_mut(PartialEq::eq) {
+            let code = &mut self.stream_codes[run[0] as usize];
             if *code == UNKNOWN {
                 *code = batch.streams.len() as u32;
-                batch.streams.push(streams.get(table, item)?);
+                batch.streams.push(streams.get(table, run[0])?);
             }
-            batch.stream_codes.push(*code);
+            run.fill(*code);
         }
         self.fill_metadata(rows)?;
         Ok(count)

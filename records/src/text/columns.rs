@@ -47,6 +47,19 @@ impl Sequence {
         }
     }
 
+    /// Visits all numbers, in loops that the compiler vectorizes.
+    #[inline]
+    fn each_number(&self, values: &[u64], mut visit: impl FnMut(u64)) {
+        if !self.are_differences {
+            return values
+                .iter()
+                .for_each(|value| visit(value.wrapping_sub(self.base)));
+        }
+        visit(0);
+        let pairs = values.iter().zip(&values[1..]);
+        pairs.for_each(|(before, value)| visit(zigzag(value.wrapping_sub(*before) as i64)));
+    }
+
     fn new(values: &[u64], are_differences: bool) -> Sequence {
         let least = || values.iter().map(|value| *value as i64).min().unwrap_or(0) as u64;
         let mut sequence = Sequence {
@@ -55,7 +68,8 @@ impl Sequence {
             width: 0,
             bits: 0.0,
         };
-        let all = (0..values.len()).fold(0, |all, at| all | sequence.number(values, at));
+        let mut all = 0;
+        sequence.each_number(values, |number| all |= number);
         sequence.width = (u64::BITS - all.leading_zeros()).div_ceil(8) as usize;
         // An odd distance meets every phase of the usual periods.
         let sampled = (0..values.len()).step_by((values.len() / SAMPLES) | 1);
@@ -171,7 +185,8 @@ impl ColumnWriter {
         self.headers
             .push(sequence.width as u8 | (u8::from(sequence.are_differences) * DIFFERENCES));
         put_i64(&mut self.headers, sequence.base as i64);
-        let numbers: Vec<u64> = (0..values.len()).map(|at| sequence.number(values, at)).collect();
+        let mut numbers = Vec::with_capacity(values.len());
+        sequence.each_number(values, |number| numbers.push(number));
         for plane in 0..sequence.width {
             let bytes = numbers.iter().map(|number| (number >> (8 * plane)) as u8);
             if values.len() < MIN_OWN_PLANE {

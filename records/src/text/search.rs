@@ -53,18 +53,17 @@ pub(crate) fn keep_passing<'a>(
     };
     let (pieces, dictionary) = (literal_pieces(part.as_bytes()), &templates.dictionary);
     let finders: Vec<Finder<'_>> = pieces.iter().map(Finder::new).collect();
-    let mut has_pieces = vec![None; dictionary.distinct()];
-    keep_rows(selection, |row| {
-        *has_pieces[dictionary.codes[row] as usize].get_or_insert_with(|| {
-            let mut template = dictionary.of_row(row);
-            if ignores_case {
-                buffer.clear();
-                buffer.extend(template.iter().map(u8::to_ascii_lowercase));
-                template = &buffer;
-            }
-            finders.iter().all(|finder| finder.find(template).is_some())
-        })
-    });
+    let has_pieces = Vec::from_iter(dictionary.items().map(|template| {
+        if ignores_case {
+            buffer.clear();
+            buffer.extend(template.iter().map(u8::to_ascii_lowercase));
+            return finders.iter().all(|finder| finder.find(&buffer).is_some());
+        }
+        finders.iter().all(|finder| finder.find(template).is_some())
+    }));
+    for (is_selected, code) in selection.iter_mut().zip(&dictionary.codes) {
+        *is_selected &= has_pieces[*code as usize];
+    }
     if part.is_empty() || pieces == [part.as_bytes()] || !selection.contains(&true) {
         return Ok(());
     }

@@ -83,8 +83,8 @@ impl Slot {
     pub(super) fn predicted(self, time_ns: u64) -> u64 {
         match self {
             Slot::Clock { digits, .. } => {
-                time_ns % (DAY_SECONDS * POWERS_OF_TEN[MAX_FRACTION_DIGITS])
-                    / POWERS_OF_TEN[MAX_FRACTION_DIGITS - usize::from(digits)]
+                let of_day_ns = time_ns % (DAY_SECONDS * POWERS_OF_TEN[MAX_FRACTION_DIGITS]);
+                without_digits(of_day_ns, MAX_FRACTION_DIGITS - usize::from(digits))
             }
             _ => 0,
         }
@@ -130,18 +130,29 @@ impl Slot {
                 out.extend_from_slice(&hex(variable, is_upper)[16 - usize::from(digits)..]);
             }
             Slot::Clock { digits, has_comma } => {
-                let unit = POWERS_OF_TEN[usize::from(digits)];
-                let seconds = variable / unit;
+                let seconds = without_digits(variable, digits.into());
                 let [hours, minutes, seconds] = [seconds / 3_600, seconds / 60 % 60, seconds % 60].map(pair);
                 out.extend_from_slice(&[
                     hours[0], hours[1], b':', minutes[0], minutes[1], b':', seconds[0], seconds[1],
                 ]);
                 if digits > 0 {
                     out.push(if has_comma { b',' } else { b'.' });
-                    write_digits(variable % unit, digits.into(), out);
+                    write_digits(variable, digits.into(), out);
                 }
             }
         }
+    }
+}
+
+/// A number without its last digits. Dividing by a constant is many times faster than by a variable.
+#[inline]
+fn without_digits(number: u64, digits: usize) -> u64 {
+    match digits {
+        0 => number,
+        3 => number / 1_000,
+        6 => number / 1_000_000,
+        9 => number / 1_000_000_000,
+        _ => number / POWERS_OF_TEN[digits],
     }
 }
 

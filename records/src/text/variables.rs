@@ -146,14 +146,28 @@ impl Variables {
         let (mut reader, mut columns) = (ColumnReader::new(Reader::new(bytes))?, vec![0; layout.variables]);
         let are_errors = layout.ranges().map(|(_, range)| reader.read(&mut columns[range]));
         let are_errors: Vec<bool> = are_errors.collect::<Option<_>>()?;
+        let mut next: Vec<usize> = layout.starts.iter().map(|(_, start)| *start).collect();
+        // For each template, the places among its variables that are errors of a prediction.
+        let (mut predicted, mut predicted_starts) = (Vec::new(), vec![0]);
+        for code in 0..templates.dictionary.distinct() as u32 {
+            let of_slots = layout.columns[templates.slot_numbers(code)].iter().enumerate();
+            let errors = of_slots.filter(|(_, column)| are_errors[**column as usize]);
+            predicted.extend(errors.map(|(at, column)| (at, layout.starts[*column as usize].0)));
+            predicted_starts.push(predicted.len());
+        }
         let mut values = Vec::with_capacity(layout.variables);
-        layout.each(templates, |row, column, place| {
-            values.push(if are_errors[column] {
-                columns[place].wrapping_add(layout.starts[column].0.predicted(times_ns[row]))
-            } else {
-                columns[place]
-            });
-        });
+        for (code, time_ns) in templates.dictionary.codes.iter().zip(times_ns) {
+            let (first, of_slots) = (values.len(), &layout.columns[templates.slot_numbers(*code)]);
+            values.extend(of_slots.iter().map(|column| {
+                let place = &mut next[*column as usize];
+                columns[std::mem::replace(place, place.wrapping_add(1))]
+            }));
+            for (at, slot) in
+                &predicted[predicted_starts[*code as usize]..predicted_starts[*code as usize + 1]]
+            {
+                values[first + at] = values[first + at].wrapping_add(slot.predicted(*time_ns));
+            }
+        }
         reader.is_empty().then_some(Variables { values, starts })
     }
 
