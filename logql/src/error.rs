@@ -14,6 +14,9 @@ pub enum QueryError {
     /// [`EvalOptions::abort`](quorate_promql::value::EvalOptions::abort) has ended it.
     #[error("the query was canceled, or has timed out")]
     Aborted,
+    /// Its [`Reservation`](quorate_query::source::Reservation) has no memory for it, for this reason.
+    #[error("{0}")]
+    Refused(String),
 }
 
 impl QueryError {
@@ -32,6 +35,8 @@ impl QueryError {
                 ..
             } => QueryError::out_of_memory(max_bytes),
             EvalError::Limit { .. } => QueryError::TooLarge(error.to_string()),
+            // The operands are in memory, so only their reservation can fail.
+            EvalError::Source(error) => QueryError::Refused(error.to_string()),
             EvalError::Aborted(_) => QueryError::Aborted,
             _ => QueryError::Invalid(error.to_string()),
         }

@@ -150,6 +150,15 @@ fn lines_are_stored_once_paged_followed_exported_and_deleted() {
     the_commands_search_export_and_import(&nodes);
     following_survives_a_node(&mut nodes, start_ms);
 
+    let nested = format!(
+        r#"{}user="u1"{}"#,
+        r#"(user="u1")or(user="u2")and("#.repeat(70),
+        ")".repeat(70)
+    );
+    nodes.assert_refused(
+        &format!("logs delete {ALL}|{nested} --yes"),
+        "nothing was deleted",
+    );
     let delete = format!(r#"logs delete {ALL}|="order=0001""#);
     nodes.assert_refused(&delete, "(10 lines), add --yes");
     assert_contains!(nodes.run(&format!("{delete} --yes")), "hidden", "Backups");

@@ -8,7 +8,7 @@ use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 
 use crate::support::nodes::Nodes;
-use crate::support::{agent, data, get, now_ms, quorate, wait_for};
+use crate::support::{JSON, agent, data, get, now_ms, post, quorate, wait_for};
 
 /// The spans of a request from `shop` to `cart`. Every tenth trace fails.
 fn request(trace: u64, start_ms: i64, payload: &str) -> [Value; 2] {
@@ -187,6 +187,31 @@ fn spans_are_stored_once_found_on_every_node_counted_and_deleted() {
         assert_eq!(search(&nodes, node, "{ status = error }"), [30, 40, 50]);
         assert_eq!(search(&nodes, node, "{}").len(), 49);
     }
+}
+
+/// Whether a file below a directory has a text. Files may come and go meanwhile.
+fn is_on_disk(dir: &Path, text: &str) -> bool {
+    let has_it = |entry: std::fs::DirEntry| match std::fs::read(entry.path()) {
+        Ok(bytes) => String::from_utf8_lossy(&bytes).contains(text),
+        Err(_) => is_on_disk(&entry.path(), text),
+    };
+    std::fs::read_dir(dir).is_ok_and(|entries| entries.flatten().any(has_it))
+}
+
+#[test]
+fn a_deleted_span_is_erased_from_the_raft_log() {
+    const SECRET: &str = "kQ7vZ2pXw9";
+    let nodes = with_flags(&["--enable-admin-api"]).bootstrapped(1, 1);
+    let span =
+        json!([{"traceId": "7", "id": "1", "timestamp": now_ms() * 1_000, "tags": {"password": SECRET}}]);
+    wait_for("the write", || {
+        (post(nodes.http(1), "/api/v2/spans", &[JSON], &span.to_string()).0 == 202).then_some(())
+    });
+    assert!(is_on_disk(&nodes.data_dir(1), SECRET));
+    nodes.run("traces delete 7 --yes");
+    wait_for("the erasure", || {
+        (!is_on_disk(&nodes.data_dir(1), SECRET)).then_some(())
+    });
 }
 
 #[test]

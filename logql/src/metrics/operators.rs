@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_promql::ast::BinaryOp;
 use quorate_promql::value::{EvalOptions, MatrixSeries, SourceError, Value};
+use quorate_query::source::Reservation;
 use quorate_query::{SampleColumns, SelectRequest, SeriesCursor, Source, eval_instant, eval_range};
 use quorate_series::number::format_number;
 use quorate_series::quote::quote;
@@ -35,7 +36,17 @@ pub(super) fn series_bytes(matrix: &[MatrixSeries]) -> usize {
     size_of_val(matrix) + each.sum::<usize>()
 }
 
-struct Operands([Vec<Arc<MatrixSeries>>; 2]);
+struct Operands([Vec<Arc<MatrixSeries>>; 2], Option<Arc<dyn Reservation>>);
+
+/// The reservation of a query for one of its operators, with the bytes that the query holds besides.
+#[derive(Debug)]
+struct Beside(Arc<dyn Reservation>, u64);
+
+impl Reservation for Beside {
+    fn reserve(&self, bytes: u64) -> Result<(), SourceError> {
+        self.0.reserve(self.1 + bytes)
+    }
+}
 
 struct Cursor(Arc<MatrixSeries>);
 
@@ -46,6 +57,10 @@ impl Source for Operands {
         Ok(series
             .map(|series| Box::new(Cursor(series.clone())) as _)
             .collect())
+    }
+
+    fn reservation(&self) -> Option<Arc<dyn Reservation>> {
+        self.1.clone()
     }
 }
 
@@ -70,6 +85,7 @@ fn name_list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
 pub(super) struct Evaluation<'a> {
     pub(super) steps: Steps,
     pub(super) options: &'a EvalOptions<'a>,
+    pub(super) reservation: Option<Arc<dyn Reservation>>,
 }
 
 impl Evaluation<'_> {
@@ -77,7 +93,11 @@ impl Evaluation<'_> {
         if bytes as u64 > self.options.max_memory_bytes {
             return Err(QueryError::out_of_memory(self.options.max_memory_bytes));
         }
-        Ok(())
+        let reserved = self
+            .reservation
+            .as_ref()
+            .map_or(Ok(()), |it| it.reserve(bytes as u64));
+        reserved.map_err(|error| QueryError::Refused(error.to_string()))
     }
 
     pub(super) fn check_abort(&self) -> Result<(), QueryError> {
@@ -118,7 +138,11 @@ impl Evaluation<'_> {
         };
         let expr =
             quorate_promql::parse(query).map_err(|error| QueryError::Invalid(error.message().to_owned()))?;
-        let source = Operands(operands.map(|operand| operand.into_iter().map(Arc::new).collect()));
+        let beside = |all| Arc::new(Beside(all, held_bytes as u64)) as _;
+        let source = Operands(
+            operands.map(|operand| operand.into_iter().map(Arc::new).collect()),
+            self.reservation.clone().map(beside),
+        );
         let Steps {
             start_ms,
             step_ms,

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use quorate_promql::value::{EvalError, EvalOptions, LimitKind, MatrixSeries, Value, VectorSample};
+use quorate_query::source::Reservation;
 use quorate_series::Labels;
 
 use super::operators::{Evaluation, Matrix, series_bytes};
@@ -84,11 +85,12 @@ impl MetricPlan {
         &self.ranges
     }
 
-    /// `partials` has, for each range, those of all groups.
+    /// `partials` has, for each range, those of all groups. `reservation` grows with the memory that it needs.
     pub fn evaluate(
         &self,
         mut partials: Vec<Vec<Partial>>,
         options: &EvalOptions<'_>,
+        reservation: Option<Arc<dyn Reservation>>,
     ) -> Result<Value, QueryError> {
         if self.steps.count > options.max_steps {
             let (limit, max) = (LimitKind::Steps, options.max_steps);
@@ -109,6 +111,7 @@ impl MetricPlan {
         let evaluation = Evaluation {
             steps: self.steps,
             options,
+            reservation,
         };
         let mut matrix = self.matrix(&self.expr, &mut partials, &evaluation, 0)?;
         if !(self.sorts && self.steps.is_instant) {

@@ -17,13 +17,12 @@ use quorate_promql::value::{Abort, EvalOptions, Value};
 use quorate_proto::ErrorCode;
 use quorate_read::TenantLimits;
 use quorate_record_groups::{
-    NodeServices, Placement, RecordGroups, Repeats, blocking, mismatch, past_ms, replies,
+    NodeLogs, NodeServices, Placement, RecordGroups, blocking, mismatch, past_ms, replies,
 };
 use quorate_records_api::{
     Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, MAX_LINES, MAX_PAGE_BYTES, PendingErasure,
     Reply, Restored, Scanned, parse_query, query_error,
 };
-use quorate_replica::{LogSpace, RaftLog};
 use quorate_span::{Text, Window};
 
 use crate::execute::{line_query, list_filter, metric_plan};
@@ -42,7 +41,7 @@ pub struct Logs {
 }
 
 impl Logs {
-    /// Registers its metrics. The node has to run [`Logs::maintain`] and [`Logs::erase_deleted`].
+    /// Registers its metrics. The node has to run [`Logs::maintain`].
     pub fn new(services: NodeServices, metrics: &Metrics) -> Logs {
         Logs {
             groups: Arc::new(RecordGroups::new(services, metrics)),
@@ -55,14 +54,9 @@ impl Logs {
         self.groups.clone()
     }
 
-    /// Flushes, compacts and expires lines. It never returns.
-    pub fn maintain(&self) -> BoxFuture<'static, ()> {
-        self.groups.maintain()
-    }
-
-    /// Erases deleted lines from the node's logs. It never returns.
-    pub fn erase_deleted(&self, log: RaftLog, space: Arc<dyn LogSpace>) -> BoxFuture<'static, ()> {
-        self.groups.erase_deleted(log, space)
+    /// Flushes, compacts, expires and erases lines. It never returns.
+    pub fn maintain(&self, logs: NodeLogs) -> BoxFuture<'static, ()> {
+        self.groups.maintain(logs)
     }
 
     fn check_range(&self, caller: &Caller, window: Window) -> Result<(), ApiError> {
@@ -151,12 +145,9 @@ impl LineApi for Logs {
         Box::pin(async move {
             // Without a fingerprint, only this node's own retries are known as repeats.
             let fingerprint = request.fingerprint.filter(|_| !mutant!("line_resend_doubled"));
-            let mut repeats = Repeats::OfRequest(fingerprint.unwrap_or_else(rand::random));
-            if mutant!("line_salt_ignored") {
-                repeats = Repeats::EqualParts;
-            }
+            let fingerprint = fingerprint.unwrap_or_else(rand::random);
             self.groups
-                .store(caller, &request.lines, request.memory_bytes, repeats)
+                .store(caller, &request.lines, request.memory_bytes, fingerprint)
                 .await?;
             // A request that failed comes again, and is counted then.
             let (metrics, labels) = (&self.metrics, [("protocol", protocol)]);
@@ -305,7 +296,11 @@ impl LineApi for Logs {
                 };
                 // The series that are made of the partial results take about as much as these.
                 lease.grow_to(2 * held_bytes as u64)?;
-                Ok((plan.evaluate(partials, &options).map_err(query_error)?, scanned))
+                Ok((
+                    plan.evaluate(partials, &options, Some(lease))
+                        .map_err(query_error)?,
+                    scanned,
+                ))
             })
             .await?
         })

@@ -11,9 +11,9 @@ use quorate_config::Config;
 use quorate_line::Line;
 use quorate_line_store::{LINES, line_table, missing_part, stored_filter};
 use quorate_read::ReadKind;
-use quorate_record_groups::{GroupSignal, SignalConfig, SignalSpec};
+use quorate_record_groups::{GroupSignal, Parts, Placement, SignalConfig, SignalSpec, split};
 use quorate_records::field::Filter;
-use quorate_records::{Options, Reader, Store, StoreError, TableBuilder};
+use quorate_records::{Reader, Store, StoreError, TableBuilder};
 use quorate_records_api::{LineSelection, query_error};
 use quorate_runtime::{Bound, QueueOptions};
 use quorate_span::Window;
@@ -26,10 +26,6 @@ const MINUTE_NS: u64 = 60_000_000_000;
 /// The groups that store lines.
 pub static LINE_GROUPS: SignalSpec = SignalSpec {
     signal: &LINES,
-    options: || Options {
-        keeps_deletions: true,
-        ..Options::default()
-    },
     record: "line",
     group_name: "line group",
     groups: 0x2_0040..=0x2_007f,
@@ -107,15 +103,48 @@ impl GroupSignal for LineSignal {
     }
 
     /// The leader counts equal lines, so it has to see them together.
-    fn first_copies(lines: &[Line]) -> Vec<usize> {
-        let mut firsts = HashMap::with_capacity(lines.len());
-        let places = lines.iter().enumerate();
-        places
-            .map(|(place, line)| *firsts.entry(line).or_insert(place))
-            .collect()
+    fn split_restored<'a>(placement: Placement, tenant: &str, lines: &'a [Line]) -> Parts<'a, Line> {
+        let (mut parts, mut part_of) = (Parts::new(), HashMap::with_capacity(lines.len()));
+        for (number, (group, part)) in split::<LineSignal>(placement, tenant, lines)
+            .into_iter()
+            .enumerate()
+        {
+            parts.push((group, Vec::new()));
+            // Copies add little to the size of a part.
+            for line in part {
+                parts[*part_of.entry(line).or_insert(number)].1.push(line);
+            }
+        }
+        parts.retain(|(_, part)| !part.is_empty());
+        parts
     }
 
     fn missing(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes), StoreError> {
         missing_part(store, tenant, message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_line::LineStream;
+
+    use super::*;
+
+    #[test]
+    fn a_restore_sends_equal_lines_in_one_part_however_far_apart_they_are() {
+        let stream = Arc::new(LineStream::new(Vec::new(), Vec::new()));
+        let lines = ["a", "b", "c", "a", "d", "c"].map(|letter| Line {
+            stream: stream.clone(),
+            time_ns: 1,
+            text: letter.repeat(600 << 10),
+            metadata: Vec::new(),
+        });
+        let placement = Placement {
+            spec: &LINE_GROUPS,
+            count: 3,
+        };
+        let parts = LineSignal::split_restored(placement, "a", &lines).into_iter();
+        let letters = parts.map(|(_, part)| String::from_iter(part.iter().map(|line| &line.text[..1])));
+        assert_eq!(Vec::from_iter(letters), ["aba", "cc", "d"]);
     }
 }

@@ -23,9 +23,16 @@ const PAUSE_PER_ERASURE: u32 = 20;
 /// A node that takes longer is reported as not responding.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Never returns. It has no timer until the cluster stores records of the signal.
-pub(crate) async fn run(node: Arc<Node>, log: RaftLog, space: Arc<dyn LogSpace>) {
-    node.placement().await;
+/// The Raft logs of a node, in which deleted records stay until they are erased.
+pub struct NodeLogs {
+    /// Their entries.
+    pub log: RaftLog,
+    /// Their files.
+    pub space: Arc<dyn LogSpace>,
+}
+
+/// Never returns.
+pub(crate) async fn run(node: &Node, NodeLogs { log, space }: NodeLogs) {
     // The deletion of each replica after which the journal's segment was last closed.
     let mut closed_after: HashMap<ReplicaId, u64> = HashMap::new();
     loop {

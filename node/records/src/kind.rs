@@ -16,7 +16,7 @@ use quorate_cluster::groups::{
 use quorate_cluster::meta::is_record_group;
 use quorate_raft_log::{GroupId, Lane, LogKey, LogPosition, StateMachine, run_blocking};
 use quorate_record_machine::Machine;
-use quorate_records::{Position, Store, StoreError, Verified, describe_entry, verify_directory};
+use quorate_records::{Options, Position, Store, StoreError, Verified, describe_entry, verify_directory};
 use quorate_runtime::at_low_priority;
 use tokio_util::sync::CancellationToken;
 
@@ -54,7 +54,7 @@ impl SignalSpec {
 
     /// Opens a store that belongs to no node, with the state machine that installs a snapshot in it.
     pub fn open_detached(&self, dir: &Path) -> io::Result<(Arc<Store>, impl StateMachine + use<>)> {
-        let store = Store::open(self.signal, dir, (self.options)()).map_err(failed)?;
+        let store = Store::open(self.signal, dir, Options::default()).map_err(failed)?;
         Ok((store.clone(), Machine::new(store)))
     }
 
@@ -120,12 +120,11 @@ impl GroupKind for RecordKind {
     }
 
     fn open(&self, replica: LogKey) -> io::Result<Loaded> {
-        let store = Store::open(
-            self.of_signal.signal,
-            &self.dir_of(replica),
-            (self.of_signal.options)(),
-        )
-        .map_err(failed)?;
+        let options = Options {
+            keeps_deletions: true,
+            ..Options::default()
+        };
+        let store = Store::open(self.of_signal.signal, &self.dir_of(replica), options).map_err(failed)?;
         let machine = Arc::new(Machine::new(store));
         Ok(Loaded::new(machine.clone(), |_| OpenReplica(machine)))
     }

@@ -17,11 +17,11 @@ mod service;
 mod spec;
 mod write;
 
+pub use erasure::NodeLogs;
 pub use kind::store_of;
 pub use node::{NodeServices, blocking, stopping};
 pub use placement::Placement;
 pub use quorate_records::Verified;
 pub use read::{mismatch, past_ms, read_error};
 pub use service::RecordGroups;
-pub use spec::{GroupSignal, Message, SignalConfig, SignalSpec};
-pub use write::{Repeats, split};
+pub use spec::{GroupSignal, Message, Parts, SignalConfig, SignalSpec, split};

@@ -13,6 +13,7 @@ use quorate_replica::purge_after_flush;
 use quorate_runtime::{at_low_priority, next_tick};
 use tokio_util::sync::CancellationToken;
 
+use crate::erasure::{self, NodeLogs};
 use crate::kind::log_bytes;
 use crate::node::Node;
 use crate::spec::SignalSpec;
@@ -34,9 +35,14 @@ const SPARE_PER_SORT_BYTE: u64 = 4;
 const MIN_SORT_BYTES: u64 = 4 << 20;
 
 /// Never returns. It has no timer until the cluster stores records of the signal.
-pub(crate) async fn run(node: Arc<Node>) {
+pub(crate) async fn run(node: Arc<Node>, logs: NodeLogs) {
     node.placement().await;
-    tokio::join!(flush(&node), compact(&node), expire(&node));
+    tokio::join!(
+        flush(&node),
+        compact(&node),
+        expire(&node),
+        erasure::run(&node, logs)
+    );
 }
 
 /// When a replica was flushed.

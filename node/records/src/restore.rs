@@ -21,32 +21,13 @@ use crate::message::{Call, Request, Restore};
 use crate::node::stopping;
 use crate::placement::Placement;
 use crate::spec::GroupSignal;
-use crate::write::{PARTS_IN_FLIGHT, Writer, split};
+use crate::write::{PARTS_IN_FLIGHT, Writer};
 
 /// Restores records through the [`Writer`] of a node.
 #[derive(Default)]
 pub(crate) struct Restorer {
     /// Held from the search for missing records until they are applied, so that two restores don't both add a record.
     restoring: Mutex<()>,
-}
-
-/// Like [`split`], but each copy of a record is in the part of the first. Copies add little to its size.
-fn split_with_copies<'a, S: GroupSignal>(
-    placement: Placement,
-    tenant: &str,
-    records: &'a [S::Record],
-) -> Vec<(GroupId, Vec<&'a S::Record>)> {
-    let (mut parts, firsts) = (split::<S>(placement, tenant, records), S::first_copies(records));
-    let mut part_of = vec![0; records.len()];
-    for (number, (_, part)) in parts.iter_mut().enumerate() {
-        let places = part.drain(..).filter_map(|record| records.element_offset(record));
-        places.for_each(|place| part_of[place] = number);
-    }
-    for (record, first) in records.iter().zip(firsts) {
-        parts[part_of[first]].1.push(record);
-    }
-    parts.retain(|(_, part)| !part.is_empty());
-    parts
 }
 
 impl Restorer {
@@ -75,7 +56,7 @@ impl Restorer {
         }
         let placement = writer.placement(caller.deadline).await?;
         let parts: Vec<(GroupId, Bytes)> = off_worker_at_low_priority(true, || {
-            let parts = split_with_copies::<S>(placement, tenant, records).into_iter();
+            let parts = S::split_restored(placement, tenant, records).into_iter();
             parts
                 .map(|(group, records)| (group, encode_message(S::table(&records)).into()))
                 .collect()

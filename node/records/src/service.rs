@@ -14,8 +14,9 @@ use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_records::{Checkpoint, Command};
-use quorate_replica::{LogSpace, RaftLog};
 
+use crate::erasure::{self, NodeLogs};
+use crate::maintenance;
 use crate::message::{GroupChange, Request};
 use crate::metrics::GroupMetrics;
 use crate::node::{Node, NodeServices};
@@ -23,8 +24,7 @@ use crate::placement::Placement;
 use crate::read::Reads;
 use crate::restore::Restorer;
 use crate::spec::GroupSignal;
-use crate::write::{Repeats, Writer};
-use crate::{erasure, maintenance};
+use crate::write::Writer;
 
 /// The records of one signal in the cluster, as one node serves them.
 pub struct RecordGroups<S> {
@@ -57,14 +57,9 @@ impl<S: GroupSignal> RecordGroups<S> {
         &self.node.services
     }
 
-    /// Flushes, compacts and expires records. It never returns.
-    pub fn maintain(&self) -> BoxFuture<'static, ()> {
-        maintenance::run(self.node.clone()).boxed()
-    }
-
-    /// Erases deleted records from the node's logs. A signal whose stores keep their deletions has to run it. It never returns.
-    pub fn erase_deleted(&self, log: RaftLog, space: Arc<dyn LogSpace>) -> BoxFuture<'static, ()> {
-        erasure::run(self.node.clone(), log, space).boxed()
+    /// Flushes, compacts, expires and erases records. It never returns.
+    pub fn maintain(&self, logs: NodeLogs) -> BoxFuture<'static, ()> {
+        maintenance::run(self.node.clone(), logs).boxed()
     }
 
     /// The nodes that have not erased all deletions of the tenant, each with their number, or `None` if it doesn't respond.
@@ -81,15 +76,16 @@ impl<S: GroupSignal> RecordGroups<S> {
     }
 
     /// Stores records that take `memory_bytes`, and returns when all are committed. The first write creates the groups.
+    /// Unless the signal hides copies, only requests with the same `fingerprint` are repeats of each other.
     pub async fn store(
         &self,
         caller: &Caller,
         records: &[S::Record],
         memory_bytes: usize,
-        repeats: Repeats,
+        fingerprint: u64,
     ) -> Result<(), ApiError> {
         self.writer
-            .store::<S>(caller, records, memory_bytes, repeats)
+            .store::<S>(caller, records, memory_bytes, fingerprint)
             .await
     }
 

@@ -1,5 +1,6 @@
 //! What a signal declares, so that it has record groups.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
@@ -9,18 +10,24 @@ use quorate_config::Config;
 use quorate_raft_log::GroupId;
 use quorate_read::ReadKind;
 use quorate_records::field::Filter;
-use quorate_records::{Options, Reader, Signal, Store, StoreError, TableBuilder};
+use quorate_records::{Reader, Signal, Store, StoreError, TableBuilder};
 use quorate_runtime::QueueOptions;
 use quorate_span::Window;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::placement::Placement;
+
+/// A part is closed once its records take this much memory. With one more record of the largest size, it fits into an entry.
+const PART_BYTES: usize = 1 << 20;
+
+/// The records of each part of a request, with its group.
+pub type Parts<'a, R> = Vec<(GroupId, Vec<&'a R>)>;
+
 /// The fixed properties of a signal's groups.
 pub struct SignalSpec {
     /// Its columns, order and index keys.
     pub signal: &'static Signal,
-    /// The options of its stores.
-    pub options: fn() -> Options,
     /// What the names of metrics call one record: `span`.
     pub record: &'static str,
     /// What messages call a group: `span group`.
@@ -93,12 +100,40 @@ pub trait GroupSignal: 'static {
     /// What a deletion matches at a format level.
     fn condition(deletion: &Self::Deletion, level: u32) -> Result<(Filter, Window), ApiError>;
 
-    /// For each of the records from a backup, the place of the first one that must be in the same message.
-    fn first_copies(records: &[Self::Record]) -> Vec<usize> {
-        (0..records.len()).collect()
+    /// Divides records from a backup into the messages for their groups.
+    fn split_restored<'a>(
+        placement: Placement,
+        tenant: &str,
+        records: &'a [Self::Record],
+    ) -> Parts<'a, Self::Record>
+    where
+        Self: Sized,
+    {
+        split::<Self>(placement, tenant, records)
     }
 
     /// How many of the records in a [message](quorate_records::decode_message) from a backup the tenant lacks, and the part
     /// that adds them. It blocks.
     fn missing(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes), StoreError>;
+}
+
+/// Divides a request into parts. They depend on the request alone, so that a resend has the same fingerprints (TRC-2).
+pub fn split<'a, S: GroupSignal>(
+    placement: Placement,
+    tenant: &str,
+    records: &'a [S::Record],
+) -> Parts<'a, S::Record> {
+    let mut open: BTreeMap<GroupId, (Vec<&S::Record>, usize)> = BTreeMap::new();
+    let mut parts = Vec::new();
+    for record in records {
+        let group = placement.group_of(tenant, S::placement_key(record));
+        let (part, bytes) = open.entry(group).or_default();
+        *bytes += S::memory_bytes(record, part.last().copied());
+        part.push(record);
+        if *bytes >= PART_BYTES {
+            parts.extend(open.remove(&group).map(|(part, _)| (group, part)));
+        }
+    }
+    parts.extend(open.into_iter().map(|(group, (part, _))| (group, part)));
+    parts
 }

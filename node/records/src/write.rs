@@ -1,6 +1,5 @@
 //! Writes and deletions: from the node that receives them to the leaders of their groups.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -14,17 +13,15 @@ use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_record_machine::STORED;
-use quorate_records::{Command, MAX_PENDING_DELETIONS, encode_part};
+use quorate_records::{Command, MAX_PENDING_DELETIONS, Store, encode_part};
 use quorate_runtime::{RateLimits, off_worker_at_low_priority};
 
 use crate::kind::store_of;
 use crate::message::{Call, Changed, GroupChange, Request};
 use crate::node::Node;
 use crate::placement::Placement;
-use crate::spec::{GroupSignal, Message};
+use crate::spec::{GroupSignal, Message, split};
 
-/// A part is closed once its records take this much memory. With one more record of the largest size, it fits into an entry.
-const PART_BYTES: usize = 1 << 20;
 /// Records that take more memory are encoded for long enough to delay samples.
 const LONG_REQUEST_BYTES: usize = 192 << 10;
 /// The parts of one request that are on their way at a time.
@@ -34,6 +31,8 @@ pub(crate) const PARTS_IN_FLIGHT: usize = 6;
 const MAX_EXTRA_HEADS: u64 = 3;
 /// The same in bytes. More would only take memory: this is what a group gets in seconds at the highest rates.
 const MAX_EXTRA_BYTES: u64 = 16 << 20;
+/// A tenant with less than this part of the largest head may exceed it by half, so that a flood of another doesn't lock it out.
+const HEAD_PER_SMALL_TENANT: u64 = 8;
 /// The tries at a leader after the local replica has lost its quorum.
 const LOST_TRIES: u32 = 3;
 /// Records get smaller and fewer entries than samples do, because they share the journal.
@@ -41,22 +40,12 @@ const ENTRY_BYTES: usize = 512 << 10;
 const ENTRIES_IN_FLIGHT: usize = 2;
 const QUEUED_PARTS: usize = 256;
 
-/// Which parts are repeats of each other, and so are stored once.
-#[derive(Debug, Clone, Copy)]
-pub enum Repeats {
-    /// All that are equal, which suits records with ids.
-    EqualParts,
-    /// Only those that are equal and have the same place in requests with this fingerprint.
-    OfRequest(u64),
-}
-
-impl Repeats {
-    fn salt(self, place: u64) -> u64 {
-        match self {
-            Repeats::EqualParts => 0,
-            Repeats::OfRequest(fingerprint) => fingerprint.wrapping_add(place),
-        }
+/// Equal parts with the same salt are stored once. Records with ids need none.
+fn salt<S: GroupSignal>(fingerprint: u64, place: u64) -> u64 {
+    if S::SPEC.signal.hides_copies || mutant!("line_salt_ignored") {
+        return 0;
     }
+    fingerprint.wrapping_add(place)
 }
 
 pub(crate) struct Writer {
@@ -86,7 +75,7 @@ impl Writer {
         caller: &Caller,
         records: &[S::Record],
         memory_bytes: usize,
-        repeats: Repeats,
+        fingerprint: u64,
     ) -> Result<(), ApiError> {
         if records.is_empty() {
             return Ok(());
@@ -98,7 +87,7 @@ impl Writer {
             let encoded = parts.zip(0..).map(|((group, records), place)| {
                 (
                     group,
-                    encode_part(&caller.tenant, S::table(&records), repeats.salt(place)),
+                    encode_part(&caller.tenant, S::table(&records), salt::<S>(fingerprint, place)),
                 )
             });
             encoded.collect::<Vec<_>>()
@@ -237,18 +226,21 @@ impl Writer {
 
     pub(crate) async fn commit_part(&self, replica: &Arc<Replica>, part: Bytes) -> Result<(), ApiError> {
         self.node.services.gate.admit()?;
-        self.check_memory(replica)?;
+        self.check_memory(replica, &part)?;
         self.batchers.submit(replica, part).await?
     }
 
     /// Records are refused sooner than samples are.
-    fn check_memory(&self, replica: &Replica) -> Result<(), ApiError> {
+    fn check_memory(&self, replica: &Replica, part: &[u8]) -> Result<(), ApiError> {
         let services = &self.node.services;
-        let head_bytes = store_of(replica).map_or(0, |store| store.stats().plain_head_bytes);
-        let flush_bytes = self.node.flush_bytes();
+        let is_full = |store: Arc<Store>| {
+            is_head_full(self.node.flush_bytes(), store.stats().plain_head_bytes, || {
+                store.head_bytes_of_sender(part)
+            })
+        };
         let what = if services.memory.is_tight() {
             "is close to memory.budget_bytes, and keeps the rest for samples"
-        } else if head_bytes > flush_bytes + MAX_EXTRA_BYTES.min(MAX_EXTRA_HEADS * flush_bytes) {
+        } else if store_of(replica).is_some_and(is_full) {
             &format!("gets {} faster than it can flush them", self.node.records())
         } else {
             return Ok(());
@@ -260,25 +252,11 @@ impl Writer {
     }
 }
 
-/// Divides a request into parts. They depend on the request alone, so that a resend has the same fingerprints (TRC-2).
-pub fn split<'a, S: GroupSignal>(
-    placement: Placement,
-    tenant: &str,
-    records: &'a [S::Record],
-) -> Vec<(GroupId, Vec<&'a S::Record>)> {
-    let mut open: BTreeMap<GroupId, (Vec<&S::Record>, usize)> = BTreeMap::new();
-    let mut parts = Vec::new();
-    for record in records {
-        let group = placement.group_of(tenant, S::placement_key(record));
-        let (part, bytes) = open.entry(group).or_default();
-        *bytes += S::memory_bytes(record, part.last().copied());
-        part.push(record);
-        if *bytes >= PART_BYTES {
-            parts.extend(open.remove(&group).map(|(part, _)| (group, part)));
-        }
-    }
-    parts.extend(open.into_iter().map(|(group, (part, _))| (group, part)));
-    parts
+/// Whether a head takes no more records of a tenant.
+fn is_head_full(flush_bytes: u64, head_bytes: u64, tenant_bytes: impl FnOnce() -> u64) -> bool {
+    let max_bytes = flush_bytes + MAX_EXTRA_BYTES.min(MAX_EXTRA_HEADS * flush_bytes);
+    head_bytes > max_bytes
+        && (head_bytes > max_bytes + max_bytes / 2 || tenant_bytes() >= max_bytes / HEAD_PER_SMALL_TENANT)
 }
 
 struct WriteEntries(Arc<Node>);
@@ -300,5 +278,21 @@ impl Proposer for WriteEntries {
             )),
         };
         Ok((0..count).map(outcome).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_head_full;
+
+    const MIB: u64 = 1 << 20;
+
+    #[test]
+    fn a_full_head_refuses_its_large_tenants_first() {
+        for (flush_bytes, max_bytes) in [(2 * MIB, 8 * MIB), (16 * MIB, 32 * MIB)] {
+            let is_full = |head_bytes, tenant_bytes| is_head_full(flush_bytes, head_bytes, || tenant_bytes);
+            assert!(!is_full(max_bytes, max_bytes) && is_full(max_bytes + 1, max_bytes / 8));
+            assert!(!is_full(max_bytes / 2 * 3, max_bytes / 8 - 1) && is_full(max_bytes / 2 * 3 + 1, 0));
+        }
     }
 }

@@ -1,10 +1,7 @@
 //! The node's own metrics about spans.
 
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
-use quorate_metrics::Metrics;
-
-type ByProtocol = Family<[(&'static str, &'static str); 1], Counter>;
+use quorate_metrics::{ByProtocol, Metrics};
 
 #[derive(Default)]
 pub(crate) struct TraceMetrics {

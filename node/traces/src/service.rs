@@ -14,7 +14,7 @@ use quorate_ingest::spans::{DecodedSpans, SpanLimits};
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{SetSpanMetricsSettingsRequest, SpanMetricsSettings};
-use quorate_record_groups::{NodeServices, RecordGroups, Repeats, blocking, mismatch, replies};
+use quorate_record_groups::{NodeLogs, NodeServices, RecordGroups, blocking, mismatch, replies};
 use quorate_records_api::{
     Deletion, Listed, MAX_TRACES, Reply, Restored, SearchPosition, Selection, SpanPosition, Trace, TraceApi,
 };
@@ -55,9 +55,9 @@ impl Traces {
         self.node.groups.clone()
     }
 
-    /// Flushes, compacts and expires spans. It never returns.
-    pub fn maintain(&self) -> BoxFuture<'static, ()> {
-        self.node.groups.maintain()
+    /// Flushes, compacts, expires and erases spans. It never returns.
+    pub fn maintain(&self, logs: NodeLogs) -> BoxFuture<'static, ()> {
+        self.node.groups.maintain(logs)
     }
 
     /// Computes metrics from the spans of the groups that this node leads. It never returns.
@@ -107,7 +107,7 @@ impl TraceApi for Traces {
         Box::pin(async move {
             self.node
                 .groups
-                .store(caller, &request.spans, request.memory_bytes, Repeats::EqualParts)
+                .store(caller, &request.spans, request.memory_bytes, 0)
                 .await?;
             // A request that failed comes again, and is counted then.
             let (metrics, labels) = (&self.node.metrics, [("protocol", protocol)]);

@@ -11,7 +11,7 @@ use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_read::ReadKind;
 use quorate_record_groups::{GroupSignal, SignalConfig, SignalSpec};
-use quorate_records::{Options, Reader, Store, StoreError, TableBuilder, field};
+use quorate_records::{Reader, Store, StoreError, TableBuilder, field};
 use quorate_records_api::Deletion;
 use quorate_runtime::{Bound, QueueOptions};
 use quorate_span::{Field, Filter, Span, TraceId, Window};
@@ -23,7 +23,6 @@ use crate::message::{ReadQuery, Response};
 /// The groups that store spans.
 pub static SPAN_GROUPS: SignalSpec = SignalSpec {
     signal: &SPANS,
-    options: Options::default,
     record: "span",
     group_name: "span group",
     groups: 0x2_0000..=0x2_003f,

@@ -109,6 +109,7 @@ pub fn samples(
     plan.evaluate(
         plan.ranges().iter().map(of_range).collect::<Result<_, _>>()?,
         options,
+        None,
     )
 }
 

@@ -1,9 +1,12 @@
 //! Vector operators, errors of lines, what a range reads, and limits.
 
+use std::sync::Arc;
+
 use quorate_line::{Line, Needs};
 use quorate_logql::{MetricPlan, Query, QueryError, Times, parse};
 use quorate_logql_checks::{batch, line, samples};
-use quorate_promql::value::{Abort, EvalOptions, Value};
+use quorate_promql::value::{Abort, EvalOptions, SourceError, Value};
+use quorate_query::source::Reservation;
 
 const NOW: Times = Times::Instant(10_000);
 const STEPS: Times = Times::Range {
@@ -249,4 +252,48 @@ fn memory_is_limited_and_series_are_not() {
         ),
         QueryError::Aborted
     );
+}
+
+/// Grants this many bytes.
+#[derive(Debug)]
+struct Grant(u64);
+
+impl Reservation for Grant {
+    fn reserve(&self, bytes: u64) -> Result<(), SourceError> {
+        (bytes <= self.0)
+            .then_some(())
+            .ok_or_else(|| SourceError::new("others have the memory"))
+    }
+}
+
+#[test]
+fn what_operators_make_is_reserved() {
+    let long = format!(
+        r#"label_replace(vector(1), "a", "{}", "a", "")"#,
+        "x".repeat(1_000)
+    );
+    let longer = format!(
+        r#"label_replace({long}, "a", "{}", "a", "(.*)")"#,
+        "$1".repeat(50)
+    );
+    let many = Times::Range {
+        start_ms: 0,
+        end_ms: 999,
+        step_ms: 1,
+    };
+    for (query, times, enough, too_little) in [
+        (&*long, NOW, 2_000, 10),
+        (&*longer, NOW, 60_000, 40_000),
+        ("vector(1) + vector(2)", many, 1 << 20, 33_000),
+    ] {
+        let run = |bytes| {
+            plan(query, times).evaluate(Vec::new(), &EvalOptions::default(), Some(Arc::new(Grant(bytes))))
+        };
+        assert!(run(enough).is_ok(), "{query}");
+        let refused = run(too_little).unwrap_err();
+        assert!(
+            matches!(refused, QueryError::Refused(why) if why.contains("others have")),
+            "{query}"
+        );
+    }
 }

@@ -30,6 +30,9 @@ pub use source::{
 use quorate_config::Config;
 use quorate_runtime::FairQueue;
 
+/// A counter for each protocol.
+pub type ByProtocol = Family<[(&'static str, &'static str); 1], Counter>;
+
 /// Concurrent requests with spans share this part of the memory budget, so that they never make the node refuse samples.
 const BUDGET_PER_SPAN_BYTE_IN_FLIGHT: u64 = 5;
 
@@ -77,6 +80,7 @@ pub struct Metrics {
     inflight: BytesInFlight,
     span_inflight: BytesInFlight,
     read_inflight: BytesInFlight,
+    memory_budget_bytes: u64,
     queues: queues::Queues,
 }
 
@@ -103,6 +107,7 @@ impl Metrics {
                 },
             ),
             read_inflight: BytesInFlight::with_reserve(config.read.max_bytes_in_flight.0),
+            memory_budget_bytes: config.memory.budget_bytes.0,
             queues: queues::Queues::default(),
             registry: RwLock::default(),
         };
@@ -186,6 +191,11 @@ impl Metrics {
     /// The budget of bytes that requests which read hold until they are answered: forms and long addresses.
     pub fn read_bytes_in_flight(&self) -> &BytesInFlight {
         &self.read_inflight
+    }
+
+    /// The memory budget in force, or 0 if the configuration leaves it to the machine.
+    pub fn memory_budget_bytes(&self) -> u64 {
+        self.memory_budget_bytes
     }
 
     /// Counts values that a protocol allows but that can't be samples, such as strings.

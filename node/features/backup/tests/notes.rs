@@ -37,7 +37,6 @@ static NOTES: Signal = Signal {
 /// A real signal would declare limits of its own.
 pub(crate) static NOTE_GROUPS: SignalSpec = SignalSpec {
     signal: &NOTES,
-    options: Default::default,
     record: "note",
     group_name: "note group",
     groups: 0x2_ff00..=0x2_ff0f,

@@ -19,7 +19,7 @@ use quorate_metrics::Metrics;
 use quorate_proto::v1::StartBackupRequest;
 use quorate_raft_log::{GroupId, LogKey};
 use quorate_read::{QueryMemory, ReplicaPolicy, Router};
-use quorate_record_groups::{GroupSignal as _, NodeServices, Placement, RecordGroups, store_of};
+use quorate_record_groups::{GroupSignal as _, NodeLogs, NodeServices, Placement, RecordGroups, store_of};
 use quorate_records::Store;
 use quorate_runtime::{Bound, SystemClock, next_tick};
 use quorate_span::{Attribute, SERVICE_NAME, Stream};
@@ -38,6 +38,21 @@ struct Tasks;
 impl Spawner for Tasks {
     fn essential(&self, _: &'static str, work: BoxFuture<'static, ()>) {
         tokio::spawn(work);
+    }
+}
+
+/// The journal of a testbed is never erased.
+struct NoFiles;
+
+impl quorate_replica::LogSpace for NoFiles {
+    fn close_segment(&self) {}
+
+    fn remove_closed_segments(&self) -> std::io::Result<bool> {
+        Ok(true)
+    }
+
+    fn release(&self) -> std::io::Result<()> {
+        Ok(())
     }
 }
 
@@ -88,7 +103,10 @@ fn serve(node: &Node, gate: &Arc<Gate>, tasks: &mut JoinSet<()>) -> Served {
         flushing: Arc::default(),
     };
     let notes = Arc::new(RecordGroups::new(services, &context.metrics));
-    tasks.spawn(notes.maintain());
+    tasks.spawn(notes.maintain(NodeLogs {
+        log: node.host.log.clone(),
+        space: Arc::new(NoFiles),
+    }));
     tasks.spawn(context.ownership.clone().run(node.host.log.clone()));
     tasks.spawn(scrub::run(Arc::new(Scrubber::new(ScrubberContext {
         view: view.clone(),
@@ -242,10 +260,7 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
     let (all, sent) = (Vec::from_iter(0..200), Vec::from_iter((0..200).rev().map(note)));
     // Each group lacks a replica on one node. The request is stored once, wherever it comes again.
     for node in &nodes {
-        node.notes
-            .store(&caller(), &sent, 0, quorate_record_groups::Repeats::EqualParts)
-            .await
-            .unwrap();
+        node.notes.store(&caller(), &sent, 0, 0).await.unwrap();
         assert_eq!(scanned(node, None).await, all);
     }
 

@@ -143,15 +143,15 @@ fn start_records(
         audit: groups.audit(),
         flushing: Arc::clone(&flushing),
     };
+    let node_logs = || quorate_record_groups::NodeLogs {
+        log: groups.log.clone(),
+        space: groups.leftovers(),
+    };
     let traces = Arc::new(Traces::new(parts(), paths.write.clone(), metrics));
-    tasks.essential("span groups", traces.maintain());
+    tasks.essential("span groups", traces.maintain(node_logs()));
     tasks.essential("span metrics", traces.compute_metrics());
     let logs = Arc::new(Logs::new(parts(), metrics));
-    tasks.essential("line groups", logs.maintain());
-    tasks.essential(
-        "erasure of lines",
-        logs.erase_deleted(groups.log.clone(), groups.leftovers()),
-    );
+    tasks.essential("line groups", logs.maintain(node_logs()));
     (traces, logs)
 }
 

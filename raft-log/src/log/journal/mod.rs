@@ -139,6 +139,7 @@ impl JournalDevice {
         let mut closed = Vec::from_iter(self.index.lock().sizes.range(..last).map(|(number, _)| *number));
         // Also if that one is gone: its entries may have moved before they were purged.
         closed.push(last);
+        // Each step covers the segments of those before it, so the last one says whether all are gone.
         let mut is_done = true;
         for segment in closed {
             is_done = self.remove_up_to(segment)?;
