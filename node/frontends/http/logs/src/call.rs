@@ -4,14 +4,15 @@ use std::time::{Duration, Instant};
 
 use axum::extract::Request;
 use axum::response::Response;
-use quorate_api::{ApiError, Caller, Charge, ReadOptions};
+use quorate_api::{ApiError, Caller, ReadOptions};
 use quorate_backend::Apis;
 use quorate_http_server::app::App;
 use quorate_http_server::body;
 use quorate_http_server::params::{Params, invalid};
 use quorate_http_server::query_call::{QueryCall, read_call, within};
 use quorate_http_server::response::{add_retry_after, plain, status_of, with_error_code};
-use quorate_http_server::success::{ResponseBudget, Success, busy};
+use quorate_http_server::response_budget::{ResponseBudget, ResponseCharge};
+use quorate_http_server::success::Success;
 use quorate_line::{Direction, Entry};
 use quorate_logql::Query;
 use quorate_proto::ErrorCode;
@@ -39,6 +40,8 @@ pub(crate) struct Call {
     pub(crate) now_ms: i64,
     /// Whether the client wants structured metadata and parsed labels apart from the labels of streams.
     pub(crate) is_categorized: bool,
+    /// Whether the client is Logs Drilldown.
+    pub(crate) is_drilldown: bool,
     pub(crate) budget: ResponseBudget,
     arrived: Instant,
 }
@@ -48,7 +51,7 @@ pub(crate) struct Found {
     pub(crate) entries: Vec<Entry>,
     pub(crate) next: Option<String>,
     pub(crate) scanned: Scanned,
-    pub(crate) charge: Charge,
+    pub(crate) charge: ResponseCharge,
 }
 
 /// What a query has cost.
@@ -74,7 +77,7 @@ struct Summary {
 }
 
 #[derive(Serialize)]
-struct Envelope<T> {
+pub(crate) struct Envelope<T> {
     status: &'static str,
     data: T,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -112,6 +115,11 @@ impl Call {
         let is_categorized = flags
             .filter_map(|flags| flags.to_str().ok())
             .any(|flags| flags.split(',').any(|flag| flag.trim() == "categorize-labels"));
+        let tags = request
+            .headers()
+            .get("x-query-tags")
+            .and_then(|tags| tags.to_str().ok());
+        let is_drilldown = tags.is_some_and(|tags| tags.contains("grafana-lokiexplore-app"));
         let (QueryCall { apis, caller, params }, timeout) = read_call(app, request).await?;
         let call = Call {
             read: params.read_options()?,
@@ -122,6 +130,7 @@ impl Call {
             params,
             timeout,
             is_categorized,
+            is_drilldown,
             arrived,
         };
         call.refuse("shards", "a query always reads all lines that it selects")?;
@@ -171,7 +180,7 @@ impl Call {
             entries: Vec::new(),
             next: None,
             scanned: Scanned::default(),
-            charge: self.budget.charge(0)?,
+            charge: self.charge(0)?,
         };
         if search.window.start_ns == search.window.end_ns {
             return Ok(found);
@@ -222,18 +231,28 @@ impl Call {
         }
     }
 
+    pub(crate) fn charge(&self, bytes: u64) -> Result<ResponseCharge, ApiError> {
+        self.budget.charge(&self.caller.tenant, bytes)
+    }
+
     /// A response with this body.
     pub(crate) fn json(&self, body: &impl Serialize) -> Result<Success, ApiError> {
-        Success::charged_json(body, &self.budget)
+        Success::charged_json(body, self.charge(0)?)
     }
 
     /// A response with this `data`.
     pub(crate) fn data(&self, data: impl Serialize, warnings: Vec<String>) -> Result<Success, ApiError> {
-        self.json(&Envelope {
+        self.json(&Envelope::of(data, warnings))
+    }
+}
+
+impl<T> Envelope<T> {
+    pub(crate) fn of(data: T, warnings: Vec<String>) -> Envelope<T> {
+        Envelope {
             status: "success",
             data,
             warnings,
-        })
+        }
     }
 }
 
@@ -248,7 +267,7 @@ impl Found {
             );
             return Err(ApiError::new(ErrorCode::QueryLimit, message));
         }
-        self.charge.grow(bytes).map_err(busy)?;
+        self.charge.grow(bytes)?;
         self.entries.push(entry);
         Ok(())
     }

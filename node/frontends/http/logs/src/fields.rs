@@ -8,7 +8,6 @@ use axum::response::Response;
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
-use quorate_http_server::success::busy;
 use quorate_line::{Direction, Entry, Label, LineBatch, LineStream};
 use quorate_logql::{Pipeline, parse_lines};
 use quorate_records_api::{LineSearch, query_error};
@@ -188,10 +187,7 @@ async fn visit_fields(
                 .into_iter()
                 .filter(|(name, _)| !ERROR_LABELS.contains(&&**name));
             let parsed = parsed.chain(extracted).map(|field| visit(field, Some(parser)));
-            found
-                .charge
-                .grow((kept + parsed.sum::<usize>()) as u64)
-                .map_err(busy)?;
+            found.charge.grow((kept + parsed.sum::<usize>()) as u64)?;
         }
         Ok(())
     })

@@ -34,9 +34,14 @@ struct DetectedLabel<'a> {
 }
 
 fn selection(call: &Call) -> Result<LineSelection, ApiError> {
+    let mut window = call.range()?;
+    // For the context of a line, Grafana asks for the labels at its time, of which it keeps only the milliseconds.
+    if window.start_ns == window.end_ns {
+        window.end_ns = window.end_ns.saturating_add(999_999 - window.end_ns % 1_000_000);
+    }
     Ok(LineSelection {
         query: call.params.get("query").unwrap_or(ALL_STREAMS).to_owned(),
-        window: call.range()?,
+        window,
     })
 }
 

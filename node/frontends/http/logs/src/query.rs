@@ -16,9 +16,12 @@ use quorate_runtime::off_worker;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::call::{Call, LONG_WORK_BYTES, Stats, respond};
+use crate::call::{Call, Envelope, LONG_WORK_BYTES, Stats, respond};
 use crate::streams::{self, Stream};
 use crate::times::{self, Steps};
+
+/// Logs Drilldown draws a series for each value of a field, also of an id, and relies on this limit of Loki.
+const MAX_DRILLDOWN_SERIES: usize = 500;
 
 /// The result of a log query. Grafana needs the first two fields before `result`.
 #[derive(Serialize, JsonSchema)]
@@ -119,7 +122,7 @@ async fn lines(call: &Call) -> Result<Success, ApiError> {
             stats: call.stats(found.scanned, found.entries.len()),
             next_cursor: found.next.as_deref(),
         };
-        call.data(lines, Vec::new())
+        Success::charged_json(&Envelope::of(lines, Vec::new()), found.charge)
     })
 }
 
@@ -127,11 +130,12 @@ async fn samples(call: &Call, times: Times) -> Result<Success, ApiError> {
     for name in ["cursor", "interval"] {
         call.refuse(name, "it applies only to log queries")?;
     }
-    let (value, scanned) = call
+    let (mut value, scanned) = call
         .apis
         .lines
         .metrics(&call.caller, call.query()?, times, call.read)
         .await?;
+    let warnings = Vec::from_iter(call.is_drilldown.then(|| keep_largest(&mut value)).flatten());
     let (series, bytes) = match &value {
         Value::Vector(samples) => {
             let bytes = samples
@@ -147,8 +151,26 @@ async fn samples(call: &Call, times: Times) -> Result<Success, ApiError> {
         }
         Value::Scalar { .. } | Value::String { .. } => (1, 0),
     };
-    let charge = call.budget.charge(bytes as u64)?;
+    let charge = call.charge(bytes as u64)?;
     let stats = to_json(&call.stats(scanned, series))?;
-    let pieces = json::Success::new(Data::Value(value), &[], &[]).with_stats(Some(stats));
+    let pieces = json::Success::new(Data::Value(value), &warnings, &[]).with_stats(Some(stats));
     Ok(Success::json(pieces).holding(charge))
+}
+
+/// Leaves as many series as Logs Drilldown can draw, and returns the warning that it looks for if there were more.
+fn keep_largest(value: &mut Value) -> Option<String> {
+    let Value::Matrix(series) = value else { return None };
+    if series.len() <= MAX_DRILLDOWN_SERIES {
+        return None;
+    }
+    let mut sums = Vec::from_iter(series.drain(..).map(|one| (one.values.iter().sum::<f64>(), one)));
+    sums.sort_by(|one, other| other.0.total_cmp(&one.0));
+    *series = sums
+        .into_iter()
+        .take(MAX_DRILLDOWN_SERIES)
+        .map(|(_, one)| one)
+        .collect();
+    Some(format!(
+        "maximum of series ({MAX_DRILLDOWN_SERIES}) reached for a single query; returning the largest ones"
+    ))
 }

@@ -10,14 +10,14 @@ use axum::extract::{FromRequestParts as _, Request};
 use axum::response::Response;
 use futures_util::{Sink, SinkExt as _, StreamExt as _};
 use http::request::Parts;
-use quorate_api::{ApiError, Caller, Charge, ReadOptions};
+use quorate_api::{ApiError, Caller, ReadOptions};
 use quorate_http_server::admission::{admit_again, check_websocket_origin};
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
 use quorate_http_server::query_call::within;
 use quorate_http_server::response::to_json;
+use quorate_http_server::response_budget::{ResponseBudget, ResponseCharge};
 use quorate_http_server::routes::route::READ;
-use quorate_http_server::success::ResponseBudget;
 use quorate_line::{Direction, Entry};
 use quorate_proto::ErrorCode;
 use quorate_records_api::{LineApi, LineSearch, MAX_PAGE_BYTES};
@@ -78,7 +78,7 @@ struct Tail {
 struct Batch {
     entries: Vec<Entry>,
     has_more: bool,
-    _charge: Charge,
+    _charge: ResponseCharge,
 }
 
 /// The permits of a node's tails.
@@ -127,7 +127,8 @@ async fn serve(app: &App, head: Parts, socket: WebSocket, tail: Tail, first: Bat
     let admit = || admit_again(app, READ, &head);
     let error = tokio::select! {
         () = &mut closed => return,
-        () = app.backend.stopped() => ApiError::new(ErrorCode::ShuttingDown, "the node is stopping, use another"),
+        // Grafana and logcli connect again only if there is no close frame.
+        () = app.backend.stopped() => return,
         Err(error) = tail.run(first, &mut sink, admit) => error,
     };
     let close = async {
@@ -141,7 +142,6 @@ async fn serve(app: &App, head: Parts, socket: WebSocket, tail: Tail, first: Bat
 
 fn close_frame(error: &ApiError) -> CloseFrame {
     let code = match error.code {
-        ErrorCode::ShuttingDown => close_code::AWAY,
         ErrorCode::Unauthenticated | ErrorCode::Forbidden => close_code::POLICY,
         code if code.retryable() => close_code::AGAIN,
         _ => close_code::ERROR,
@@ -207,7 +207,7 @@ impl Tail {
     fn batch(&self, entries: Vec<Entry>, has_more: bool) -> Result<Batch, ApiError> {
         let bytes: usize = entries.iter().map(Entry::memory_bytes).sum();
         Ok(Batch {
-            _charge: self.budget.charge(bytes as u64)?,
+            _charge: self.budget.charge(&self.tenant, bytes as u64)?,
             entries,
             has_more,
         })
@@ -319,7 +319,7 @@ mod tests {
             read: ReadOptions::default(),
             timeout: Duration::from_secs(1),
             is_categorized: false,
-            budget: ResponseBudget::default(),
+            budget: ResponseBudget::new(0),
             position: String::new(),
         };
         let first = tail.batch(vec![Entry::default()], false).unwrap();

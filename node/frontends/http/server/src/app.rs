@@ -18,7 +18,7 @@ use crate::body::BodyLimits;
 use crate::long_uri::HeadLimits;
 use crate::origins::Origins;
 use crate::proxy::Proxy;
-use crate::success::ResponseBudget;
+use crate::response_budget::ResponseBudget;
 
 /// The limits and settings of this frontend.
 #[derive(Debug, Clone)]
@@ -107,13 +107,13 @@ impl App {
     ) -> App {
         App {
             backend,
+            responses: ResponseBudget::new(metrics.memory_budget_bytes()),
             metrics,
             limits,
             started_ms: clock.now_ms(),
             clock,
             access,
             web: None,
-            responses: ResponseBudget::default(),
         }
     }
 

@@ -1,51 +1,24 @@
-//! The responses of the APIs of traces and lines, and the memory that they hold while they are sent.
+//! The responses of the APIs of traces and lines.
 
 use std::iter;
 
 use axum::response::Response;
 use http::HeaderValue;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, VARY};
-use quorate_api::{ApiError, BytesInFlight, Charge};
+use quorate_api::ApiError;
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::body;
 use crate::response::to_json;
+use crate::response_budget::ResponseCharge;
 
-/// The most memory that spans and lines may take while they are sent to clients.
-pub const RESPONSE_BYTES: u64 = 256 << 20;
 /// The media type of JSON.
 pub const JSON: &str = "application/json";
 /// The size from which a piece of a body is sent.
 const PIECE_BYTES: usize = 64 << 10;
 /// Carries the warning of a body that has no field for it.
 const WARNING_HEADER: &str = "quorate-warning";
-
-/// The memory of spans and lines that are being sent. Clones share it.
-#[derive(Debug, Clone)]
-pub struct ResponseBudget(BytesInFlight);
-
-impl Default for ResponseBudget {
-    fn default() -> ResponseBudget {
-        ResponseBudget(BytesInFlight::new(RESPONSE_BYTES))
-    }
-}
-
-impl ResponseBudget {
-    /// The charge is capped, so that even the largest response can be sent when no other is.
-    pub fn charge(&self, bytes: u64) -> Result<Charge, ApiError> {
-        self.0.charge(bytes.min(RESPONSE_BYTES)).map_err(busy)
-    }
-}
-
-/// Explains why a charge of a [`ResponseBudget`] has failed.
-pub fn busy(mut error: ApiError) -> ApiError {
-    error.message = format!(
-        "this node is already sending {} MiB of spans and lines to clients; retry, or use another node",
-        RESPONSE_BYTES >> 20
-    );
-    error
-}
 
 /// A successful response. Its body is produced while the client reads it.
 pub struct Success {
@@ -95,10 +68,10 @@ impl Success {
         }
     }
 
-    /// The JSON of a large response, which is charged to `budget` until it is sent.
-    pub fn charged_json(body: &impl Serialize, budget: &ResponseBudget) -> Result<Success, ApiError> {
+    /// The JSON of a large response. `charge` covers it until it is sent, in place of what it was made of.
+    pub fn charged_json(body: &impl Serialize, mut charge: ResponseCharge) -> Result<Success, ApiError> {
         let body = to_json(body)?.into_bytes();
-        let charge = budget.charge(body.len() as u64)?;
+        charge.grow((body.len() as u64).saturating_sub(charge.bytes()))?;
         Ok(Success::bytes(JSON, body).holding(charge))
     }
 
@@ -108,7 +81,7 @@ impl Success {
     }
 
     /// Holds `charge` until the body is sent or the client is gone.
-    pub fn holding(self, charge: Charge) -> Success {
+    pub fn holding(self, charge: ResponseCharge) -> Success {
         let pieces = self.pieces.inspect(move |_| {
             let _held = &charge;
         });

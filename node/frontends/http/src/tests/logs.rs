@@ -610,3 +610,71 @@ fn a_deletion_needs_exact_bounds_and_says_who_still_has_the_bytes() {
         (400, true)
     );
 }
+
+#[test]
+fn what_one_tenant_is_sent_leaves_room_for_another() {
+    // A tenant has 8 MiB.
+    let text = format!("a={}", "x".repeat(3 << 20));
+    let entries = vec![entry(SECOND_NS, "shop", &text)];
+    let logs = serve_lines(FakeLines::default(), entries, |config| {
+        config.memory.budget_bytes.0 = 128 << 20
+    });
+    let status = |route, tenant| {
+        let params = [SHOP, ("start", "0"), ("end", "9")];
+        logs.get(route, &params, &[(quorate_proto::TENANT_HEADER, tenant)])
+            .status
+    };
+    let unread = || logs.server.app.responses.charge("a", 4 << 20).unwrap();
+    let first = unread();
+    // The value of the field takes as much again as its line.
+    assert_eq!(
+        [status("detected_fields", "a"), status("detected_fields", "b")],
+        [503, 200]
+    );
+    let second = unread();
+    assert_eq!(
+        [status("query_range", "a"), status("query_range", "b")],
+        [503, 200]
+    );
+    drop((first, second));
+    assert_eq!(status("detected_fields", "a"), 200);
+}
+
+#[test]
+fn the_labels_at_one_time_are_those_of_its_millisecond() {
+    let logs = logs(vec![entry(1_700_000_000_123_456_789, "shop", "")]);
+    let at = |time| logs.json_with("labels", &[("start", time), ("end", time)], &[])["data"].take();
+    assert_eq!(
+        [at("1700000000123000000"), at("1700000000122000000")],
+        [json!(["service_name"]), json!([])]
+    );
+}
+
+#[test]
+fn only_logs_drilldown_gets_no_more_than_the_largest_series() {
+    let logs = logs(Vec::new());
+    let query = |headers: Pairs<'_>| {
+        let series = (0..501).map(|number| MatrixSeries {
+            labels: Labels::from_pairs([("id", &*number.to_string())]).unwrap(),
+            timestamps_ms: vec![60_000],
+            values: vec![f64::from(number)],
+            histograms: Vec::new(),
+        });
+        logs.lines
+            .values
+            .lock()
+            .push_back(Promql::Matrix(series.collect()));
+        let mut body = logs.json_with("query_range", &[("query", "vector(1)")], headers);
+        let result = body["data"]["result"].take();
+        (
+            result.as_array().unwrap().len(),
+            result[499]["metric"]["id"].clone(),
+            body["warnings"][0].is_string(),
+        )
+    };
+    assert_eq!(query(&[]), (501, json!("499"), false));
+    assert_eq!(
+        query(&[("x-query-tags", "Source=grafana-lokiexplore-app")]),
+        (500, json!("1"), true)
+    );
+}

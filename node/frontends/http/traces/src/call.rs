@@ -7,14 +7,15 @@ use std::time::Instant;
 use axum::extract::Request;
 use axum::response::Response;
 use futures_util::{StreamExt as _, stream};
-use quorate_api::{ApiError, Caller, Charge, ReadOptions};
+use quorate_api::{ApiError, Caller, ReadOptions};
 use quorate_backend::Apis;
 use quorate_http_server::admission::PAGE_HEADER;
 use quorate_http_server::app::App;
 use quorate_http_server::body;
 use quorate_http_server::params::{Params, invalid};
 use quorate_http_server::query_call::{QueryCall, read_call, within};
-use quorate_http_server::success::{RESPONSE_BYTES, ResponseBudget, Success, busy};
+use quorate_http_server::response_budget::{ResponseBudget, ResponseCharge};
+use quorate_http_server::success::Success;
 use quorate_proto::ErrorCode;
 use quorate_records_api::{Listed, MAX_LISTED, Selection, Trace};
 use quorate_search::{MAX_RESULT_BYTES, Search, SearchResult};
@@ -43,7 +44,7 @@ pub(super) struct Fetched {
     pub(super) unknown: Vec<TraceId>,
     /// Why traces are missing.
     pub(super) warnings: Vec<String>,
-    pub(super) charge: Charge,
+    pub(super) charge: ResponseCharge,
 }
 
 /// Reads the request, runs `run` within its deadline, and writes the result.
@@ -98,9 +99,11 @@ impl Call {
     }
 
     /// One trace, which is empty if it is unknown, and the charge for its memory.
-    pub(super) async fn trace(&self, id: TraceId) -> Result<(Trace, Charge), ApiError> {
+    pub(super) async fn trace(&self, id: TraceId) -> Result<(Trace, ResponseCharge), ApiError> {
         let trace = self.adjusted(self.apis.traces.trace(&self.caller, id, self.read).await?)?;
-        let charge = self.budget.charge(charged_bytes(&trace.spans))?;
+        let charge = self
+            .budget
+            .charge(&self.caller.tenant, charged_bytes(&trace.spans))?;
         Ok((trace, charge))
     }
 
@@ -110,7 +113,7 @@ impl Call {
             traces: Vec::new(),
             unknown: Vec::new(),
             warnings: Vec::new(),
-            charge: self.budget.charge(0)?,
+            charge: self.budget.charge(&self.caller.tenant, 0)?,
         };
         let (wanted, mut total_bytes) = (ids.len(), 0);
         let small = self
@@ -143,7 +146,7 @@ impl Call {
                 ));
                 break;
             }
-            fetched.charge.grow(bytes).map_err(busy)?;
+            fetched.charge.grow(bytes)?;
             fetched.traces.push((id, trace));
         }
         Ok(fetched)
@@ -155,7 +158,7 @@ impl Call {
 
     /// The JSON of a large response, which is charged to the node until it is sent.
     pub(super) fn charged_json(&self, body: &impl serde::Serialize) -> Result<Success, ApiError> {
-        Success::charged_json(body, &self.budget)
+        Success::charged_json(body, self.budget.charge(&self.caller.tenant, 0)?)
     }
 
     /// The whole traces that a search finds.
@@ -213,7 +216,7 @@ impl Call {
     }
 }
 
-/// About the memory of spans. It is capped, so that even the largest trace can be sent when no other is.
+/// About the memory of spans.
 fn charged_bytes(spans: &[Span]) -> u64 {
     let mut streams = HashSet::new();
     let bytes = spans.iter().map(|span| {
@@ -223,7 +226,7 @@ fn charged_bytes(spans: &[Span]) -> u64 {
             span.memory_bytes()
         }
     });
-    (bytes.sum::<usize>() as u64).min(RESPONSE_BYTES)
+    bytes.sum::<usize>() as u64
 }
 
 pub(super) fn not_found(id: TraceId) -> ApiError {

@@ -1,0 +1,111 @@
+//! The memory that spans and lines hold while they are sent. A client that reads nothing keeps it until its timeout.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+use quorate_api::{ApiError, BytesInFlight, Charge};
+
+/// The responses of one tenant may take this part of the memory budget, up to [`MAX_TENANT_BYTES`].
+const BUDGET_PER_TENANT_BYTE: u64 = 16;
+const MAX_TENANT_BYTES: u64 = 256 << 20;
+/// Those of all tenants may take this many times as much.
+const SHARES: u64 = 2;
+
+/// The memory of spans and lines that are being sent. Clones share it.
+#[derive(Debug, Clone)]
+pub struct ResponseBudget {
+    node: BytesInFlight,
+    tenants: Arc<Mutex<HashMap<String, Weak<BytesInFlight>>>>,
+}
+
+/// The memory of one response, which is given back on drop.
+#[derive(Debug)]
+pub struct ResponseCharge {
+    bytes: u64,
+    share: Arc<BytesInFlight>,
+    of_tenant: Charge,
+    of_node: Charge,
+}
+
+impl ResponseBudget {
+    /// The budget of a node with this much memory. With 0, that is not known.
+    pub fn new(memory_bytes: u64) -> ResponseBudget {
+        let tenant_bytes = match memory_bytes {
+            0 => MAX_TENANT_BYTES,
+            bytes => MAX_TENANT_BYTES.min(bytes / BUDGET_PER_TENANT_BYTE),
+        };
+        ResponseBudget {
+            node: BytesInFlight::new(SHARES * tenant_bytes),
+            tenants: Arc::default(),
+        }
+    }
+
+    fn share(&self, tenant: &str) -> Arc<BytesInFlight> {
+        let mut tenants = self.tenants.lock();
+        tenants.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let share = Arc::new(BytesInFlight::new(self.node.limit() / SHARES));
+            tenants.retain(|_, share| share.strong_count() > 0);
+            tenants.insert(tenant.to_owned(), Arc::downgrade(&share));
+            share
+        })
+    }
+
+    /// Begins a response of a tenant with `bytes`.
+    pub fn charge(&self, tenant: &str, bytes: u64) -> Result<ResponseCharge, ApiError> {
+        let share = self.share(tenant);
+        let mut charge = ResponseCharge {
+            bytes: 0,
+            of_tenant: share.charge(0)?,
+            of_node: self.node.charge(0)?,
+            share,
+        };
+        charge.grow(bytes).map(|()| charge)
+    }
+}
+
+impl ResponseCharge {
+    /// Adds `bytes`. A response of any size fits if its tenant has few others.
+    pub fn grow(&mut self, bytes: u64) -> Result<(), ApiError> {
+        let busy = |whose: &str, limit: u64, mut error: ApiError| {
+            error.message = format!(
+                "this node is already sending {} MiB of spans and lines to {whose}, which follows from memory.budget_bytes; \
+                 retry, or use another node",
+                limit >> 20
+            );
+            error
+        };
+        let limit = self.share.limit();
+        let of_tenant = self.of_tenant.grow_by_held(bytes as usize);
+        of_tenant.map_err(|error| busy("clients of this tenant", limit, error))?;
+        let of_node = self.of_node.grow(self.of_tenant.bytes() - self.of_node.bytes());
+        of_node.map_err(|error| busy("clients", SHARES * limit, error))?;
+        self.bytes += bytes;
+        Ok(())
+    }
+
+    /// The bytes that were added.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    #[test]
+    fn a_tenant_gets_half_and_one_response_of_any_size() {
+        let budget = ResponseBudget::new(256 * MIB);
+        let refusal = |tenant| budget.charge(tenant, 1).unwrap_err().message;
+        let first = [100 * MIB, 4 * MIB].map(|bytes| budget.charge("a", bytes).unwrap());
+        assert!(refusal("a").contains("16 MiB of spans and lines to clients of this tenant"));
+        let _second = [(); 16].map(|()| budget.charge("b", MIB).unwrap());
+        assert!(refusal("c").contains("32 MiB of spans and lines to clients,"));
+        drop(first);
+        assert_eq!(budget.charge("c", 100 * MIB).unwrap().bytes(), 100 * MIB);
+        assert!(!budget.tenants.lock().contains_key("a"));
+    }
+}
