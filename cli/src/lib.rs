@@ -33,6 +33,7 @@ mod csv;
 pub mod dashboards;
 mod dev;
 mod export;
+mod export_args;
 mod health;
 mod import;
 mod invite;

@@ -90,30 +90,23 @@ fn fitting(equal: &[LogLine]) -> Together {
     }
 }
 
-/// A stored line, with the metadata that it shares with others.
+/// A line of a backup, which has all its metadata itself.
 pub(crate) fn message(line: Line) -> LogLine {
     let label = |(name, value): &quorate_line::Label| Label {
         name: name.to_string(),
         value: value.to_string(),
     };
-    let mut metadata = Vec::from_iter(line.metadata.iter().chain(line.stream.metadata()).map(label));
-    metadata.sort_by(|a, b| a.name.cmp(&b.name));
-    metadata.dedup_by(|shared, own| shared.name == own.name);
     LogLine {
         time_ns: line.time_ns,
         text: line.text,
         labels: line.stream.labels().iter().map(label).collect(),
-        metadata,
+        metadata: line.metadata.iter().map(label).collect(),
         parsed: Vec::new(),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use quorate_line::LineStream;
-
     use super::*;
 
     /// For each part, the first letters of its lines, and how many were left out.
@@ -139,18 +132,5 @@ mod tests {
         assert_eq!(parts(&lines, 1), ["bab-0", "c-0"]);
         assert_eq!(parts(&lines, 400_000), ["a-0", "bb-0", "c-0"]);
         assert_eq!(parts(&[(1, "a"); 9], 400_000), ["aaaaaaa-2"]);
-    }
-
-    #[test]
-    fn own_metadata_replaces_shared_metadata() {
-        let of = |names: [&str; 2], value: &str| names.map(|name| (name.into(), value.into())).to_vec();
-        let line = message(Line {
-            stream: Arc::new(LineStream::new(Vec::new(), of(["a", "b"], "shared"))),
-            time_ns: 1,
-            text: String::new(),
-            metadata: of(["c", "b"], "own"),
-        });
-        let metadata = Vec::from_iter(pairs(&line.metadata));
-        assert_eq!(metadata, [("a", "shared"), ("b", "own"), ("c", "own")]);
     }
 }

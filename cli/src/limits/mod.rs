@@ -93,6 +93,14 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
                 client
             };
             let limits = client.set_limits(tenant.as_deref(), &changes).await;
+            // This program knows each of the names, so the node that doesn't is older.
+            if let Err(error) = &limits
+                && error.to_string().contains("there is no limit")
+            {
+                bail!(
+                    "the cluster runs a release without this limit; upgrade all nodes, then run `quorate cluster finalize`: {error}"
+                );
+            }
             let limits = limits.map_err(|error| after_backup(error, retention_ms.is_some() && !no_backup))?;
             if let (Some(tenant), Some(wanted_ms)) = (&tenant, retention_ms) {
                 print::warnings(capped(tenant, wanted_ms, &limits).as_slice());

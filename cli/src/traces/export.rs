@@ -1,7 +1,6 @@
 //! `quorate traces export`.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
 use clap::Args;
@@ -15,12 +14,13 @@ use quorate_span::{Span, TraceId};
 use quorate_terminal::progress::{Progress, warn};
 
 use crate::batches::Batch;
-use crate::connect::{ConnectArgs, ReadArgs, needs_newer_node};
+use crate::connect::needs_newer_node;
+use crate::export_args::RecordExportArgs;
 use crate::output_file::Output;
 use crate::print::counted;
 use crate::span_batches;
 use crate::time::now_ms;
-use crate::time_range::{RangeArgs, show_time_ns};
+use crate::time_range::show_time_ns;
 
 /// A line ends once its spans take this much memory, so that it stays below the 1 MiB that the Collector reads by default.
 const LINE_BYTES: usize = 256 << 10;
@@ -39,23 +39,16 @@ pub struct ExportArgs {
     #[arg(long = "match", value_name = "SELECTOR", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     query: Option<String>,
     #[command(flatten)]
-    range: RangeArgs,
-    /// Write to this file. Default: stdout.
-    #[arg(long, value_name = "FILE")]
-    output_file: Option<PathBuf>,
-    #[command(flatten)]
-    read: ReadArgs,
-    #[command(flatten)]
-    connect: ConnectArgs,
+    shared: RecordExportArgs,
 }
 
 pub(super) async fn run(args: ExportArgs) -> anyhow::Result<()> {
-    let (start_ns, end_ns) = args.range.bounds_ns(now_ms())?;
-    let client = args.connect.client().await?;
+    let (start_ns, end_ns) = args.shared.range.bounds_ns(now_ms())?;
+    let client = args.shared.connect.client().await?;
     let mut export = Export {
         client,
-        read: args.read.level(),
-        out: Output::open(args.output_file.as_deref())?,
+        read: args.shared.read.level(),
+        out: args.shared.open()?,
         progress: Progress::default(),
         traces: 0,
         spans: 0,
