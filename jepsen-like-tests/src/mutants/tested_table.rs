@@ -76,6 +76,16 @@ pub const TESTED: &[Tested] = &[
         "spans_are_restored_once_and_counted_once",
     ),
     (
+        "restored_lines_doubled",
+        "node/tests/backup/lines.rs",
+        "restores_that_overlap_and_are_cut_off_by_kills_add_each_line_once",
+    ),
+    (
+        "restored_copies_dropped",
+        "node/tests/backup/lines.rs",
+        "restores_that_overlap_and_are_cut_off_by_kills_add_each_line_once",
+    ),
+    (
         "restore_evicts_spans",
         "node/tests/backup/tenant.rs",
         "restored_spans_displace_no_stored_ones",

@@ -1,10 +1,12 @@
 //! Log lines come back from a backup, into a new cluster or into the running one.
 
+use std::process::Stdio;
+
 use serde_json::json;
 
 use super::Store;
 use crate::logs::{ALL, body, exported, push};
-use crate::support::{assert_contains, now_ms};
+use crate::support::{assert_contains, now_ms, wait_until};
 
 #[test]
 #[ignore = "long: make test-long"]
@@ -41,4 +43,56 @@ fn lines_are_restored_once_and_equal_ones_as_often_as_they_were_stored() {
     assert!(exported(&restored, "default") == original);
     push(&restored, 2, &body(start_ms, 20_000..20_001));
     assert_eq!(exported(&restored, "default").len(), 19_994);
+}
+
+/// Each line is stored twice, so neither a lost nor a repeated request can hide.
+#[test]
+#[ignore = "long: make test-long"]
+fn restores_that_overlap_and_are_cut_off_by_kills_add_each_line_once() {
+    let store = Store::directory();
+    let mut nodes = store.nodes(&[]).bootstrapped(3, 3);
+    let start_ms = now_ms() - 60_000;
+    for numbers in [0..15_000, 15_000..40_000, 0..25_000, 25_000..40_000] {
+        push(&nodes, 1, &body(start_ms, numbers));
+    }
+    nodes.run("backup create");
+    let (backup, original) = (store.newest(&nodes), exported(&nodes, "default"));
+    assert_eq!(original.len(), 80_000);
+
+    for killed in [&[1][..], &[2], &[1, 2, 3]] {
+        let tenant = format!("copy{}-{}", killed[0], killed.len());
+        let restore = format!(
+            "backup restore {} --kind lines --to-tenant {tenant}",
+            store.flag()
+        );
+        let restores = [(); 2].map(|()| {
+            nodes
+                .command(&restore)
+                .stdout(Stdio::null())
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap()
+        });
+        let search = format!("logs search {ALL} --limit 1 --tenant {tenant}");
+        wait_until("the first lines", || !nodes.run(&search).is_empty());
+        killed.iter().for_each(|node| nodes.kill(*node));
+        killed.iter().for_each(|node| nodes.start_again(*node));
+        nodes.await_all_ready();
+        // One that has succeeded promises all lines. The manual says to repeat one that has failed.
+        if !restores
+            .map(|mut restore| restore.wait().unwrap().success())
+            .contains(&true)
+        {
+            nodes.run(&restore);
+        }
+        assert!(exported(&nodes, &tenant) == original, "{tenant}");
+        assert_contains!(nodes.run(&restore), "backup: 80000 unchanged");
+    }
+    drop(nodes);
+
+    let mut restored = store.restore(&backup, 3);
+    (1..=3).for_each(|node| restored.kill(node));
+    (1..=3).for_each(|node| restored.start_again(node));
+    restored.await_all_ready();
+    assert!(exported(&restored, "default") == original);
 }
