@@ -8,7 +8,7 @@ use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 
 use crate::support::nodes::Nodes;
-use crate::support::{JSON, agent, data, get, now_ms, post, quorate, wait_for};
+use crate::support::{JSON, agent, data, get, now_ms, quorate, wait_for};
 
 /// The spans of a request from `shop` to `cart`. Every tenth trace fails.
 fn request(trace: u64, start_ms: i64, payload: &str) -> [Value; 2] {
@@ -205,7 +205,8 @@ fn a_deleted_span_is_erased_from_the_raft_log() {
     let span =
         json!([{"traceId": "7", "id": "1", "timestamp": now_ms() * 1_000, "tags": {"password": SECRET}}]);
     wait_for("the write", || {
-        (post(nodes.http(1), "/api/v2/spans", &[JSON], &span.to_string()).0 == 202).then_some(())
+        (crate::support::post(nodes.http(1), "/api/v2/spans", &[JSON], &span.to_string()).0 == 202)
+            .then_some(())
     });
     assert!(is_on_disk(&nodes.data_dir(1), SECRET));
     nodes.run("traces delete 7 --yes");

@@ -107,7 +107,12 @@ fn with_stages(
         count(&mut scanned, batch);
         pipeline.run(batch, visit);
     });
-    Ok((page.map_err(failed)?, scanned))
+    let page = page.map_err(failed)?;
+    if page.has_lost_cursor {
+        let what = "lines with the time at which the last page ended were deleted since; search again from that time";
+        return Err(ApiError::new(ErrorCode::BadData, what));
+    }
+    Ok((page, scanned))
 }
 
 fn aggregate(lines: &Lines, plan: &MetricPlan, max_bytes: usize) -> Result<Aggregated, ApiError> {

@@ -233,7 +233,7 @@ impl LineApi for Logs {
                 position(&groups)
             };
             let mut lines: Vec<_> = groups.into_iter().flat_map(|group| group.page.lines).collect();
-            lines.sort_by_key(|(place, _)| *place);
+            lines.sort_by_key(|(place, _)| place.key());
             Ok(Arrived {
                 entries: lines.into_iter().map(|(_, entry)| entry).collect(),
                 position,

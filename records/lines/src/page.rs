@@ -10,6 +10,7 @@ use quorate_records::field::Filter;
 use quorate_records::{Found, Reader, Result, StoreError};
 use quorate_span::Window;
 use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::batches::{Batches, StreamCache};
 
@@ -19,8 +20,11 @@ const FIRST_ROWS: usize = 128;
 /// Runs the stages of a query: it visits the lines of a batch that pass, with their rows, until the visitor returns false.
 pub type Stages<'a> = dyn FnMut(&LineBatch, &mut dyn FnMut(usize, Entry) -> bool) + 'a;
 
+/// A cursor knows this many of the last lines of its place one by one.
+const KNOWN_LINES: usize = 16;
+
 /// Where a line is among the lines of a tenant. Lines of one stream and time are in one group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
     /// Its time.
     pub time_ns: u64,
@@ -28,14 +32,65 @@ pub struct Place {
     pub stream: u64,
     /// The entry that has brought it.
     pub index: u64,
+    /// A hash of the stored line. Lines that differ only in this are at the same place.
+    hash: u32,
+}
+
+impl Place {
+    /// What places are ordered by.
+    pub fn key(self) -> [u64; 3] {
+        [self.time_ns, self.stream, self.index]
+    }
 }
 
 /// The end of a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor {
-    place: Place,
-    /// How many lines of this place the pages so far have had.
-    returned: u64,
+    place: [u64; 3],
+    returned: Returned,
+}
+
+/// The lines of one place that pages have had. Their number wouldn't do, because some may be deleted before the next page.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Returned {
+    /// The hashes of the last ones, the latest first.
+    last: [Option<u32>; KNOWN_LINES],
+    /// The number of those before them, and the sum of their hashes.
+    earlier: (u64, u32),
+}
+
+impl Returned {
+    fn push(&mut self, hash: u32) {
+        self.last.rotate_right(1);
+        if let Some(oldest) = self.last[0].replace(hash) {
+            self.earlier = (
+                self.earlier.0.saturating_add(1),
+                self.earlier.1.wrapping_add(oldest),
+            );
+        }
+    }
+
+    /// Whether the next line of the place is one of them, which it then forgets.
+    fn take(&mut self, hash: u32) -> bool {
+        if let (count @ 1.., sum) = self.earlier {
+            self.earlier = (count - 1, sum.wrapping_sub(hash));
+            return true;
+        }
+        self.last
+            .iter_mut()
+            .any(|known| known.take_if(|known| *known == hash).is_some())
+    }
+}
+
+/// A hash of all by which a deletion can tell the lines of one place apart.
+fn line_hash(batch: &LineBatch, row: usize) -> u32 {
+    let own = batch
+        .metadata_of(row)
+        .iter()
+        .map(|code| &batch.metadata[*code as usize]);
+    let pairs = own.chain(batch.streams[batch.stream_codes[row] as usize].metadata());
+    let hashes = pairs.map(|(name, value)| xxh3_64_with_seed(value.as_bytes(), xxh3_64(name.as_bytes())));
+    hashes.fold(xxh3_64(batch.text(row).as_bytes()), u64::wrapping_add) as u32
 }
 
 /// Which lines a page has.
@@ -60,6 +115,8 @@ pub struct Page {
     pub lines: Vec<(Place, Entry)>,
     /// Whether more may follow. Such a page is not empty.
     pub is_cut: bool,
+    /// Whether a deletion has made it unknown where the page before ended. This page is wrong then.
+    pub has_lost_cursor: bool,
 }
 
 /// A place, the number of a table and a row. Ranks ascend in both directions.
@@ -74,18 +131,17 @@ impl PageRequest {
         }
     }
 
-    fn rank(&self, place: Place) -> [u64; 3] {
-        [place.time_ns, place.stream, place.index].map(|number| number ^ self.flip())
+    fn rank(&self, place: [u64; 3]) -> [u64; 3] {
+        place.map(|number| number ^ self.flip())
     }
 
     /// The cursor after a page of this request, if more lines may follow.
     pub fn next(&self, page: &Page) -> Option<Cursor> {
-        let place = page.lines.last().filter(|_| page.is_cut)?.0;
-        let here = page.lines.iter().rev().take_while(|(other, _)| *other == place);
+        let place = page.lines.last().filter(|_| page.is_cut)?.0.key();
+        let here = page.lines.iter().skip_while(|(other, _)| other.key() != place);
         let before = self.after.filter(|after| after.place == place);
-        let returned = before
-            .map_or(0, |after| after.returned)
-            .saturating_add(here.count() as u64);
+        let mut returned = before.map(|after| after.returned).unwrap_or_default();
+        here.for_each(|(line, _)| returned.push(line.hash));
         Some(Cursor { place, returned })
     }
 }
@@ -95,31 +151,36 @@ pub fn merge_pages(request: &PageRequest, pages: Vec<Page>) -> Page {
     let cut = pages.iter().filter(|page| page.is_cut);
     // A group whose page is cut may have lines between those that others have after it.
     let last = cut
-        .filter_map(|page| Some(request.rank(page.lines.last()?.0)))
+        .filter_map(|page| Some(request.rank(page.lines.last()?.0.key())))
         .min();
+    let has_lost_cursor = pages.iter().any(|page| page.has_lost_cursor);
     let mut lines: Vec<_> = pages.into_iter().flat_map(|page| page.lines).collect();
-    lines.sort_by_key(|(place, _)| request.rank(*place));
+    lines.sort_by_key(|(place, _)| request.rank(place.key()));
     let mut bytes = 0;
     let fitting = lines.iter().take(request.limit).take_while(|(place, entry)| {
         let is_first = bytes == 0;
         bytes += entry.memory_bytes();
-        last.is_none_or(|last| request.rank(*place) <= last) && (is_first || bytes <= request.max_bytes)
+        last.is_none_or(|last| request.rank(place.key()) <= last) && (is_first || bytes <= request.max_bytes)
     });
     let count = fitting.count();
     let is_cut = last.is_some() || count < lines.len();
     lines.truncate(count);
-    Page { lines, is_cut }
+    Page {
+        lines,
+        is_cut,
+        has_lost_cursor,
+    }
 }
 
 /// Keeps the first lines of those that it is given.
 struct First<'a> {
     request: &'a PageRequest,
-    lines: BTreeMap<Rank, Entry>,
+    lines: BTreeMap<Rank, (u32, Entry)>,
     bytes: usize,
     /// No line from here on fits into the page.
     end: Option<Rank>,
     /// The lines at the place of the cursor that are still to be left out. They come in their order.
-    skipped: u64,
+    skipped: Returned,
 }
 
 impl First<'_> {
@@ -128,7 +189,7 @@ impl First<'_> {
     }
 
     /// Returns whether a later line may still fit.
-    fn add(&mut self, rank: Rank, entry: Entry) -> bool {
+    fn add(&mut self, rank: Rank, hash: u32, entry: Entry) -> bool {
         if !self.has_room(&rank) {
             return false;
         }
@@ -136,15 +197,14 @@ impl First<'_> {
             .request
             .after
             .is_some_and(|after| self.request.rank(after.place) == rank[..3]);
-        if is_at_cursor && (self.skipped > 0 || mutant!("line_cursor_skips_ties")) {
-            self.skipped = self.skipped.saturating_sub(1);
+        if is_at_cursor && (self.skipped.take(hash) || mutant!("line_cursor_skips_ties")) {
             return true;
         }
         self.bytes += entry.memory_bytes();
-        self.lines.insert(rank, entry);
+        self.lines.insert(rank, (hash, entry));
         while self.lines.len() > 1
             && (self.lines.len() > self.request.limit || self.bytes > self.request.max_bytes)
-            && let Some((last, entry)) = self.lines.pop_last()
+            && let Some((last, (_, entry))) = self.lines.pop_last()
         {
             (self.end, self.bytes) = (Some(last), self.bytes - entry.memory_bytes());
         }
@@ -182,13 +242,16 @@ impl First<'_> {
 
     fn finish(self) -> Page {
         let flip = self.request.flip();
-        let line = |(rank, entry): (Rank, Entry)| {
+        // Other groups have no line of the place, and skip none.
+        let before = self.request.after.map(|after| after.returned.earlier);
+        let line = |(rank, (hash, entry)): (Rank, (u32, Entry))| {
             let [time_ns, stream, index, ..] = rank.map(|number| number ^ flip);
             (
                 Place {
                     time_ns,
                     stream,
                     index,
+                    hash,
                 },
                 entry,
             )
@@ -196,6 +259,8 @@ impl First<'_> {
         Page {
             lines: self.lines.into_iter().map(line).collect(),
             is_cut: self.end.is_some(),
+            has_lost_cursor: self.skipped.earlier != (0, 0)
+                && before.is_some_and(|before| before != self.skipped.earlier),
         }
     }
 }
@@ -210,8 +275,8 @@ pub(crate) fn read_page(
 ) -> Result<Page> {
     let (mut window, flip, mut streams) = (request.window, request.flip(), StreamCache::default());
     match (request.after, request.direction) {
-        (Some(after), Direction::Forward) => window.start_ns = window.start_ns.max(after.place.time_ns),
-        (Some(after), Direction::Backward) => window.end_ns = window.end_ns.min(after.place.time_ns),
+        (Some(after), Direction::Forward) => window.start_ns = window.start_ns.max(after.place[0]),
+        (Some(after), Direction::Backward) => window.end_ns = window.end_ns.min(after.place[0]),
         (None, _) => {}
     }
     let mut first = First {
@@ -219,7 +284,7 @@ pub(crate) fn read_page(
         lines: BTreeMap::new(),
         bytes: 0,
         end: None,
-        skipped: request.after.map_or(0, |after| after.returned),
+        skipped: request.after.map(|after| after.returned).unwrap_or_default(),
     };
     let mut walk = reader.by_time(filter, window, entries, request.direction == Direction::Forward);
     while walk
@@ -237,7 +302,7 @@ pub(crate) fn read_page(
         while ranks.get(done).is_some_and(|rank| first.has_room(rank)) {
             let count = batches.fill(&rows[done..rows.len().min(2 * done + FIRST_ROWS)], &mut streams)?;
             stages(&batches.batch, &mut |row, entry| {
-                first.add(ranks[done + row], entry)
+                first.add(ranks[done + row], line_hash(&batches.batch, row), entry)
             });
             StoreError::unless(&|| reader.must_stop(first.bytes + streams.bytes))?;
             done += count;

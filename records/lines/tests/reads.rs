@@ -214,3 +214,36 @@ fn a_page_fails_if_its_stages_were_stopped() {
     });
     assert!(matches!(page, Err(StoreError::Stopped)));
 }
+
+#[test]
+fn a_deletion_between_two_pages_loses_no_other_line_of_their_time() {
+    let letters = "abcdefghijklmnopqrstuvwxyz";
+    // The lines of the first page, those that are deleted, and the second page unless it is refused.
+    for (first, deleted, second) in [
+        (3, "ac", Some(&letters[3..])),
+        (16, &letters[..16], Some(&letters[16..])),
+        (20, "etu", Some(&letters[21..])),
+        (20, "d", None),
+        (20, &letters[..25], None),
+    ] {
+        let replica = Replica::new(100);
+        replica.write(&[&Vec::from_iter(
+            letters.chars().map(|letter| line("x", 1, &letter.to_string())),
+        )]);
+        let read = |request: &PageRequest| replica.lines().page(&ALL, request, &mut unchanged).unwrap();
+        let first = request(Direction::Forward, first);
+        let after = first.next(&read(&first));
+        deleted
+            .chars()
+            .for_each(|letter| replica.delete(&contains(&letter.to_string())));
+        replica.flush();
+        replica.compact();
+        let page = read(&PageRequest {
+            after,
+            limit: 100,
+            ..first
+        });
+        let found = String::from_iter(page.lines.into_iter().map(|(_, entry)| entry.text));
+        assert_eq!((!page.has_lost_cursor).then_some(&*found), second, "{deleted}");
+    }
+}
