@@ -116,6 +116,17 @@ impl Segments {
 
 /// Preallocates a segment, so that the node has time to refuse writes if something else fills the disk.
 pub(super) fn reserve(file: &File, bytes: u64) {
+    let disk = rustix::fs::fstatvfs(file);
+    reserve_of(
+        disk.map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
+        file,
+        bytes,
+    );
+}
+
+/// Leaves most of the free space to flushes. A deletion begins a new segment also when the disk is nearly full.
+pub(super) fn reserve_of(free_bytes: u64, file: &File, bytes: u64) {
+    let bytes = bytes.min(free_bytes / 4);
     // Not every file system supports this. If the disk is full already, the write itself fails.
     let _ = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, bytes);
 }

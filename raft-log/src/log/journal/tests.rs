@@ -496,3 +496,14 @@ fn the_database_learns_nothing_before_the_journal_is_synced() {
         assert_eq!(device.database.recover(LOG).unwrap().purged.is_some(), sync);
     }
 }
+
+#[test]
+fn a_new_segment_takes_at_most_a_quarter_of_the_free_space() {
+    let dir = scratch();
+    for (free_bytes, taken_bytes) in [(1 << 20, 256 << 10), (1 << 30, 4 << 20)] {
+        let file = fs::File::create(dir.path().join(format!("{free_bytes}"))).unwrap();
+        super::segments::reserve_of(free_bytes, &file, 4 << 20);
+        let blocks = std::os::unix::fs::MetadataExt::blocks(&file.metadata().unwrap());
+        assert_eq!(blocks * 512, taken_bytes);
+    }
+}
