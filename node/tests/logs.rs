@@ -152,8 +152,8 @@ fn lines_are_stored_once_paged_followed_exported_and_deleted() {
 
     let nested = format!(
         r#"{}user="u1"{}"#,
-        r#"(user="u1")or(user="u2")and("#.repeat(70),
-        ")".repeat(70)
+        "(".repeat(70),
+        r#")and(user="u2")or(user="u3")"#.repeat(70)
     );
     nodes.assert_refused(
         &format!("logs delete {ALL}|{nested} --yes"),

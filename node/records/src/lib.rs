@@ -14,6 +14,7 @@ mod placement;
 mod read;
 mod restore;
 mod service;
+mod signal;
 mod spec;
 mod write;
 
@@ -24,4 +25,5 @@ pub use placement::Placement;
 pub use quorate_records::Verified;
 pub use read::{mismatch, past_ms, read_error};
 pub use service::RecordGroups;
-pub use spec::{GroupSignal, Message, Parts, SignalConfig, SignalSpec, split};
+pub use signal::{GroupSignal, Message, Parts, split};
+pub use spec::{SignalConfig, SignalSpec};

@@ -7,7 +7,7 @@ use quorate_cluster::groups::GroupRequest;
 use quorate_cluster::table::Blob;
 use serde::{Deserialize, Serialize};
 
-use crate::spec::Message;
+use crate::signal::Message;
 
 /// `D` is the signal's deletion, and `Q` its query. A sender that needs neither leaves them out.
 #[derive(Clone, Serialize, Deserialize)]

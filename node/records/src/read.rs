@@ -20,7 +20,7 @@ use crate::kind::store_of;
 use crate::message::{Call, Read, Request};
 use crate::node::{Node, stopping};
 use crate::placement::Placement;
-use crate::spec::GroupSignal;
+use crate::signal::GroupSignal;
 
 /// A replica that hasn't caught up after this time gives way to another.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);

@@ -20,7 +20,7 @@ use crate::maintenance::max_group_bytes;
 use crate::message::{Call, Request, Restore};
 use crate::node::stopping;
 use crate::placement::Placement;
-use crate::spec::GroupSignal;
+use crate::signal::GroupSignal;
 use crate::write::{PARTS_IN_FLIGHT, Writer};
 
 /// Restores records through the [`Writer`] of a node.

@@ -23,7 +23,7 @@ use crate::node::{Node, NodeServices};
 use crate::placement::Placement;
 use crate::read::Reads;
 use crate::restore::Restorer;
-use crate::spec::GroupSignal;
+use crate::signal::GroupSignal;
 use crate::write::Writer;
 
 /// The records of one signal in the cluster, as one node serves them.

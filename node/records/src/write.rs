@@ -20,7 +20,7 @@ use crate::kind::store_of;
 use crate::message::{Call, Changed, GroupChange, Request};
 use crate::node::Node;
 use crate::placement::Placement;
-use crate::spec::{GroupSignal, Message, split};
+use crate::signal::{GroupSignal, Message, split};
 
 /// Records that take more memory are encoded for long enough to delay samples.
 const LONG_REQUEST_BYTES: usize = 192 << 10;

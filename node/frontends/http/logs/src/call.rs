@@ -292,3 +292,29 @@ pub(crate) fn list_warnings<T>(what: &str, listed: &Listed<T>) -> Vec<String> {
     };
     Vec::from_iter(listed.is_incomplete.then(warning))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::thread;
+
+    use super::parse_query;
+
+    #[tokio::test]
+    async fn only_queries_without_regular_expressions_are_parsed_on_a_worker() {
+        for (query, is_quick) in [
+            (r#"{a="b"} |= "c" | json"#, true),
+            (r#"{a=~"b"}"#, false),
+            (r#"{a="b"} | regexp "(?P<c>.)""#, false),
+            (
+                r#"{a="b"} | line_format `{{ regexReplaceAll "c" .a "" }}`"#,
+                false,
+            ),
+            (r#"label_replace(vector(1), "a", "b", "c", "d")"#, false),
+        ] {
+            let parsed_on = parse_query("a", query, |_| Ok(thread::current().id()))
+                .await
+                .unwrap();
+            assert_eq!(parsed_on == thread::current().id(), is_quick, "{query}");
+        }
+    }
+}

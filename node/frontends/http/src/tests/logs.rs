@@ -642,11 +642,11 @@ fn what_one_tenant_is_sent_leaves_room_for_another() {
 
 #[test]
 fn the_labels_at_one_time_are_those_of_its_millisecond() {
-    let logs = logs(vec![entry(1_700_000_000_123_456_789, "shop", "")]);
-    let at = |time| logs.json_with("labels", &[("start", time), ("end", time)], &[])["data"].take();
+    let (logs, time) = (logs(Vec::new()), "1700000000123000000");
+    logs.json_with("labels", &[("start", time), ("end", time)], &[]);
     assert_eq!(
-        [at("1700000000123000000"), at("1700000000122000000")],
-        [json!(["service_name"]), json!([])]
+        logs.asked(),
+        [format!("default names {{}} {time}..=1700000000123999999")]
     );
 }
 

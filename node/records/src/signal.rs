@@ -1,0 +1,102 @@
+//! What the requests of a signal mean, and how its records are divided among its groups.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use quorate_api::ApiError;
+use quorate_raft_log::GroupId;
+use quorate_read::ReadKind;
+use quorate_records::field::Filter;
+use quorate_records::{Reader, Store, StoreError, TableBuilder};
+use quorate_span::Window;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::placement::Placement;
+use crate::spec::SignalSpec;
+
+/// A part is closed once its records take this much memory. With one more record of the largest size, it fits into an entry.
+const PART_BYTES: usize = 1 << 20;
+
+/// The records of each part of a request, with its group.
+pub type Parts<'a, R> = Vec<(GroupId, Vec<&'a R>)>;
+
+/// What nodes send each other, encoded by postcard.
+pub trait Message: Serialize + DeserializeOwned + Send + Sync + 'static {}
+
+impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> Message for T {}
+
+/// The requests of a signal, and what they mean for the store of one group.
+pub trait GroupSignal: 'static {
+    /// Its fixed properties.
+    const SPEC: &'static SignalSpec;
+
+    /// One record.
+    type Record: Sync;
+    /// A read of one group.
+    type Query: Message + Clone;
+    /// What a replica responds to it.
+    type Response: Message;
+    /// Says which records are to be deleted.
+    type Deletion: Message + Clone;
+
+    /// The records of a tenant with the same key are in the same group.
+    fn placement_key(record: &Self::Record) -> u128;
+
+    /// The memory of a record, without what it shares with the one before it.
+    fn memory_bytes(record: &Self::Record, previous: Option<&Self::Record>) -> usize;
+
+    /// What records count for [`SignalSpec::rate`].
+    fn rate_units(records: &[Self::Record]) -> u64 {
+        records.len() as u64
+    }
+
+    /// The records as the rows of a table.
+    fn table(records: &[&Self::Record]) -> TableBuilder;
+
+    /// Reads that take about equally long have the same kind.
+    fn read_kind(query: &Self::Query) -> ReadKind;
+
+    /// Responds to a query from one replica, within `query_bytes` of memory. It blocks.
+    fn execute(reader: Reader, query: &Self::Query, query_bytes: u64) -> Result<Self::Response, ApiError>;
+
+    /// What a deletion matches at a format level.
+    fn condition(deletion: &Self::Deletion, level: u32) -> Result<(Filter, Window), ApiError>;
+
+    /// Divides records from a backup into the messages for their groups.
+    fn split_restored<'a>(
+        placement: Placement,
+        tenant: &str,
+        records: &'a [Self::Record],
+    ) -> Parts<'a, Self::Record>
+    where
+        Self: Sized,
+    {
+        split::<Self>(placement, tenant, records)
+    }
+
+    /// How many of the records in a [message](quorate_records::decode_message) from a backup the tenant lacks, and the part
+    /// that adds them. It blocks.
+    fn missing(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes), StoreError>;
+}
+
+/// Divides a request into parts. They depend on the request alone, so that a resend has the same fingerprints (TRC-2).
+pub fn split<'a, S: GroupSignal>(
+    placement: Placement,
+    tenant: &str,
+    records: &'a [S::Record],
+) -> Parts<'a, S::Record> {
+    let mut open: BTreeMap<GroupId, (Vec<&S::Record>, usize)> = BTreeMap::new();
+    let mut parts = Vec::new();
+    for record in records {
+        let group = placement.group_of(tenant, S::placement_key(record));
+        let (part, bytes) = open.entry(group).or_default();
+        *bytes += S::memory_bytes(record, part.last().copied());
+        part.push(record);
+        if *bytes >= PART_BYTES {
+            parts.extend(open.remove(&group).map(|(part, _)| (group, part)));
+        }
+    }
+    parts.extend(open.into_iter().map(|(group, (part, _))| (group, part)));
+    parts
+}
