@@ -205,7 +205,7 @@ fn a_deleted_span_is_erased_from_the_raft_log() {
     let span =
         json!([{"traceId": "7", "id": "1", "timestamp": now_ms() * 1_000, "tags": {"password": SECRET}}]);
     wait_for("the write", || {
-        (crate::support::post(nodes.http(1), "/api/v2/spans", &[JSON], &span.to_string()).0 == 202)
+        (crate::support::post(nodes.http(1), "/api/v2/spans", &[JSON], span.to_string()).0 == 202)
             .then_some(())
     });
     assert!(is_on_disk(&nodes.data_dir(1), SECRET));
