@@ -42,6 +42,9 @@ pub struct DecodedLines {
     /// A hash of the request, if an equal request can only be a resend. That is so if all lines have their own times, and two
     /// of these differ or one is finer than a millisecond.
     pub fingerprint: Option<u64>,
+    /// Whether a line that equals a stored one in stream, time, text and metadata can only be a resend, as when it has an id.
+    /// Only the missing lines are stored then, whatever request brought the others and however long ago. This costs a read.
+    pub only_missing: bool,
     /// How many of `lines` lost something to the limits.
     pub truncated: u64,
     /// About how much memory `lines` take.

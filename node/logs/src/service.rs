@@ -146,9 +146,13 @@ impl LineApi for Logs {
             // Without a fingerprint, only this node's own retries are known as repeats.
             let fingerprint = request.fingerprint.filter(|_| !mutant!("line_resend_doubled"));
             let fingerprint = fingerprint.unwrap_or_else(rand::random);
-            self.groups
-                .store(caller, &request.lines, request.memory_bytes, fingerprint)
-                .await?;
+            if request.only_missing {
+                self.groups.restore(caller, &request.lines, false).await?;
+            } else {
+                self.groups
+                    .store(caller, &request.lines, request.memory_bytes, fingerprint)
+                    .await?;
+            }
             // A request that failed comes again, and is counted then.
             let (metrics, labels) = (&self.metrics, [("protocol", protocol)]);
             metrics
