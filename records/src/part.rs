@@ -66,10 +66,10 @@ pub fn encode_part(tenant: &str, table: TableBuilder, salt: u64) -> Bytes {
     pack(out, &table).into()
 }
 
-/// The tenant of an encoded part.
-pub(crate) fn tenant_of<'a>(signal: &Signal, bytes: &'a [u8]) -> Option<&'a str> {
+/// The fingerprint, the tenant and the packed table of an encoded part.
+pub(crate) fn sections<'a>(signal: &Signal, bytes: &'a [u8]) -> Option<([u8; 16], &'a str, &'a [u8])> {
     let mut reader = Reader::new(signal.content(PART, bytes, "a part").ok()?);
-    reader.array::<16>().and_then(|_| reader.text())
+    Some((reader.array()?, reader.text()?, rest(&mut reader)))
 }
 
 /// The 32 bits by which the head knows whether a part may have a run.
@@ -101,9 +101,7 @@ pub struct Part {
 impl Part {
     /// `None` if it is malformed. Everything is checked, so that no read or flush can fail by it later.
     pub(crate) fn decode(signal: &'static Signal, bytes: &[u8], arrival: Arrival) -> Option<Part> {
-        let mut reader = Reader::new(signal.content(PART, bytes, "a part").ok()?);
-        let (fingerprint, tenant) = (reader.array()?, reader.text()?);
-        let packed = rest(&mut reader);
+        let (fingerprint, tenant, packed) = sections(signal, bytes)?;
         let list = unpack(packed)?;
         let table = Table::in_memory(signal, &list, Some(arrival)).ok()?;
         let rows = Rows::new(&table, None, 0..0).ok()?;

@@ -19,7 +19,7 @@ use crate::fingerprints::Fingerprints;
 use crate::head::Head;
 use crate::manifest::{Decoded, Manifest, Progress};
 use crate::masks::{Deletion, Masks};
-use crate::part::{Part, tenant_of};
+use crate::part::{Part, sections};
 use crate::reader::Reader;
 use crate::rows::Rows;
 use crate::scan::{Scanner, View};
@@ -326,7 +326,7 @@ impl Store {
 
     /// What the tenant of an encoded part has of [`Stats::plain_head_bytes`].
     pub fn head_bytes_of_sender(&self, part: &[u8]) -> u64 {
-        let tenant = tenant_of(self.signal(), part);
+        let tenant = sections(self.signal(), part).map(|(_, tenant, _)| tenant);
         let head = self.state.lock().head.clone();
         let own = head.parts().filter(|part| Some(&*part.tenant) == tenant);
         own.map(|part| part.plain_bytes).sum()

@@ -41,22 +41,38 @@ pub fn split(text: &[u8], quote: u8) -> Option<(&[u8], &[u8])> {
 
 /// What the content of a string says, with the escapes of JSON and of Go. An unknown escape stands for itself.
 #[inline]
-pub fn unescaped<'a>(mut content: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+pub fn unescaped<'a>(content: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+    let lenient = |after, out: &mut Vec<u8>| {
+        escape(after, out).or_else(|| {
+            out.push(b'\\');
+            Some(after)
+        })
+    };
+    match copy_if_escaped(content, buffer, lenient) {
+        Some(true) => buffer,
+        _ => content,
+    }
+}
+
+/// Whether `content` has escapes. If so, it is in `buffer`, with what `read` appends for each. `None` if `read` fails.
+#[inline(always)]
+fn copy_if_escaped<'a>(
+    mut content: &'a [u8],
+    buffer: &mut Vec<u8>,
+    read: impl Fn(&'a [u8], &mut Vec<u8>) -> Option<&'a [u8]>,
+) -> Option<bool> {
     let mut at = run(content, [b'\\'], 0);
     if at == content.len() {
-        return content;
+        return Some(false);
     }
     buffer.clear();
-    while let Some(rest) = content.get(at + 1..) {
+    while let Some(after) = content.get(at + 1..) {
         buffer.extend_from_slice(&content[..at]);
-        content = escape(rest, buffer).unwrap_or_else(|| {
-            buffer.push(b'\\');
-            rest
-        });
+        content = read(after, buffer)?;
         at = run(content, [b'\\'], 0);
     }
     buffer.extend_from_slice(content);
-    buffer
+    Some(true)
 }
 
 /// What the content of a string of JSON says; `None` if an escape is wrong. Only one with escapes is copied into `buffer`.
@@ -68,20 +84,15 @@ pub fn strictly_unescaped<'a>(content: &'a str, buffer: &'a mut Vec<u8>) -> Opti
 /// The same with the escapes that begin with these letters, none of which stands for a single byte above ASCII.
 #[inline]
 pub(crate) fn with_escapes<'a>(content: &'a str, letters: &[u8], buffer: &'a mut Vec<u8>) -> Option<&'a str> {
-    let mut rest = content.as_bytes();
-    let mut at = run(rest, [b'\\'], 0);
-    if at == rest.len() {
-        return Some(content);
-    }
-    buffer.clear();
-    while let Some(after) = rest.get(at + 1..) {
-        buffer.extend_from_slice(&rest[..at]);
+    let strict = |after: &'a [u8], out: &mut Vec<u8>| {
         after.first().filter(|letter| letters.contains(letter))?;
-        rest = escape(after, buffer)?;
-        at = run(rest, [b'\\'], 0);
+        escape(after, out)
+    };
+    if copy_if_escaped(content.as_bytes(), buffer, strict)? {
+        str::from_utf8(buffer).ok()
+    } else {
+        Some(content)
     }
-    buffer.extend_from_slice(rest);
-    str::from_utf8(buffer).ok()
 }
 
 /// Appends the escape that follows a backslash, and returns what follows it. Half of a surrogate pair becomes U+FFFD.
