@@ -16,10 +16,12 @@ mod restore;
 mod service;
 mod signal;
 mod spec;
+mod submitted;
 mod write;
 
 pub use erasure::NodeLogs;
 pub use kind::store_of;
+pub use message::Purpose;
 pub use node::{NodeServices, blocking, stopping};
 pub use placement::Placement;
 pub use quorate_records::Verified;

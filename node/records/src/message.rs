@@ -27,7 +27,29 @@ pub(crate) enum Request<D = (), Q = ()> {
 pub(crate) struct Restore {
     pub(crate) tenant: String,
     pub(crate) records: Blob,
-    pub(crate) is_dry_run: bool,
+    pub(crate) purpose: Purpose,
+}
+
+/// Why only the missing records of a request are stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Purpose {
+    /// They come from a backup or an export, and must not displace newer ones.
+    Restore,
+    /// They are only counted.
+    DryRun,
+    /// A sender may have sent some of them before.
+    Write,
+}
+
+impl Purpose {
+    /// That of a restore.
+    pub fn of_restore(is_dry_run: bool) -> Purpose {
+        if is_dry_run {
+            Purpose::DryRun
+        } else {
+            Purpose::Restore
+        }
+    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]

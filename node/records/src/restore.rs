@@ -1,9 +1,12 @@
-//! Restores records from a backup into the running cluster. The leader of each group stores those that the group lacks.
+//! Stores records that the cluster may have already: those of a backup, and those that a sender may repeat. The leader of each
+//! group stores those that the group lacks.
 
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use parking_lot::Mutex;
 use quorate_api::{ApiError, Caller};
 use quorate_cluster::groups::Replica;
 use quorate_cluster::level;
@@ -13,11 +16,11 @@ use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, Lane, run_in_lane};
 use quorate_records::encode_message;
 use quorate_runtime::off_worker_at_low_priority;
-use tokio::sync::Mutex;
+use tokio::sync::Mutex as AsyncMutex;
 
 use crate::kind::store_of;
 use crate::maintenance::max_group_bytes;
-use crate::message::{Call, Request, Restore};
+use crate::message::{Call, Purpose, Request, Restore};
 use crate::node::stopping;
 use crate::placement::Placement;
 use crate::signal::GroupSignal;
@@ -26,21 +29,33 @@ use crate::write::{PARTS_IN_FLIGHT, Writer};
 /// Restores records through the [`Writer`] of a node.
 #[derive(Default)]
 pub(crate) struct Restorer {
-    /// Held from the search for missing records until they are applied, so that two restores don't both add a record.
-    restoring: Mutex<()>,
+    /// The lock of a group and a tenant is held from the search for missing records until they are applied, so that two
+    /// requests don't both add a record.
+    locks: Mutex<HashMap<(GroupId, String), Weak<AsyncMutex<()>>>>,
 }
 
 impl Restorer {
+    fn lock_of(&self, group: GroupId, tenant: &str) -> Arc<AsyncMutex<()>> {
+        let (mut locks, key) = (self.locks.lock(), (group, tenant.to_owned()));
+        locks.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let new = Arc::default();
+            locks.retain(|_, lock| lock.strong_count() > 0);
+            locks.insert(key, Arc::downgrade(&new));
+            new
+        })
+    }
+
     /// Returns the number of missing records, when they are committed.
     pub(crate) async fn restore<S: GroupSignal>(
         &self,
         writer: &Writer,
         caller: &Caller,
         records: &[S::Record],
-        is_dry_run: bool,
+        purpose: Purpose,
     ) -> Result<u64, ApiError> {
         let (view, tenant) = (writer.node.services.view.known()?, &*caller.tenant);
-        if view.level < level::RESTORED_SPANS {
+        let is_dry_run = purpose == Purpose::DryRun;
+        if view.level < level::RESTORED_SPANS && purpose != Purpose::Write {
             let what = format!(
                 "restoring {} needs the newest formats; run `quorate cluster finalize` first",
                 writer.node.records()
@@ -65,7 +80,7 @@ impl Restorer {
             let restore = Restore {
                 tenant: tenant.to_owned(),
                 records: Blob(records),
-                is_dry_run,
+                purpose,
             };
             self.send::<S>(writer, caller, group, restore)
         };
@@ -93,8 +108,9 @@ impl Restorer {
         replica: Arc<Replica>,
         restore: Restore,
     ) -> Result<u64, ApiError> {
-        let _restoring = self.restoring.lock().await;
-        let (node, is_dry_run) = (&writer.node, restore.is_dry_run);
+        let (node, purpose) = (&writer.node, restore.purpose);
+        let _turn = self.lock_of(replica.id(), &restore.tenant).lock_owned().await;
+        writer.submitted.ended(replica.id()).await;
         // The previous leader may have stored the same records.
         replica
             .catch_up(node.services.config.write.request_timeout)
@@ -112,9 +128,10 @@ impl Restorer {
         .await
         .map_err(stopping)?
         .map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
-        if added > 0 && !is_dry_run {
+        if added > 0 && purpose != Purpose::DryRun {
             let max_bytes = max_group_bytes(node);
-            if stats.disk_bytes + stats.head_bytes + part.len() as u64 > max_bytes
+            if purpose == Purpose::Restore
+                && stats.disk_bytes + stats.head_bytes + part.len() as u64 > max_bytes
                 && !mutant!("restore_evicts_spans")
             {
                 let what = format!(

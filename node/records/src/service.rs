@@ -17,7 +17,7 @@ use quorate_records::{Checkpoint, Command};
 
 use crate::erasure::{self, NodeLogs};
 use crate::maintenance;
-use crate::message::{GroupChange, Request};
+use crate::message::{GroupChange, Purpose, Request};
 use crate::metrics::GroupMetrics;
 use crate::node::{Node, NodeServices};
 use crate::placement::Placement;
@@ -89,15 +89,15 @@ impl<S: GroupSignal> RecordGroups<S> {
             .await
     }
 
-    /// Stores those of the records from a backup that the tenant lacks, and returns their number.
+    /// Stores those of the records that the tenant lacks, and returns their number.
     pub async fn restore(
         &self,
         caller: &Caller,
         records: &[S::Record],
-        is_dry_run: bool,
+        purpose: Purpose,
     ) -> Result<u64, ApiError> {
         self.restorer
-            .restore::<S>(&self.writer, caller, records, is_dry_run)
+            .restore::<S>(&self.writer, caller, records, purpose)
             .await
     }
 

@@ -21,6 +21,7 @@ use crate::message::{Call, Changed, GroupChange, Request};
 use crate::node::Node;
 use crate::placement::Placement;
 use crate::signal::{GroupSignal, Message, split};
+use crate::submitted::Submitted;
 
 /// Records that take more memory are encoded for long enough to delay samples.
 const LONG_REQUEST_BYTES: usize = 192 << 10;
@@ -51,6 +52,7 @@ fn salt<S: GroupSignal>(fingerprint: u64, place: u64) -> u64 {
 pub(crate) struct Writer {
     pub(crate) node: Arc<Node>,
     batchers: Batchers<WriteEntries>,
+    pub(crate) submitted: Submitted,
     rates: RateLimits,
 }
 
@@ -64,6 +66,7 @@ impl Writer {
         };
         Writer {
             batchers: Batchers::new(limits, WriteEntries(node.clone())),
+            submitted: Submitted::default(),
             rates: RateLimits::default(),
             node,
         }
@@ -227,6 +230,7 @@ impl Writer {
     pub(crate) async fn commit_part(&self, replica: &Arc<Replica>, part: Bytes) -> Result<(), ApiError> {
         self.node.services.gate.admit()?;
         self.check_memory(replica, &part)?;
+        let part = self.submitted.track(replica.id(), part);
         self.batchers.submit(replica, part).await?
     }
 

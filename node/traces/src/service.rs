@@ -14,7 +14,7 @@ use quorate_ingest::spans::{DecodedSpans, SpanLimits};
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{SetSpanMetricsSettingsRequest, SpanMetricsSettings};
-use quorate_record_groups::{NodeLogs, NodeServices, RecordGroups, blocking, mismatch, replies};
+use quorate_record_groups::{NodeLogs, NodeServices, Purpose, RecordGroups, blocking, mismatch, replies};
 use quorate_records_api::{
     Deletion, Listed, MAX_TRACES, Reply, Restored, SearchPosition, Selection, SpanPosition, Trace, TraceApi,
 };
@@ -133,7 +133,7 @@ impl TraceApi for Traces {
                 added: self
                     .node
                     .groups
-                    .restore(caller, &request.spans, is_dry_run)
+                    .restore(caller, &request.spans, Purpose::of_restore(is_dry_run))
                     .await?,
                 retention_ms: view.limit(&SPAN_RETENTION, &caller.tenant),
             })

@@ -1,22 +1,32 @@
 //! The two ends of restoring a tenant's lines: reading them from a store, and finding those that another store lacks.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use hashbrown::{HashMap, HashSet};
 use quorate_fault::mutant;
-use quorate_line::{Direction, EXTRACTED, Entry, Label, Line, LineBatch, LineStream, Needs};
-use quorate_records::field::EVERY_RECORD;
+use quorate_line::{
+    Direction, EXTRACTED, Entry, Label, Line, LineBatch, LineField, LineFilter, LineStream, Needs,
+    SERVICE_NAME,
+};
+use quorate_records::field::{EVERY_RECORD, Filter};
 use quorate_records::select::selected;
 use quorate_records::{Omitted, Result, Store, StoreError, Table, decode_message, encode_part};
 use quorate_span::Window;
 
 use crate::batches::{Batches, StreamCache};
 use crate::page::{PageRequest, read_page};
-use crate::signal::{LINES, line_table};
+use crate::signal::{LINES, line_table, stored_filter};
 
 /// The lines and the bytes that are read at a time. Each page decodes the row groups that it touches again.
 const PAGE: (usize, usize) = (100_000, 64 << 20);
+/// The search for missing lines reads at most this number of windows,
+const MAX_WINDOWS: usize = 16;
+/// which are further apart than this.
+const MIN_GAP_NS: u64 = 60_000_000_000;
+/// A filter of more services costs more than it saves.
+const MAX_SERVICES: usize = 16;
 
 /// A row of a batch. A restore doesn't keep shared metadata apart, so this has all metadata, by name. The names
 /// are those that queries show, so that a line from an export equals the stored one.
@@ -149,6 +159,35 @@ fn each_entry(
     Ok(())
 }
 
+/// Disjoint windows that contain all these times, without the longest gaps between them. One late line would otherwise make a
+/// request read all lines since then.
+fn windows(mut times_ns: Vec<u64>) -> Vec<Window> {
+    times_ns.sort_unstable();
+    let mut gaps_ns = Vec::from_iter(times_ns.windows(2).map(|pair| pair[1] - pair[0]));
+    gaps_ns.sort_unstable_by_key(|gap_ns| Reverse(*gap_ns));
+    let max_gap_ns = MIN_GAP_NS.max(gaps_ns.get(MAX_WINDOWS - 1).copied().unwrap_or(0));
+    let close = times_ns.chunk_by(|earlier, later| later - earlier <= max_gap_ns);
+    Vec::from_iter(close.map(|times_ns| Window {
+        start_ns: times_ns[0],
+        end_ns: times_ns[times_ns.len() - 1],
+    }))
+}
+
+/// A filter that all these lines pass, and that lets the index skip other services.
+fn of_their_services(entries: &[Entry]) -> Filter {
+    let services = entries.iter().map(|entry| {
+        let label = entry.labels.iter().find(|(name, _)| **name == *SERVICE_NAME);
+        label.map(|(_, service)| &**service)
+    });
+    let services: Option<HashSet<&str>> = services.collect();
+    let equal = |service| LineFilter::equal(LineField::Label(SERVICE_NAME.into()), service);
+    services
+        .filter(|services| services.len() <= MAX_SERVICES)
+        .map_or(Filter::All(Vec::new()), |services| {
+            stored_filter(&LineFilter::any(services.into_iter().map(equal)))
+        })
+}
+
 /// How many of the lines in a [message](decode_message) the tenant lacks, and the part that adds them. Of equal lines, it lacks
 /// as many as the message has more.
 pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes)> {
@@ -160,25 +199,24 @@ pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64,
     for run in sent.runs()? {
         places.extend(run.rows.clone().map(|row| (run.key, starts[row])));
     }
-    let window = Window {
-        start_ns: starts.iter().copied().min().unwrap_or(0),
-        end_ns: starts.iter().copied().max().unwrap_or(0),
-    };
     let mut stored: HashMap<&Entry, u64> = entries.iter().map(|entry| (entry, 0)).collect();
     let reader = store.reader(tenant, Arc::new(|| false));
-    reader.scan(&EVERY_RECORD, window)?.run(&mut |matches| {
-        let (table, mut rows) = (matches.table, Vec::new());
-        for &row in &matches.rows {
-            rows.extend(
-                places
-                    .contains(&(table.run_key(row)?, table.starts()?[row]))
-                    .then_some(row),
-            );
-        }
-        each_entry(table, &rows, &mut cache, |entry| {
-            stored.get_mut(&entry).into_iter().for_each(|count| *count += 1);
-        })
-    })?;
+    let filter = of_their_services(&entries);
+    for window in windows(starts.to_vec()) {
+        reader.scan(&filter, window)?.run(&mut |matches| {
+            let (table, mut rows) = (matches.table, Vec::new());
+            for &row in &matches.rows {
+                rows.extend(
+                    places
+                        .contains(&(table.run_key(row)?, table.starts()?[row]))
+                        .then_some(row),
+                );
+            }
+            each_entry(table, &rows, &mut cache, |entry| {
+                stored.get_mut(&entry).into_iter().for_each(|count| *count += 1);
+            })
+        })?;
+    }
     let mut is_stored = |entry: &Entry| {
         let count = stored.get_mut(entry).filter(|count| **count > 0);
         count.map(|count| *count -= 1).is_some() && !mutant!("restored_lines_doubled")

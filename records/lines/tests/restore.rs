@@ -49,3 +49,48 @@ fn equal_lines_of_different_blocks_are_visited_together_and_restored_by_their_nu
     let omitted = visit_tenant(&backup.store, TENANT, 2_000, &mut |_| false).unwrap();
     assert_eq!(omitted.too_old, 7);
 }
+
+fn of_service(service: &str, time_ns: u64, shared: &[(&str, &str)], own: &[(&str, &str)]) -> Line {
+    Line {
+        stream: Arc::new(LineStream::new(
+            labels(&[("service_name", service)]),
+            labels(shared),
+        )),
+        time_ns,
+        text: "text".to_owned(),
+        metadata: labels(own),
+    }
+}
+
+fn missing(cluster: &Replica, lines: &[Line]) -> u64 {
+    let message = encode_message(line_table(&Vec::from_iter(lines)));
+    missing_part(&cluster.store, TENANT, &message).unwrap().0
+}
+
+#[test]
+fn own_metadata_replaces_shared_metadata() {
+    let cluster = Replica::new(2);
+    cluster.write(&[&[of_service("x", 1, &[("host", "shared")], &[("host", "own")])]]);
+    for (host, expected) in [("own", 0), ("shared", 1)] {
+        assert_eq!(
+            missing(&cluster, &[of_service("x", 1, &[], &[("host", host)])]),
+            expected
+        );
+    }
+}
+
+#[test]
+fn lines_are_found_once_however_their_times_and_services_are_spread() {
+    for (services, gaps) in [(1, 1), (3, 5), (16, 40), (17, 40)] {
+        let numbered = |number: u64| {
+            let time_ns = (number % gaps).pow(2) * 50_000_000_000 + number;
+            of_service(&format!("s{}", number % services), time_ns, &[], &[])
+        };
+        let (cluster, lines) = (Replica::new(2), Vec::from_iter((0..100).map(numbered)));
+        cluster.write(&[&lines[..40]]);
+        cluster.flush();
+        cluster.write(&[&lines[40..70]]);
+        assert_eq!(missing(&cluster, &lines), 30);
+        assert_eq!(missing(&cluster, &[&lines[..], &lines[..]].concat()), 130);
+    }
+}
