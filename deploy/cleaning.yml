@@ -18,3 +18,9 @@ aggregation:
       interval: 1m
       without: [instance, pod]
       outputs: [total]
+
+lines:
+  drop:
+    - '{service_name="nginx"} |= "GET /healthz"'
+  redact:
+    - fields: [password, authorization]

@@ -1,4 +1,4 @@
-//! `quorate cleaning`: relabelling, deduplication and aggregation of pushed samples.
+//! `quorate cleaning`: relabelling, deduplication and aggregation of pushed samples, and the rules for log lines.
 
 use std::path::{Path, PathBuf};
 
@@ -22,7 +22,7 @@ pub struct CleaningArgs {
 
 #[derive(Debug, Subcommand)]
 enum CleaningCommand {
-    /// Check a cleaning file, and show how it transforms example series.
+    /// Check a cleaning file, and show how it transforms example series and log lines.
     Check(CheckArgs),
     /// Apply a cleaning file to the tenant, replacing the previous one.
     Apply {
@@ -41,7 +41,7 @@ enum CleaningCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Delete the tenant's cleaning file. Stored samples are not changed.
+    /// Delete the tenant's cleaning file. Stored samples and lines are not changed.
     Delete(ConnectArgs),
 }
 
@@ -52,6 +52,17 @@ pub struct CheckArgs {
     file: PathBuf,
     /// Example series, such as 'up{job="node"}'. The result for each is printed.
     series: Vec<String>,
+    /// An example log line. What would be stored for it is printed. Can be repeated.
+    #[arg(long = "line", value_name = "TEXT", allow_hyphen_values = true)]
+    lines: Vec<String>,
+    /// The labels of the example lines.
+    #[arg(
+        long,
+        value_name = "LABELS",
+        default_value = r#"{service_name="unknown_service"}"#,
+        requires = "lines"
+    )]
+    stream: String,
 }
 
 /// Runs `quorate cleaning`.
@@ -78,7 +89,7 @@ pub async fn run(args: CleaningArgs) -> anyhow::Result<()> {
         CleaningCommand::Delete(connect) => {
             connect.client().await?.set_cleaning(connect.tenant(), "").await?;
             print::line(format!(
-                "samples of tenant {} are now stored unchanged",
+                "samples and lines of tenant {} are now stored unchanged",
                 connect.tenant()
             ))
         }
@@ -86,7 +97,14 @@ pub async fn run(args: CleaningArgs) -> anyhow::Result<()> {
 }
 
 /// Runs `quorate cleaning check`.
-pub(crate) fn check(CheckArgs { file, series }: &CheckArgs) -> anyhow::Result<()> {
+pub(crate) fn check(
+    CheckArgs {
+        file,
+        series,
+        lines,
+        stream,
+    }: &CheckArgs,
+) -> anyhow::Result<()> {
     let (_, cleaning) = read(file)?;
     print::line(format!("the file is valid: {}", cleaning.steps().join(", ")))?;
     for series in series {
@@ -94,6 +112,16 @@ pub(crate) fn check(CheckArgs { file, series }: &CheckArgs) -> anyhow::Result<()
             .explain(series)
             .map_err(|why| anyhow!("{series} is not a valid series: {why}"))?;
         print::line(format!("{series}\n  {}", lines.join("\n  ")))?;
+    }
+    for line in lines {
+        let stored = cleaning
+            .explain_line(stream, line)
+            .map_err(|why| anyhow!("--stream {stream} is not valid: {why}"))?;
+        print::line(match stored {
+            None => format!("{line}\n  is dropped"),
+            Some(text) if text == *line => format!("{line}\n  is stored unchanged"),
+            Some(text) => format!("{line}\n  is stored as {text}"),
+        })?;
     }
     Ok(())
 }

@@ -21,7 +21,7 @@ pub struct DevArgs {
     /// The directory for the nodes' data, configuration and logs. Default: ~/.local/share/quorate/dev
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// Don't collect host metrics.
+    /// Don't collect host metrics or the nodes' own logs.
     #[arg(long)]
     no_collector: bool,
     /// For scripts: print the addresses as one line of JSON once the cluster is up, and nothing else. A new cluster

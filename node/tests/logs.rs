@@ -170,3 +170,37 @@ fn lines_are_stored_once_paged_followed_exported_and_deleted() {
     assert_contains!(nodes.run("audit"), "delete lines");
     assert_eq!(exported(&nodes, "copy").len(), 100);
 }
+
+#[test]
+fn a_node_stores_its_own_log_and_cleaning_drops_and_redacts_lines_before_the_disk() {
+    let nodes = Nodes::new(&["--logs.store-own=true".to_owned()]).bootstrapped(1, 1);
+    let own = format!(
+        r#"logs search {{job="quorate",instance="{}"}}|logfmt|level="info" --raw"#,
+        nodes.http(1)
+    );
+    let logged = wait_for("the node's own lines", || {
+        Some(nodes.run(&own)).filter(|lines| !lines.is_empty())
+    });
+    assert_contains!(logged, "level=info msg=", " target=quorate_");
+
+    let rules = r#"lines: {drop: ['{service_name="cart"}'], redact: [{fields: user}, {regex: 'order=\d+'}]}"#;
+    nodes.apply("cleaning apply", rules);
+    push(&nodes, 1, &body(now_ms() - 60_000, 0..9));
+    let kept = nodes.run(r#"logs export {service_name!="quorate",service_name=~".+"}"#);
+    assert_eq!(kept.lines().count(), 6);
+    for line in kept
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap())
+    {
+        assert_eq!(
+            (&line["text"], &line["metadata"]["user"]),
+            (&json!("[redacted] done"), &json!("[redacted]"))
+        );
+    }
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), kept.replace("[redacted] done", "order=7 done")).unwrap();
+    assert_contains!(
+        nodes.run(&format!("logs import {}", file.path().display())),
+        "Imported 0 lines"
+    );
+}

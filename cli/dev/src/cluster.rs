@@ -26,7 +26,7 @@ pub struct Options {
     pub nodes: Option<u64>,
     /// The directory, if not [`default_dir`].
     pub dir: Option<PathBuf>,
-    /// Whether host metrics are collected.
+    /// Whether host metrics and the nodes' logs are collected.
     pub collects: bool,
     /// Whether a script runs the cluster, and wants only its addresses as JSON.
     pub json: bool,
@@ -63,7 +63,11 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     if !options.json {
         ports::add_if_free(&mut addresses, &ports::OTLP);
     }
-    let mut supervisor = Supervisor::start(directory, ids.into_iter().zip(addresses.clone()).collect())?;
+    let mut supervisor = Supervisor::start(
+        directory,
+        ids.into_iter().zip(addresses.clone()).collect(),
+        options.collects,
+    )?;
     let outcome = match supervisor.wait_ready().await {
         Ok(Some(progress)) => {
             let text = if options.json {

@@ -175,7 +175,7 @@ pub(crate) fn configure(dir: &Path, id: u64, nodes: &Nodes) -> anyhow::Result<Pa
 /// Starts a node that knows the supervisor's token. Its output goes to `dir/log`.
 ///
 /// Call this on a thread that lives as long as the supervisor: the kernel kills the node when that thread exits.
-pub(crate) fn start(dir: &Path, token: &str) -> anyhow::Result<Child> {
+pub(crate) fn start(dir: &Path, token: &str, stores_own_logs: bool) -> anyhow::Result<Child> {
     let log_path = dir.join("log");
     let log = File::options().create(true).append(true).open(&log_path);
     let log = log.with_context(|| format!("can't open {}", log_path.display()))?;
@@ -183,6 +183,10 @@ pub(crate) fn start(dir: &Path, token: &str) -> anyhow::Result<Child> {
     let mut command = Command::new(own_program);
     for key in CONFIGURED {
         command.env_remove(environment_variable(key));
+    }
+    let store_own = environment_variable("logs.store_own");
+    if stores_own_logs && std::env::var_os(&store_own).is_none() {
+        command.env(store_own, "true");
     }
     let hash = OptionalSha256(Some(hash_secret(token)));
     command

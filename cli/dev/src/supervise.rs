@@ -52,6 +52,7 @@ pub(crate) struct Supervisor {
     interrupts: Interrupts,
     /// The supervisor's token, for when access control is on. The nodes know only its hash.
     token: String,
+    stores_own_logs: bool,
 }
 
 /// SIGINT and SIGTERM.
@@ -68,7 +69,11 @@ impl Interrupts {
 
 impl Supervisor {
     /// Writes every node's configuration and starts it.
-    pub(crate) fn start(directory: Directory, addresses: Nodes) -> anyhow::Result<Self> {
+    pub(crate) fn start(
+        directory: Directory,
+        addresses: Nodes,
+        stores_own_logs: bool,
+    ) -> anyhow::Result<Self> {
         // Install the handlers first, so that a signal from now on stops the nodes gracefully.
         let interrupts = Interrupts(signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
         let nodes: Vec<NodeEntry> = addresses
@@ -88,6 +93,7 @@ impl Supervisor {
             targets: watch::Sender::new(Vec::new()),
             calls,
             interrupts,
+            stores_own_logs,
             token: NewSecret::random().text,
         };
         for at in 0..supervisor.cluster.nodes.len() {
@@ -279,7 +285,7 @@ impl Supervisor {
 
     fn start_node(&mut self, at: usize) -> anyhow::Result<()> {
         let node = &mut self.cluster.nodes[at];
-        let child = node::start(&node.dir, &self.token)?;
+        let child = node::start(&node.dir, &self.token, self.stores_own_logs)?;
         let id = node.id;
         node.pid = child.id().with_context(|| format!("node {id} ended at once"))?;
         let (stop, stopped) = oneshot::channel();

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_span::{Filter, Text};
+use quorate_span::{Filter, Text, ValueRef};
 
-use crate::line::{Label, LineStream};
+use crate::line::{Label, Line, LineStream};
 
 /// What a [`LineFilter`] can test. All values are strings, and a test of something that is missing fails.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +19,25 @@ pub enum LineField {
 
 /// A condition that the store evaluates exactly. Its index serves equality, and [`quorate_span::Test::Contains`] of the text.
 pub type LineFilter = Filter<LineField>;
+
+/// Whether a line passes a filter. This defines what the store's columns and index must agree with.
+pub fn matches(filter: &LineFilter, line: &Line) -> bool {
+    match filter {
+        Filter::All(filters) => filters.iter().all(|filter| matches(filter, line)),
+        Filter::Any(filters) => filters.iter().any(|filter| matches(filter, line)),
+        Filter::Not(filter) => !matches(filter, line),
+        Filter::Test(field, test) => {
+            let (wanted, lists) = match field {
+                LineField::Text => return test.passes(ValueRef::Text(&line.text)),
+                LineField::Label(name) => (name, [line.stream.labels(), &[]]),
+                LineField::Metadata(name) => (name, [&line.metadata[..], line.stream.metadata()]),
+            };
+            let mut pairs = lists.into_iter().flatten();
+            let first = pairs.find(|(name, _)| name == wanted);
+            first.is_some_and(|(_, value)| test.passes(ValueRef::Text(value)))
+        }
+    }
+}
 
 /// The columns that a query reads besides times and streams.
 #[derive(Debug, Clone, PartialEq, Eq)]

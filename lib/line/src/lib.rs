@@ -6,6 +6,6 @@ mod line;
 pub mod logfmt;
 pub mod quoted;
 
-pub use batch::{LineBatch, LineField, LineFilter, Needs};
+pub use batch::{LineBatch, LineField, LineFilter, Needs, matches};
 pub use entry::{Direction, Entry};
 pub use line::{DETECTED_LEVEL, EXTRACTED, Label, Line, LineStream, SERVICE_NAME};

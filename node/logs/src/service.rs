@@ -1,11 +1,12 @@
 //! What frontends call.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
 
 use futures_util::future::BoxFuture;
 use quorate_api::limits::{LINE_RETENTION, MAX_LINE_BYTES, MAX_LINE_FIELDS};
 use quorate_api::{ApiError, Caller, Change, ReadOptions};
+use quorate_clean::Cleaner;
 use quorate_cluster::groups::GroupHandler;
 use quorate_fault::mutant;
 use quorate_ingest::lines::{DecodedLines, LineLimits};
@@ -17,7 +18,7 @@ use quorate_promql::value::{Abort, EvalOptions, Value};
 use quorate_proto::ErrorCode;
 use quorate_read::TenantLimits;
 use quorate_record_groups::{
-    NodeLogs, NodeServices, Placement, RecordGroups, blocking, mismatch, past_ms, replies,
+    NodeLogs, NodeServices, Placement, Purpose, RecordGroups, blocking, mismatch, past_ms, replies,
 };
 use quorate_records_api::{
     Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, MAX_LINES, MAX_PAGE_BYTES, PendingErasure,
@@ -38,6 +39,7 @@ const FOLLOWED: (usize, usize) = (5_000, 4 << 20);
 pub struct Logs {
     groups: Arc<RecordGroups<LineSignal>>,
     metrics: LineMetrics,
+    cleaner: OnceLock<Weak<Cleaner>>,
 }
 
 impl Logs {
@@ -46,7 +48,20 @@ impl Logs {
         Logs {
             groups: Arc::new(RecordGroups::new(services, metrics)),
             metrics: LineMetrics::new(metrics),
+            cleaner: OnceLock::new(),
         }
+    }
+
+    /// No line is stored before this is called, because it might have a secret.
+    pub fn clean_with(&self, cleaner: &Arc<Cleaner>) {
+        self.cleaner.get_or_init(|| Arc::downgrade(cleaner));
+    }
+
+    fn cleaned(&self, caller: &Caller, sent: &DecodedLines) -> Result<Option<DecodedLines>, ApiError> {
+        let cleaner = self.cleaner.get().and_then(Weak::upgrade);
+        let cleaner = cleaner
+            .ok_or_else(|| ApiError::new(ErrorCode::Starting, "the node takes no lines now; retry"))?;
+        cleaner.clean_lines(&caller.tenant, sent)
     }
 
     /// Serves the requests of other nodes.
@@ -143,11 +158,15 @@ impl LineApi for Logs {
         request: &'a DecodedLines,
     ) -> Reply<'a, ()> {
         Box::pin(async move {
+            let cleaned = self.cleaned(caller, request)?;
+            let request = cleaned.as_ref().unwrap_or(request);
             // Without a fingerprint, only this node's own retries are known as repeats.
             let fingerprint = request.fingerprint.filter(|_| !mutant!("line_resend_doubled"));
             let fingerprint = fingerprint.unwrap_or_else(rand::random);
             if request.only_missing {
-                self.groups.restore(caller, &request.lines, false).await?;
+                self.groups
+                    .restore(caller, &request.lines, Purpose::Write)
+                    .await?;
             } else {
                 self.groups
                     .store(caller, &request.lines, request.memory_bytes, fingerprint)
@@ -172,8 +191,13 @@ impl LineApi for Logs {
     ) -> Reply<'a, Restored> {
         Box::pin(async move {
             let view = self.groups.services().view.known()?;
+            let cleaned = self.cleaned(caller, request)?;
+            let request = cleaned.as_ref().unwrap_or(request);
             Ok(Restored {
-                added: self.groups.restore(caller, &request.lines, is_dry_run).await?,
+                added: self
+                    .groups
+                    .restore(caller, &request.lines, Purpose::of_restore(is_dry_run))
+                    .await?,
                 retention_ms: view.limit(&LINE_RETENTION, &caller.tenant),
             })
         })

@@ -4,6 +4,7 @@ mod bootstrap;
 mod database;
 pub mod grpc;
 pub mod node;
+mod own_logs;
 mod own_metrics;
 mod own_spans;
 pub mod server;

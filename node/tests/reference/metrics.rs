@@ -70,7 +70,13 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ),
     (
         "Logs",
-        &["line_", "accepted_lines", "truncated_lines", "stored_lines"],
+        &[
+            "line_",
+            "accepted_lines",
+            "truncated_lines",
+            "stored_lines",
+            "own_lines_",
+        ],
     ),
     (
         "Writes",

@@ -4,10 +4,9 @@
 
 use std::sync::Arc;
 
-use quorate_line::{Entry, Label, Line, LineBatch, LineField, LineFilter, LineStream, Needs};
+use quorate_line::{Entry, Label, Line, LineBatch, LineStream, Needs, matches};
 use quorate_logql::{LineQuery, MetricPlan, Query, QueryError, RangePlan, Times, parse};
 use quorate_promql::value::{EvalOptions, Value};
-use quorate_span::{Filter, ValueRef};
 
 /// Reads `name=value,name=value`.
 pub fn labels(text: &str) -> Vec<Label> {
@@ -22,25 +21,6 @@ pub fn line(stream: &str, metadata: &str, time_ms: u64, text: &str) -> Line {
         time_ns: time_ms * 1_000_000,
         text: text.to_owned(),
         metadata: labels(metadata),
-    }
-}
-
-/// What the store makes of a filter.
-pub fn matches(filter: &LineFilter, line: &Line) -> bool {
-    match filter {
-        Filter::All(filters) => filters.iter().all(|filter| matches(filter, line)),
-        Filter::Any(filters) => filters.iter().any(|filter| matches(filter, line)),
-        Filter::Not(filter) => !matches(filter, line),
-        Filter::Test(field, test) => {
-            let (wanted, lists) = match field {
-                LineField::Text => return test.passes(ValueRef::Text(&line.text)),
-                LineField::Label(name) => (name, [line.stream.labels(), &[]]),
-                LineField::Metadata(name) => (name, [&line.metadata[..], line.stream.metadata()]),
-            };
-            let mut pairs = lists.into_iter().flatten();
-            let first = pairs.find(|(name, _)| name == wanted);
-            first.is_some_and(|(_, value)| test.passes(ValueRef::Text(value)))
-        }
     }
 }
 

@@ -15,5 +15,8 @@ section! {
         /// The most reads of lines that this node runs at once. A tenant gets half of them, and a
         /// query needs one for each group.
         pub max_concurrent_reads: u32 = 6,
+        /// Whether this node also stores what it logs, as `{service_name="quorate"}` of the tenant `default`.
+        /// `quorate dev` turns this on.
+        pub store_own: bool = false,
     }
 }

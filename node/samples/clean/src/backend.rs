@@ -52,6 +52,8 @@ pub trait Backend: Send + Sync {
     fn is_clock_trusted(&self) -> bool;
     /// Whether all nodes read the YAML that this version reads.
     fn reads_all_yaml(&self) -> bool;
+    /// Whether all nodes know the section `lines`.
+    fn knows_lines(&self) -> bool;
     /// The revision of the last change of any document. Each change has its own.
     fn revision(&self) -> u64;
     /// Sleeps until there is a later revision.

@@ -10,10 +10,11 @@ use quorate_api::{
     ApiError, BytesInFlight, Caller, Change, CleaningApi, INPUTS_SUFFIX, LentBatch, MAX_TENANT_BYTES,
     WriteApi, WriteOutcome,
 };
+use quorate_ingest::lines::DecodedLines;
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{ElectedReplica, GetCleaningResponse};
-use quorate_runtime::off_worker;
+use quorate_runtime::{off_worker, off_worker_at_low_priority};
 use quorate_series::show_time_ms;
 use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
@@ -24,11 +25,14 @@ use crate::cache::Cache;
 use crate::deduplication::Elections;
 use crate::documents::{self, Election, File, Progress};
 use crate::file::Cleaning;
+use crate::lines::Cleaned;
 use crate::request::Request;
 
 const MAX_DIAGNOSTICS: usize = 20;
 /// The most tenants that a node aggregates for at once.
 const MAX_CONCURRENT_AGGREGATIONS: usize = 2;
+/// Lines that take more memory are cleaned for long enough to delay samples.
+const LONG_REQUEST_BYTES: usize = 16 << 10;
 
 /// Cleaning on one node.
 pub struct Cleaner {
@@ -106,6 +110,26 @@ impl Cleaner {
         })
     }
 
+    /// What the tenant's file leaves of a request. `None` if it has no rules for lines.
+    pub fn clean_lines(
+        &self,
+        tenant: &Arc<str>,
+        sent: &DecodedLines,
+    ) -> Result<Option<DecodedLines>, ApiError> {
+        let tenant = self.tenant(tenant)?;
+        let Some(rules) = tenant.as_ref().and_then(|tenant| tenant.cleaning.lines.as_ref()) else {
+            return Ok(None);
+        };
+        let is_long = sent.memory_bytes >= LONG_REQUEST_BYTES;
+        let Cleaned { request, redacted } = off_worker_at_low_priority(is_long, || rules.apply(sent));
+        let metrics = &self.node.metrics;
+        metrics
+            .dropped_lines
+            .inc_by((sent.lines.len() - request.lines.len()) as u64);
+        metrics.redacted_lines.inc_by(redacted);
+        Ok(Some(request))
+    }
+
     async fn aggregate(self: Arc<Self>, name: Arc<str>, tenant: Arc<Tenant>) {
         if let Some(aggregation) = &tenant.cleaning.aggregation {
             let aggregator = Aggregator {
@@ -171,7 +195,9 @@ impl WriteApi for Cleaner {
         batch: &'a Batch,
     ) -> BoxFuture<'a, WriteOutcome> {
         let node = &self.node;
-        let Some(tenant) = self.tenant(&caller.tenant).transpose() else {
+        let tenant = self.tenant(&caller.tenant);
+        let tenant = tenant.map(|found| found.filter(|tenant| tenant.cleaning.changes_samples()));
+        let Some(tenant) = tenant.transpose() else {
             return node.write.store(protocol, caller, batch);
         };
         let stored = async move {
@@ -213,6 +239,10 @@ impl CleaningApi for Cleaner {
                 let what = format!(
                     "the form of the YAML at line {line} needs the newest formats; run `quorate cluster finalize` first"
                 );
+                return Err(ApiError::new(ErrorCode::Disabled, what));
+            }
+            if cleaning.lines.is_some() && !backend.knows_lines() {
+                let what = "`lines` needs the newest formats; run `quorate cluster finalize` first";
                 return Err(ApiError::new(ErrorCode::Disabled, what));
             }
             if let Some(aggregation) = &cleaning.aggregation {

@@ -1,19 +1,25 @@
 //! A tenant's file, and what it does with the labels of a series.
 
+use std::collections::BTreeMap;
+
 use quorate_ingest::METRIC_NAME_LABEL;
+use quorate_ingest::lines::{LineContext, LineFormat, LineLimits};
 use quorate_relabel::{Relabelling, parse_series};
 use quorate_series::{Labels, LabelsBuilder, Matcher};
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Value};
+use serde_json::json;
 
 use crate::aggregation::Aggregation;
 use crate::deduplication::{Deduplication, HaReplica};
+use crate::lines::LineRules;
 
-/// What is done to a tenant's samples.
+/// What is done to a tenant's samples and lines.
 #[derive(Debug, Default)]
 pub struct Cleaning {
     pub(crate) deduplication: Option<Deduplication>,
     relabelling: Relabelling,
     pub(crate) aggregation: Option<Aggregation>,
+    pub(crate) lines: Option<LineRules>,
     is_list: bool,
 }
 
@@ -38,7 +44,12 @@ impl Cleaning {
                 cleaning.deduplication = fields
                     .section("pairs")
                     .map(|node| Deduplication::read(Fields::of(node, diagnostics)));
-                is_empty = cleaning.deduplication.is_none() && !fields.has_list("relabel_configs");
+                cleaning.lines = fields
+                    .section("lines")
+                    .map(|node| LineRules::read(Fields::of(node, diagnostics)));
+                is_empty = cleaning.deduplication.is_none()
+                    && cleaning.lines.is_none()
+                    && !fields.has_list("relabel_configs");
                 cleaning.relabelling = Relabelling::read(&mut fields, "relabel_configs");
                 let aggregation = fields.section("aggregation");
                 fields.finish();
@@ -51,7 +62,10 @@ impl Cleaning {
                 .map_or(1_000, |deduplication| 2 * deduplication.failover_timeout_ms);
             cleaning.aggregation = aggregation.map(|node| Aggregation::read(node, diagnostics, min_delay_ms));
             if is_empty && aggregation.is_none() {
-                diagnostics.at(root, "expected `pairs`, `relabel_configs` or `aggregation`");
+                diagnostics.at(
+                    root,
+                    "expected `pairs`, `relabel_configs`, `aggregation` or `lines`",
+                );
             }
             cleaning
         })
@@ -63,8 +77,31 @@ impl Cleaning {
             self.deduplication.is_some().then_some("pairs"),
             (!self.relabelling.is_empty()).then_some("relabelling"),
             self.aggregation.is_some().then_some("aggregation"),
+            self.lines.is_some().then_some("lines"),
         ];
         steps.into_iter().flatten().collect()
+    }
+
+    pub(crate) fn changes_samples(&self) -> bool {
+        self.deduplication.is_some() || !self.relabelling.is_empty() || self.aggregation.is_some()
+    }
+
+    /// The text that is stored for a line of a stream like `{app="shop"}`. `None` if the line is dropped.
+    pub fn explain_line(&self, stream: &str, text: &str) -> Result<Option<String>, String> {
+        let labels = parse_series(stream).map_err(|error| error.to_string())?;
+        let labels = BTreeMap::from_iter(&labels);
+        let push = json!({"streams": [{"stream": labels, "values": [["1", text]]}]});
+        let context = LineContext {
+            limits: LineLimits::DEFAULT,
+            max_memory_bytes: usize::MAX,
+            now_ns: 0,
+            parameters: &[],
+        };
+        // The decoder adds the service and the level, which rules may test.
+        let sent = LineFormat::LokiJson.decode(push.to_string().as_bytes(), &context);
+        let sent = sent.map_err(|error| error.to_string())?;
+        let kept = self.lines.as_ref().map(|rules| rules.apply(&sent).request);
+        Ok(kept.unwrap_or(sent).lines.pop().map(|line| line.text))
     }
 
     /// Whether the file is only a list of rules of aggregation, without sections.

@@ -1,4 +1,4 @@
-//! Cleans pushed samples as each tenant's file says (`docs/guides/cleaning.md`).
+//! Cleans pushed samples and log lines as each tenant's file says (`docs/guides/cleaning.md`).
 //!
 //! The [`Cleaner`] stands in front of the write path. It deduplicates the samples of Prometheus HA pairs, relabels
 //! series, and stores the inputs of aggregation under a separate tenant. Its [`Backend`] keeps all that nodes must agree on.
@@ -11,6 +11,7 @@ mod deduplication;
 mod documents;
 mod durations;
 mod file;
+mod lines;
 mod metrics;
 mod overlap;
 mod request;

@@ -9,6 +9,8 @@ pub(crate) struct Metrics {
     pub cache_bytes: Gauge,
     pub cache_misses: Counter,
     pub dropped: Counter,
+    pub dropped_lines: Counter,
+    pub redacted_lines: Counter,
     pub deduplicated: Counter,
     pub takeovers: Counter,
     pub deferred: Counter,
@@ -35,6 +37,16 @@ impl Metrics {
                 "quorate_cleaning_dropped_samples",
                 "Samples that relabelling dropped",
                 &self.dropped,
+            ),
+            (
+                "quorate_cleaning_dropped_lines",
+                "Log lines that the cleaning rules dropped",
+                &self.dropped_lines,
+            ),
+            (
+                "quorate_cleaning_redacted_lines",
+                "Log lines in which the cleaning rules replaced something",
+                &self.redacted_lines,
             ),
             (
                 "quorate_pair_dropped_samples",

@@ -22,7 +22,7 @@ use quorate_traces::Traces;
 use super::groups::Groups;
 use super::paths::Paths;
 use crate::server::Tasks;
-use crate::{grpc, own_metrics, own_spans, settings};
+use crate::{grpc, own_logs, own_metrics, own_spans, settings};
 
 /// What the running features offer to frontends and peers.
 pub(super) struct Features {
@@ -78,6 +78,8 @@ impl Features {
         ruler.diagnose_with(Arc::<Diagnoser>::downgrade(&diagnoser));
         start_operator(&context, &scraping, &ruler);
         let cleaner = quorate_clean_service::start(&context);
+        logs.clean_with(&cleaner);
+        own_logs::start(&context, logs.clone());
         // Only pushed samples are cleaned.
         let cleaned = context.with_write(cleaner.clone());
         let pushgateway = quorate_pushgateway::start(&cleaned);

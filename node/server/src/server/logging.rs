@@ -18,6 +18,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _};
 
 use super::targets;
+use crate::own_logs;
 use crate::own_spans::Collector;
 
 /// How long a line waits for a reader that is behind. Shorter than an election, which a node that stands
@@ -38,6 +39,11 @@ pub(super) fn init(config: &Config) -> anyhow::Result<()> {
     let lines = match config.log_format {
         LogFormat::Text => lines.boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
+    };
+    let lines = if config.logs.store_own {
+        lines.and_then(own_logs::Collector).boxed()
+    } else {
+        lines
     };
     let shown =
         filter_fn(|event| event.target() != OWN_SPANS && !is_returned_error(event.target(), *event.level()));

@@ -65,6 +65,10 @@ impl Backend for ClusterBackend {
         self.0.documents.supports(level::NEWER_FILES)
     }
 
+    fn knows_lines(&self) -> bool {
+        self.0.documents.supports(level::LINES)
+    }
+
     fn revision(&self) -> u64 {
         self.0.documents.local().revision()
     }

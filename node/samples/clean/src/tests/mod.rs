@@ -3,4 +3,5 @@
 mod aggregation;
 mod deduplication;
 mod files;
+mod lines;
 mod world;

@@ -148,6 +148,10 @@ impl Backend for World {
         false
     }
 
+    fn knows_lines(&self) -> bool {
+        false
+    }
+
     fn is_clock_trusted(&self) -> bool {
         self.is_clock_trusted
     }

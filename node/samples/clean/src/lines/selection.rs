@@ -1,0 +1,60 @@
+//! Tests single lines by a log query.
+
+use quorate_line::{Line, LineBatch, LineFilter, matches};
+use quorate_logql::{LineQuery, Pipeline, QueryError, parse_lines};
+
+/// A selector and its stages.
+#[derive(Debug)]
+pub(super) struct Selection {
+    filter: LineFilter,
+    query: LineQuery,
+}
+
+/// A [`Selection`] with the buffers for one request.
+pub(super) struct Selector<'a> {
+    filter: &'a LineFilter,
+    pipeline: Pipeline,
+    batch: LineBatch,
+}
+
+impl Selection {
+    pub(super) fn parse(text: &str) -> Result<Selection, QueryError> {
+        let query = parse_lines(text, true)?;
+        Ok(Selection {
+            filter: query.filter(),
+            query,
+        })
+    }
+
+    pub(super) fn selector(&self) -> Selector<'_> {
+        Selector {
+            filter: &self.filter,
+            pipeline: self.query.pipeline(),
+            batch: LineBatch::default(),
+        }
+    }
+}
+
+impl Selector<'_> {
+    /// Whether the query returns a line. `None` if it returns the line with an error, as a comparison with a number does for
+    /// a line that its parser couldn't read.
+    pub(super) fn selects(&mut self, line: &Line) -> Option<bool> {
+        if !matches(self.filter, line) {
+            return Some(false);
+        }
+        let batch = &mut self.batch;
+        batch.times_ns = vec![line.time_ns];
+        (batch.streams, batch.stream_codes) = (vec![line.stream.clone()], vec![0]);
+        batch.texts.clone_from(&line.text);
+        batch.metadata.clone_from(&line.metadata);
+        batch.metadata_codes = (0..).take(line.metadata.len()).collect();
+        (batch.text_ends, batch.metadata_ends) = (vec![line.text.len()], vec![line.metadata.len()]);
+        let mut selects = Some(false);
+        self.pipeline.run(batch, &mut |_, entry| {
+            let has_error = entry.parsed.iter().any(|(name, _)| &**name == "__error__");
+            selects = (!has_error).then_some(true);
+            false
+        });
+        selects
+    }
+}
