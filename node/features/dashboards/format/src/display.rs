@@ -72,6 +72,11 @@ pub(crate) fn check_options(panel: &Value, missing: &mut Missing) {
         {
             missing.add("a histogram of a query in the heatmap format".to_owned());
         }
+        "logs" => missing.unless_in(
+            &SUPPORTED.deduplications,
+            "deduplication",
+            &options["dedupStrategy"],
+        ),
         "barchart" if !text(&options["colorByField"]).is_empty() => {
             missing.add("bars coloured by another field".to_owned());
         }

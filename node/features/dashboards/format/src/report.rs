@@ -93,6 +93,11 @@ fn warnings_of(dashboard: &Value) -> Vec<String> {
     let is_annotation = |layer: &Value| layer["enable"] == true && layer["builtIn"] != 1;
     let is_ad_hoc = |variable: &Value| variable["type"] == "adhoc";
     let has_alert = |panel: &Panel<'_>| panel.json["alert"].is_object();
+    let panels = panels_of(dashboard);
+    let some_logs_panel = |has: fn(&Value) -> bool| {
+        let mut logs = panels.iter().filter(|panel| panel.json["type"] == "logs");
+        logs.any(|panel| has(&panel.json["options"]))
+    };
     let warnings = [
         (
             list(&dashboard["annotations"]["list"]).iter().any(is_annotation),
@@ -103,8 +108,20 @@ fn warnings_of(dashboard: &Value) -> Vec<String> {
             "Ad hoc filters can't be set.",
         ),
         (
-            panels_of(dashboard).iter().any(has_alert),
+            panels.iter().any(has_alert),
             "The alerts of panels are not evaluated; write alerting rules for them.",
+        ),
+        (
+            some_logs_panel(|options| !list(&options["displayedFields"]).is_empty()),
+            "Logs panels show whole lines in place of their displayed fields; use line_format in the query.",
+        ),
+        (
+            some_logs_panel(|options| options["enableInfiniteScrolling"] == true),
+            "Logs panels load no more lines when they are scrolled; the Logs view does.",
+        ),
+        (
+            some_logs_panel(|options| options["showLogContextToggle"] == true),
+            "Logs panels don't show the context of a line; the Logs view does.",
         ),
     ];
     let found = warnings.into_iter().filter(|(applies, _)| *applies);

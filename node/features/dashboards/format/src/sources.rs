@@ -1,5 +1,5 @@
-//! Where the queries of a dashboard go, and which variables they need. Quorate stands in for every Prometheus, and for
-//! the metrics queries of every Tempo.
+//! Where the queries of a dashboard go, and which variables they need. Quorate stands in for every Prometheus and
+//! every Loki, and for the metrics queries of every Tempo. `ui/src/dashboard/sources.ts` tells the first two apart.
 
 use std::collections::HashMap;
 
@@ -35,6 +35,7 @@ const VARIABLE_TYPES: [&str; 8] = [
     "",
 ];
 const MIXED: &str = "-- Mixed --";
+const LOKI: &str = "loki";
 const TEMPO: &str = "tempo";
 
 pub(crate) struct Sources<'a> {
@@ -67,9 +68,11 @@ impl<'a> Sources<'a> {
         };
         for variable in variables {
             let why = match text(&variable["type"]) {
-                "query" => sources
-                    .foreign(&variable["datasource"])
-                    .map(|kind| named("data source", kind)),
+                "query" => match sources.foreign(&variable["datasource"]) {
+                    Some(LOKI) => (!is_for_labels(&variable["query"]))
+                        .then(|| "a query for Loki other than label_names() and label_values()".to_owned()),
+                    kind => kind.map(|kind| named("data source", kind)),
+                },
                 kind => (!VARIABLE_TYPES.contains(&kind)).then(|| named("type", kind)),
             };
             sources
@@ -84,10 +87,11 @@ impl<'a> Sources<'a> {
         let name = name_of(reference);
         let of_variable = variables_in(name).find_map(|variable| self.types.get(variable).copied());
         match of_variable.unwrap_or(text(&reference["type"])) {
-            // Old files have only a name. Loki's queries have `expr` too, so only the name distinguishes them.
+            // Old files have only a name.
+            "" | "datasource" if name.to_lowercase().contains(LOKI) => Some(LOKI),
             "" | "datasource" => {
                 let is_builtin = matches!(name, "grafana" | "-- Grafana --" | "-- Dashboard --" | "__expr__");
-                (is_builtin || name.to_lowercase().contains("loki")).then_some(name)
+                is_builtin.then_some(name)
             }
             kind => (!PROMETHEUS_TYPES.contains(&kind)).then_some(kind),
         }
@@ -104,22 +108,25 @@ impl<'a> Sources<'a> {
             let uses_own = matches!(name_of(of_panel), "" | MIXED) || name_of(own) == "__expr__";
             let foreign = self.foreign(if uses_own && !own.is_null() { own } else { of_panel });
             let (query, query_type) = (text(&target["query"]), text(&target["queryType"]));
-            let is_traced = text(&target["expr"]).is_empty()
+            let is_traced = foreign != Some(LOKI)
+                && text(&target["expr"]).is_empty()
                 && matches!(query_type, "" | "traceql")
                 && is_trace_metrics(query);
             let expression = if is_traced { query } else { text(&target["expr"]) };
             // The editor of the web UI can add PromQL to any panel. Such a target has no type.
             let is_promql = query_type.is_empty() && query.is_empty();
-            if let Some(kind) = foreign.filter(|kind| *kind != TEMPO) {
+            if let Some(kind) = foreign.filter(|kind| ![LOKI, TEMPO].contains(kind)) {
                 missing.add(named("data source", kind));
-            } else if foreign.is_some() && !is_traced && !is_promql {
+            } else if foreign == Some(LOKI) && query_type == "stream" {
+                missing.add(named("query type", query_type));
+            } else if foreign == Some(TEMPO) && !is_traced && !is_promql {
                 missing.add("a query for Tempo that is not a TraceQL metrics query".to_owned());
             } else if expression.is_empty() {
                 if OTHER_QUERY_KEYS
                     .iter()
                     .any(|key| !target[key].is_null() && target[key] != "")
                 {
-                    missing.add("a query that is not PromQL".to_owned());
+                    missing.add("a query that is neither PromQL nor LogQL".to_owned());
                 }
             } else if let Some(variable) = self.filtered_by {
                 missing.add(named("ad hoc filters of the variable", variable));
@@ -131,6 +138,13 @@ impl<'a> Sources<'a> {
             }
         }
     }
+}
+
+/// Whether the query of a variable is one of those that Loki's data source has: a text, or an object with a `type`.
+fn is_for_labels(query: &Value) -> bool {
+    let written = query.as_str().unwrap_or(text(&query["query"])).trim();
+    let function = written.split_once('(').map_or("", |(name, _)| name.trim());
+    written.is_empty() || matches!(function, "label_names" | "label_values")
 }
 
 /// Whether a metrics function of TraceQL follows a pipe. The web UI applies the same rule.

@@ -28,6 +28,10 @@ pub(crate) struct Supported {
     pub(crate) scales: Names,
     pub(crate) stacking_modes: Names,
     pub(crate) transformations: Names,
+    /// The formats that `extractFields` reads.
+    pub(crate) field_formats: Names,
+    /// The ways in which a logs panel finds repeated lines.
+    pub(crate) deduplications: Names,
     pub(crate) conditions: Names,
     /// The web UI applies each override, mapping and threshold to each field.
     pub(crate) max_rules: usize,

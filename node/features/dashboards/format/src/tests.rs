@@ -128,7 +128,10 @@ fn missing(panel: Value) -> Vec<String> {
     let variables = json!([
         {"name": "metrics", "type": "datasource", "query": "prometheus"},
         {"name": "logs", "type": "datasource", "query": "loki"},
-        {"name": "app", "type": "query", "datasource": {"uid": "${logs}"}},
+        {"name": "app", "type": "query", "datasource": {"uid": "${logs}"}, "query": {"type": 1, "label": "app"}},
+        {"name": "user", "type": "query", "datasource": "${DS_SQL}"},
+        {"name": "top", "type": "query", "datasource": "$logs", "query": "query_result(up)"},
+        {"name": "pod", "type": "query", "datasource": "Loki", "query": "label_values({a=\"b\"}, pod)"},
         {"name": "apps", "type": "query", "datasource": "$metrics"},
     ]);
     let inputs = json!([{"name": "DS_SQL", "type": "datasource", "pluginId": "postgres"}]);
@@ -139,7 +142,7 @@ fn missing(panel: Value) -> Vec<String> {
 }
 
 #[test]
-fn only_queries_for_a_prometheus_are_shown() {
+fn only_queries_for_a_prometheus_or_a_loki_are_shown() {
     let of = |source: Value, target: Value| {
         missing(json!({"type": "stat", "datasource": source, "targets": [target]})).join(", ")
     };
@@ -152,17 +155,40 @@ fn only_queries_for_a_prometheus_are_shown() {
     ] {
         assert_eq!(of(source, up()), "");
     }
+    let lines = || json!({"expr": "{app=~\"$app\", pod=\"$pod\"} |= `x`", "queryType": "range"});
+    for source in [
+        json!(null),
+        json!("My Loki"),
+        json!("$logs"),
+        json!({"type": "loki", "uid": "x"}),
+    ] {
+        assert_eq!(of(source, lines()), "");
+    }
     assert_eq!(
-        of(json!({"type": "prometheus", "uid": "${logs}"}), up()),
-        "the data source \"loki\""
+        of(json!({"type": "loki", "uid": "${DS_SQL}"}), lines()),
+        "the data source \"postgres\""
+    );
+    assert_eq!(
+        of(
+            json!("$logs"),
+            json!({"expr": "{a=\"b\"}", "queryType": "stream"})
+        ),
+        "the query type \"stream\""
+    );
+    assert_eq!(
+        of(json!("$logs"), json!({"expr": "{a=\"$top\"}"})),
+        "the variable \"top\" with a query for Loki other than label_names() and label_values()"
     );
     assert_eq!(of(json!("${DS_SQL}"), json!({})), "the data source \"postgres\"");
     assert_eq!(
-        of(json!("-- Mixed --"), json!({"datasource": "Loki", "expr": "{}"})),
-        "the data source \"Loki\""
+        of(
+            json!("-- Mixed --"),
+            json!({"datasource": "$DS_SQL", "expr": "{}"})
+        ),
+        "the data source \"postgres\""
     );
     assert_eq!(
-        of(json!("$metrics"), json!({"datasource": "Loki", "expr": "up"})),
+        of(json!("$metrics"), json!({"datasource": "$DS_SQL", "expr": "up"})),
         ""
     );
     assert_eq!(
@@ -174,12 +200,12 @@ fn only_queries_for_a_prometheus_are_shown() {
     );
     assert_eq!(
         of(json!("Influx"), json!({"measurement": "cpu"})),
-        "a query that is not PromQL"
+        "a query that is neither PromQL nor LogQL"
     );
-    assert_eq!(of(json!("$logs"), json!({"expr": "{}", "hide": true})), "");
+    assert_eq!(of(json!("$DS_SQL"), json!({"expr": "{}", "hide": true})), "");
     assert_eq!(
-        of(json!(null), json!({"expr": "up{app='[[app]]'}"})),
-        "the variable \"app\" with the data source \"loki\""
+        of(json!(null), json!({"expr": "up{app='[[user]]'}"})),
+        "the variable \"user\" with the data source \"postgres\""
     );
 }
 
@@ -201,7 +227,10 @@ fn of_the_queries_for_a_tempo_only_metrics_are_shown() {
     }
     let rate = || json!({"query": "{} | rate()"});
     assert_eq!(of(json!("Tempo"), rate()), "");
-    assert_eq!(of(json!("$logs"), rate()), "the data source \"loki\"");
+    assert_eq!(
+        of(json!("$logs"), rate()),
+        "a query that is neither PromQL nor LogQL"
+    );
     assert_eq!(of(tempo(), json!({"expr": "up"})), "");
     assert_eq!(
         of(
@@ -211,8 +240,8 @@ fn of_the_queries_for_a_tempo_only_metrics_are_shown() {
         refused
     );
     assert_eq!(
-        of(tempo(), json!({"query": "{ .app = \"$app\" } | rate()"})),
-        "the variable \"app\" with the data source \"loki\""
+        of(tempo(), json!({"query": "{ .app = \"$user\" } | rate()"})),
+        "the variable \"user\" with the data source \"postgres\""
     );
 }
 
@@ -244,6 +273,14 @@ fn whatever_would_change_the_meaning_is_named() {
             "the override matcher \"first\"",
         ),
         (
+            json!({"type": "logs", "options": {"dedupStrategy": "fuzzy"}}),
+            "the deduplication \"fuzzy\"",
+        ),
+        (
+            json!({"type": "table", "transformations": [{"id": "extractFields", "options": {"format": "xml"}}]}),
+            "the field format \"xml\"",
+        ),
+        (
             json!({"libraryPanel": {"name": "CPU"}}),
             "the library panel \"CPU\"",
         ),
@@ -269,6 +306,23 @@ fn ad_hoc_filters_hide_the_panels_that_they_would_change() {
         with(json!([{"key": "job", "operator": "=", "value": "a"}])).shown,
         1
     );
+}
+
+#[test]
+fn the_options_that_a_logs_panel_ignores_are_named() {
+    let with = |options: Value| {
+        let panels = json!([{"type": "logs", "options": options}]);
+        let report = parse(&json!({"title": "a", "panels": panels})).unwrap().report();
+        assert_eq!(report.shown, 1);
+        report.warnings.join(" ")
+    };
+    assert_eq!(
+        with(json!({"displayedFields": [], "enableInfiniteScrolling": false})),
+        ""
+    );
+    assert!(with(json!({"displayedFields": ["pod"]})).contains("displayed fields"));
+    assert!(with(json!({"enableInfiniteScrolling": true})).contains("scrolled"));
+    assert!(with(json!({"showLogContextToggle": true})).contains("context"));
 }
 
 /// Any JSON, with the keys and words that the check looks for.

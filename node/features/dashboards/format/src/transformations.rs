@@ -24,6 +24,7 @@ pub(crate) fn check(panel: &Value, missing: &mut Missing) {
 fn check_options(id: &str, options: &Value, missing: &mut Missing) {
     match id {
         _ if !SUPPORTED.transformations.contains(&id) => missing.add(named("transformation", id)),
+        "extractFields" => missing.unless_in(&SUPPORTED.field_formats, "field format", &options["format"]),
         "organize" => missing.unless_in(&["manual"], "field order", &options["orderByMode"]),
         "filterFieldsByName" if options["byVariable"] == true => {
             missing.add("fields chosen by a variable".to_owned());
